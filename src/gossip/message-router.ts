@@ -11,6 +11,7 @@ import type { GossipContext } from './context.ts'
 import type { Admission } from './join/admission.ts'
 import type { Joins } from './join/join.ts'
 import type { Membership } from './membership/membership.ts'
+import type { ReportedDeaths } from './membership/reported-deaths.ts'
 import type { AntiEntropy } from './push-pull/anti-entropy.ts'
 import type { PushPull } from './push-pull/push-pull.ts'
 import type { PeerStream, StreamMessage } from './push-pull/tcp-streams.ts'
@@ -22,6 +23,7 @@ import type { UserEvents } from './serf/user-events.ts'
 
 export interface MessageHandlers {
   membership: Membership
+  reportedDeaths: ReportedDeaths
   statuses: MemberStatuses
   events: UserEvents
   queries: Queries
@@ -71,7 +73,7 @@ export class MessageRouter {
 
   /** One message from a packet, with memberlist's type byte at `start`. */
   route(bytes: Uint8Array, start: number, end: number): void {
-    const { membership, joins } = this.#handlers
+    const { membership, reportedDeaths, joins } = this.#handlers
     const { counters } = this.#context
     const claim = this.#claim
     const type = bytes[start]
@@ -89,7 +91,7 @@ export class MessageRouter {
         else counters.add('drop.suspect')
         return
       case MESSAGE.dead:
-        if (readSuspect(claim, bytes, start + 1, end)) membership.applyDead(claim)
+        if (readSuspect(claim, bytes, start + 1, end)) reportedDeaths.receive(claim, bytes.subarray(start + 1, end))
         else counters.add('drop.dead')
         return
       default:

@@ -5,7 +5,7 @@
  *     the member was watched here, and its connection has ended; no ack comes since; and another watcher says the same      --> dead at once
  *     the same, but only somebody who has not watched it suspects it                                                        --> dead after 2 s
  *     nobody watches it, as a Serf agent; its port refuses connections, no ack comes, and another member suspects it too     --> dead after 3 s
- *     its connection is open here                                                                                            --> never early
+ *     its connection is open here, or two processes have its name                                                            --> never early
  *
  * In a cluster of two or three nobody else has to suspect it. A Serf agent that is restarted in
  * place comes back within those 3 s. The option `restartGrace` gives all members such a time.
@@ -27,6 +27,7 @@ import { followers, WATCHERS } from '../watch-ring.ts'
 import type { Watchers } from '../watchers.ts'
 import type { Announcer } from './announcer.ts'
 import type { Membership } from './membership.ts'
+import type { NameConflicts } from './name-conflicts.ts'
 import { isActive, NODE_STATE } from './protocol-rules.ts'
 
 /**
@@ -105,6 +106,7 @@ export class EarlyDeaths implements TimedPart {
   readonly #announcer: Announcer
   readonly #streams: WatchedStreams
   readonly #watchers: Watchers
+  readonly #conflicts: NameConflicts
   readonly #cases = new Map<number, Case>()
   /** When a check was last answered. */
   #heardAt = Number.NEGATIVE_INFINITY
@@ -120,12 +122,14 @@ export class EarlyDeaths implements TimedPart {
     announcer: Announcer,
     streams: WatchedStreams,
     watchers: Watchers,
+    conflicts: NameConflicts,
   ) {
     this.#context = context
     this.#membership = membership
     this.#announcer = announcer
     this.#streams = streams
     this.#watchers = watchers
+    this.#conflicts = conflicts
   }
 
   get wakeAt(): number {
@@ -292,6 +296,7 @@ export class EarlyDeaths implements TimedPart {
     const { failingSince, endedAt, watchers, others, isRefused } = found
     if (failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
     if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return this.forget(row)
+    if (this.#conflicts.isContested(row)) return this.forget(row)
     const isSmall = members.aliveCount <= WATCHERS
     const failingFor = clock.now - failingSince
     if (endedAt !== undefined) {

@@ -6,15 +6,20 @@
  *     timeout nearly over --> suspect message and ping --> no ack --> dead when the timeout is over
  *                                                      '-> ack    --> push/pull with the suspect, whose state has the refutation
  *
+ * The way to the suspect may be cut for this node alone. So with each ping a few other members are
+ * asked whether they have a refutation.
+ *
  * An ack extends the timeout by one probe interval at most. memberlist declares a member dead
  * without these pings.
  */
+import { fromLatin } from '../../util/bytes.ts'
 import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Announcer } from './announcer.ts'
 import type { Membership } from './membership.ts'
+import { chooseRows } from './node-list.ts'
 import { NODE_STATE } from './protocol-rules.ts'
 
 /**
@@ -72,6 +77,7 @@ export class FinalCheck {
     if (!this.#mayPing()) return counters.add('folkmoot.appeals-skipped')
     counters.add('folkmoot.appeals')
     this.#announcer.sendOwnState(row)
+    this.#askOthers(row)
     this.#lastNumber += 1
     this.#pinged.set(this.#lastNumber, { row, instance: members.instance.get(row) })
     outbox.toDetector({
@@ -96,6 +102,14 @@ export class FinalCheck {
     if (!this.#membership.suspicions.extend(row, clock.now + settings.probeInterval)) return
     counters.add('folkmoot.appeals-answered')
     this.#exchangeState(row)
+  }
+
+  #askOthers(row: number): void {
+    const { members, random, self, settings } = this.#context
+    const [accuser] = this.#membership.suspicions.suspectedBy(row)
+    const isOther = (other: number) => other !== self.row && members.state[other] === NODE_STATE.alive
+    for (const other of chooseRows(members.list, random, settings.gossipNodes, isOther))
+      this.#announcer.askForRefutation(row, other, fromLatin(accuser))
   }
 
   #exchangeState(row: number): void {

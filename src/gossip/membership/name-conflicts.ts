@@ -21,7 +21,7 @@ import { Claim, readAlive, writeAlive } from '../../wire/messages/claim.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { TcpStreams } from '../push-pull/tcp-streams.ts'
-import { NODE_STATE } from './protocol-rules.ts'
+import { isActive, NODE_STATE } from './protocol-rules.ts'
 
 /**
  * What pings have shown about an alive message: the known owner of the name is silent, or the
@@ -48,6 +48,8 @@ interface Move extends Place {
  */
 const LATE = 60_000
 const MOST_MOVES = 1_024
+/** Milliseconds for which a name is contested. Push/pulls renew that while both members run. */
+const CONTESTED = 60_000
 /** Milliseconds between two reports of a conflict over one name. */
 const REPORT_INTERVAL = 10_000
 const MOST_REPORTED = 1_024
@@ -63,6 +65,8 @@ export class NameConflicts {
   readonly #context: GossipContext
   readonly #streams: TcpStreams
   readonly #moves = new BoundedMap<number, Move>(MOST_MOVES)
+  /** When another address last claimed the name of an active member, by row. */
+  readonly #contests = new BoundedMap<number, Pick<Move, 'instance' | 'at'>>(MOST_MOVES)
   readonly #reports = new Throttle<string>(REPORT_INTERVAL, MOST_REPORTED)
   readonly #pings = new Throttle<string>(PING_INTERVAL, MOST_PINGED)
   readonly #writer = new Writer()
@@ -87,6 +91,7 @@ export class NameConflicts {
       counters.add('folkmoot.stale-address')
       return false
     }
+    if (isActive(state)) this.#contests.set(row, { instance: members.instance.get(row), at: clock.now })
     const { deadNodeReclaimTime } = settings
     const isDeadLongEnough =
       state === NODE_STATE.dead &&
@@ -96,6 +101,16 @@ export class NameConflicts {
     if (deadNodeReclaimTime > 0) this.#askBoth(row, claim, claimed, retry)
     else this.#report(row, claimed)
     return false
+  }
+
+  /**
+   * Whether two processes may have the name of this member. Suspect and dead messages have no
+   * address, so what is said of one of them hits the other one too.
+   */
+  isContested(row: number): boolean {
+    const { members, clock } = this.#context
+    const contest = this.#contests.get(row)
+    return contest?.instance === members.instance.get(row) && clock.now - contest.at <= CONTESTED
   }
 
   /** Remembers the address of a member that is about to move. */

@@ -82,6 +82,12 @@ export class SuspicionTimers {
     return this.#byRow.has(row)
   }
 
+  /** Whether the suspect was pinged, and has not answered. */
+  isUnanswered(row: number): boolean {
+    const suspicion = this.#byRow.get(row)
+    return suspicion?.isPinged === true && suspicion.extendedUntil === 0
+  }
+
   /** Names of the members that suspect this one, as latin1 text. */
   suspectedBy(row: number): Iterable<string> {
     return this.#byRow.get(row)?.from ?? []

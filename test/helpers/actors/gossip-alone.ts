@@ -2,7 +2,7 @@
 import type { Reply } from '../../../src/actors/actor.ts'
 import type { GossipCommand, RestoredState } from '../../../src/actors/commands.ts'
 import { EVENT, EventReader, STATUS } from '../../../src/actors/event-records.ts'
-import type { ToDetector, ToDispatch, ToGossip } from '../../../src/actors/mail.ts'
+import type { CheckResult, ToDetector, ToDispatch, ToGossip } from '../../../src/actors/mail.ts'
 import {
   addMessage,
   addSource,
@@ -102,6 +102,8 @@ export class LoneGossip {
   readonly advertised: string[] = []
   readonly gossip: Gossip
   now = 0
+  /** Whether a member that is reported dead fails its check at once. Otherwise the test answers. */
+  confirmsDeaths = true
   #commands = 0
   #piggyback: { number: number; items: number[] } = { number: 0, items: [] }
   readonly #unused: ToGossip[] = []
@@ -192,11 +194,23 @@ export class LoneGossip {
     const pack = new ByteBuffer()
     if (ip !== '') addSource(pack, ip)
     for (const message of messages) addMessage(pack, message, 0, message.length)
+    const before = this.toDetector.length
     this.gossip.receive(
       { type: 'messages', lane: 'others', weight: messages.length, bytes: pack.take() },
       this.now,
     )
+    if (this.confirmsDeaths && messages.some(([type]) => type === MESSAGE.dead))
+      this.answerChecks('silent', this.toDetector.slice(before))
     this.advance(0)
+  }
+
+  /** Gives this result for the checks among the mail to the detector. */
+  answerChecks(result: CheckResult, mails = this.toDetector.splice(0)): void {
+    for (const mail of mails) {
+      if (mail.type !== 'check') continue
+      const incarnation = this.gossip.context.members.incarnation.get(mail.row)
+      this.gossip.receive({ ...mail, type: 'checked', incarnation, result, took: 0 }, this.now)
+    }
   }
 
   command(command: GossipCommand): number {

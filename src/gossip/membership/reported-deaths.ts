@@ -1,0 +1,95 @@
+/**
+ * Checks a member before this node believes another one that it is dead. A member that is cut off
+ * declares healthy ones dead, and memberlist spreads that to all as soon as one packet gets out.
+ *
+ *     dead message --> check (detector) --> alive --------------------------> a suspicion, which it refutes
+ *                                       '-> no ack within `probeTimeout` ---> dead
+ *
+ * Nearly all true reports need no check, and do not wait: the member has left, or its process was
+ * seen to end, or it has not answered the final check of this node either.
+ */
+import type { TimedPart } from '../../actors/actor.ts'
+import { STATUS } from '../../actors/event-records.ts'
+import type { CheckResult } from '../../actors/mail.ts'
+import { Claim, readSuspect, SIGN } from '../../wire/messages/claim.ts'
+import type { GossipContext } from '../context.ts'
+import type { Membership } from './membership.ts'
+import type { NameConflicts } from './name-conflicts.ts'
+import { deadOverrules } from './protocol-rules.ts'
+
+/** Reports that wait for their checks. Further ones are believed at once. */
+const MOST_REPORTS = 1_024
+
+interface Report {
+  claim: Claim
+  readonly endsAt: number
+}
+
+export class ReportedDeaths implements TimedPart {
+  readonly #context: GossipContext
+  readonly #membership: Membership
+  readonly #conflicts: NameConflicts
+  /** By row. All wait equally long, so the first one ends first. */
+  readonly #reports = new Map<number, Report>()
+
+  constructor(context: GossipContext, membership: Membership, conflicts: NameConflicts) {
+    this.#context = context
+    this.#membership = membership
+    this.#conflicts = conflicts
+  }
+
+  get wakeAt(): number {
+    if (this.#reports.size > 0) for (const { endsAt } of this.#reports.values()) return endsAt
+    return Number.POSITIVE_INFINITY
+  }
+
+  /** A dead message has come. The claim was read from `body`. */
+  receive(claim: Claim, body: Uint8Array): void {
+    const { members, outbox, clock, settings, broadcasts } = this.#context
+    const row = members.find(claim.bytes, claim.nodeStart, claim.nodeEnd)
+    if (row < 0 || !this.#isDoubtful(row, claim) || !broadcasts.fits(body.length))
+      return this.#membership.applyDead(claim)
+    const known = this.#reports.get(row)
+    if (known !== undefined) {
+      if (claim.incarnation > known.claim.incarnation) known.claim = copyOf(body)
+      return
+    }
+    if (this.#reports.size >= MOST_REPORTS) return this.#membership.applyDead(claim)
+    this.#reports.set(row, { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout })
+    outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
+  }
+
+  /** The detector has checked a member. */
+  onChecked(row: number, result: CheckResult): void {
+    const report = this.#reports.get(row)
+    if (report === undefined) return
+    this.#reports.delete(row)
+    if (result !== 'alive') return this.#membership.applyDead(report.claim)
+    this.#context.counters.add('deaths.disproved')
+    this.#membership.applySuspect(report.claim)
+  }
+
+  wake(): void {
+    for (const [row, { endsAt }] of this.#reports) {
+      if (endsAt > this.#context.clock.now) break
+      this.onChecked(row, 'silent')
+    }
+  }
+
+  #isDoubtful(row: number, { bytes, fromStart, fromEnd, incarnation, sign }: Claim): boolean {
+    const { members, self } = this.#context
+    if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
+      return false
+    if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd)) return false
+    // The process that has ended may have been another one of this name.
+    if (sign !== SIGN.none) return this.#conflicts.isContested(row)
+    return !this.#membership.suspicions.isUnanswered(row)
+  }
+}
+
+/** A claim that does not keep the whole batch of its message in memory. */
+function copyOf(body: Uint8Array): Claim {
+  const claim = new Claim()
+  readSuspect(claim, body.slice(), 0, body.length)
+  return claim
+}
