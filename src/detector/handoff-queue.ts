@@ -11,6 +11,8 @@
  * events a second, most of the time goes into waking the three threads. A longer time would delay
  * each event at every member that passes it on.
  *
+ * Duplicates of a broadcast wake nobody. They go with the next news, or after a quarter of a second.
+ *
  * As in memberlist, the queue has two lanes, and each may hold `handoffQueueDepth` messages, with
  * those that gossip has not taken yet. Beyond it messages are dropped and counted. Gossip gets them
  * again from another peer or in a push/pull. A message counts once more for each 2 KiB, so that the
@@ -21,6 +23,7 @@ import { addMessage, addSource } from '../actors/message-batches.ts'
 import { ByteBuffer } from '../util/byte-buffer.ts'
 import type { Counters } from '../util/counters.ts'
 import type { DetectorEnvironment } from './environment.ts'
+import { RecentBroadcasts } from './recent-broadcasts.ts'
 
 /**
  * Milliseconds for which messages are gathered: enough for hundreds of them, and little beside a
@@ -29,6 +32,8 @@ import type { DetectorEnvironment } from './environment.ts'
 export const GATHER = 5
 /** The same in a long burst. */
 export const LONG_GATHER = 20
+/** The same for duplicates. */
+export const DUPLICATES_GATHER = 250
 /** A burst is long after so many buffers without a pause between them. */
 export const LONG_BURST = 8
 /** A pause is longer than so many times the time of a long burst. Timers ring late. */
@@ -38,6 +43,11 @@ const PAUSE = 2
  * messages a second that much comes in 5 ms.
  */
 const HEAVY = 512
+/**
+ * From this weight on all messages count as news. So a flood is not hashed, and duplicates cannot
+ * fill the shortest queue.
+ */
+const FEW = 12
 /** Messages count once more for each 2 KiB. */
 const WEIGHT_SHIFT = 11
 
@@ -61,6 +71,11 @@ export class HandoffQueue implements TimedPart {
     alive: { lane: 'alive', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-alive' },
     others: { lane: 'others', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-others' },
   }
+  readonly #recent = new RecentBroadcasts()
+  /** Whether a message waits that is no duplicate. */
+  #hasNews = false
+  /** When the first of the waiting messages came. */
+  #firstAt = 0
   #sentAt = Number.NEGATIVE_INFINITY
   /** Buffers of this burst. */
   #burst = 0
@@ -74,7 +89,8 @@ export class HandoffQueue implements TimedPart {
   }
 
   get wakeAt(): number {
-    return this.#weight === 0 ? Number.POSITIVE_INFINITY : this.#sentAt + this.#gatherFor
+    if (this.#weight === 0) return Number.POSITIVE_INFINITY
+    return this.#hasNews ? this.#sentAt + this.#gatherFor : this.#firstAt + DUPLICATES_GATHER
   }
 
   /**
@@ -83,7 +99,7 @@ export class HandoffQueue implements TimedPart {
    * come from one address.
    */
   add(lane: Lane, bytes: Uint8Array, start: number, end: number, ip = ''): void {
-    const { settings, environment, counters } = this.#services
+    const { settings, environment, counters, clock } = this.#services
     const gathered = this.#lanes[lane]
     const weight = 1 + ((end - start) >>> WEIGHT_SHIFT)
     if (environment.gossip.backlog(lane) + gathered.weight + weight > settings.handoffQueueDepth) {
@@ -94,6 +110,8 @@ export class HandoffQueue implements TimedPart {
       this.#source = ip
     }
     addMessage(gathered.byteBuffer, bytes, start, end)
+    if (this.#weight === 0) this.#firstAt = clock.now
+    if (this.#weight >= FEW || !this.#recent.isDuplicate(bytes, start, end, clock.now)) this.#hasNews = true
     gathered.weight += weight
     this.#weight += weight
   }
@@ -109,6 +127,7 @@ export class HandoffQueue implements TimedPart {
     this.#burst = now <= this.#sentAt + PAUSE * LONG_GATHER ? this.#burst + 1 : 0
     this.#sentAt = now
     this.#weight = 0
+    this.#hasNews = false
   }
 
   get #gatherFor(): number {

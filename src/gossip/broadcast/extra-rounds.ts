@@ -1,15 +1,18 @@
 /**
  * When gossip has rounds beside its ticks. News does not wait for a tick, but a packet for each
  * message would cost more than the news is worth. So a round has a price. It is free if its packets
- * are a third full, and costs nearly a token if they carry one short event:
+ * are a third full, and costs a token if they carry a few short events:
  *
- *     share of a packet    0.03    0.1    0.33 and more
- *     price in tokens      0.91    0.7    0
+ *     share of a packet    up to 0.22    0.275    0.33 and more
+ *     price in tokens      1             0.5      0
  *
  * There is a token for each tick, and unused ones are saved for a while. So an event that
  * comes alone spreads at once, and in a slow stream of events the number of packets at most
  * doubles. Half of the saved tokens are for messages of this node and of applications,
  * whatever happens to other members.
+ *
+ * After a quiet time the second round follows the first in the same turn. No other message is
+ * likely to share it, and waking two threads again costs more than its packets.
  *
  * Full packets do not wait for each other. They are bounded by the number of rounds a second.
  */
@@ -24,12 +27,16 @@ interface Shares {
 
 /** A packet is worth its price when it is full to this share. */
 const WORTHWHILE = 0.33
+/** Up to this share it has the full price. */
+const SMALL = 0.22
 const MOST_TOKENS = 10
 /**
  * Milliseconds between two rounds whose packets are not full: about the time in which a packet
  * arrives and its news is passed on.
  */
 const GAP = 5
+/** Milliseconds without a round after which there is no gap. */
+const QUIET = 100
 /** Full packets come in bursts: those of so many milliseconds may leave at once. */
 const BURST = 50
 
@@ -41,6 +48,7 @@ export class ExtraRounds {
   #rounds: number
   #countedAt = 0
   #lastAt = Number.NEGATIVE_INFINITY
+  #gap = GAP
 
   constructor(perSecond: number, tickInterval: number) {
     this.#perSecond = perSecond
@@ -56,7 +64,7 @@ export class ExtraRounds {
     const price = priceOf(all)
     const needed = price === 0 || own > 0 ? price : price + MOST_TOKENS / 2
     const paidAt = this.#countedAt + (needed - this.#tokens) * this.#tickInterval
-    return Math.max(allowedAt, paidAt, this.#lastAt + GAP)
+    return Math.max(allowedAt, paidAt, this.#lastAt + this.#gap)
   }
 
   /** A round with these messages begins. */
@@ -65,6 +73,7 @@ export class ExtraRounds {
     this.#tokens = Math.min(MOST_TOKENS, this.#tokens + passed / this.#tickInterval) - priceOf(all)
     this.#rounds = Math.min(this.#mostRounds, this.#rounds + (passed * this.#perSecond) / 1_000) - 1
     this.#countedAt = now
+    this.#gap = now - this.#lastAt >= QUIET ? 0 : GAP
     this.#lastAt = now
   }
 
@@ -74,5 +83,5 @@ export class ExtraRounds {
 }
 
 function priceOf(share: number): number {
-  return Math.max(0, 1 - share / WORTHWHILE)
+  return Math.min(1, Math.max(0, (WORTHWHILE - share) / (WORTHWHILE - SMALL)))
 }

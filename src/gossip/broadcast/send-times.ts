@@ -6,7 +6,7 @@
  *
  *     8 sends       1 2 3     4 5 6        7 8
  *     memberlist    tick 1    tick 2       tick 3
- *     here          at once   5 ms later   tick 3
+ *     here          at once   within 5 ms  tick 3
  *
  * A message is young while it has a round that needs no tick. The detector may lend older messages
  * only, or a young one would wait for a ping.

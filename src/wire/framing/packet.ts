@@ -52,10 +52,14 @@ export function writePacket(message: Uint8Array, crc: Checksum, framing: Framing
   return packet
 }
 
+/** The last message, and its compressed form. A round of gossip sends one to several members. */
+let last: { message: Uint8Array; wrapped: Uint8Array } | undefined
+
 /** The message compressed if that is shorter, otherwise unchanged. */
 function compressed(message: Uint8Array): Uint8Array {
-  const wrapped = wrapCompressed(compress(message))
-  return wrapped.length < message.length ? wrapped : message
+  if (last === undefined || Buffer.compare(last.message, message) !== 0)
+    last = { message: new Uint8Array(message), wrapped: wrapCompressed(compress(message)) }
+  return last.wrapped.length < message.length ? last.wrapped.slice() : message
 }
 
 /** The compress message that holds LZW data. */
