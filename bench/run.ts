@@ -1,13 +1,15 @@
 /**
  * `npm run bench`: the benchmarks, in which Folkmoot and Serf take turns if Serf is installed. All
- * sections take 20 minutes. It prints the tables of each, and writes a report.
+ * sections take 40 minutes. It prints the tables of each, and writes a report.
  *
  *     npm run bench -- [--only SECTION,...] [--quick] [--out FOLDER] [--compare FILE]
+ *                      [--tries N] [--release]
  *
- * `--quick` takes two minutes and shows that all sections work. `--out` is the folder of
+ * `--quick` takes a few minutes and shows that all sections work. `--out` is the folder of
  * `report.md`, its plots and `report.json` (default `bench/results/local`, which git ignores).
  * Results of other sections are kept there. `--compare` prints the changes since the
- * `report.json` of another run.
+ * `report.json` of another run. In the section `news`, `--tries` is the number of deaths of each
+ * kind, and `--release` measures the last release too.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
@@ -16,7 +18,7 @@ import { parseArgs } from 'node:util'
 import { compare } from './report/compare.ts'
 import { machine, serfVersion } from './report/machine.ts'
 import { page, show, showTable } from './report/markdown.ts'
-import { type Report, type Result, type Section, type Size, unmeasuredAim } from './report/report.ts'
+import { type Context, type Report, type Result, type Section, unmeasuredAim } from './report/report.ts'
 import { svg } from './report/svg.ts'
 import { eventIntake } from './sections/event-intake.ts'
 import { growth } from './sections/growth.ts'
@@ -54,9 +56,13 @@ function flags() {
       only: { type: 'string' },
       quick: { type: 'boolean', default: false },
       out: { type: 'string', default: join(root, 'bench', 'results', 'local') },
+      tries: { type: 'string' },
+      release: { type: 'boolean', default: false },
       compare: { type: 'string' },
     },
   })
+  if (values.tries !== undefined && !/^[1-9]\d*$/.test(values.tries))
+    throw new Error(`--tries must be a whole number above 0, not ${values.tries}`)
   return values
 }
 
@@ -70,9 +76,9 @@ function chosen(only: string | undefined): readonly Section[] {
 }
 
 /** Runs a section. If it fails, its result says so, and the others are still measured. */
-async function runSection(section: Section, size: Size): Promise<Result> {
+async function runSection(section: Section, context: Context): Promise<Result> {
   try {
-    return await section.run({ size, log: (line) => console.error(line) })
+    return await section.run(context)
   } catch (error) {
     console.error(error)
     process.exitCode = 1
@@ -89,18 +95,18 @@ async function runSection(section: Section, size: Size): Promise<Result> {
   }
 }
 
-async function runSections(sections: readonly Section[], size: Size): Promise<Report> {
+async function runSections(sections: readonly Section[], context: Context): Promise<Report> {
   const report: Report = {
     machine: machine(),
     node: process.version,
     serf: serfVersion() ?? 'no serf',
     day: new Date().toISOString().slice(0, 10),
-    size,
+    size: context.size,
     results: [],
   }
   for (const section of sections) {
     const from = performance.now()
-    const result = await runSection(section, size)
+    const result = await runSection(section, context)
     const done = { ...result, load: Math.round(loadavg()[0]) }
     console.error(`${section.name} took ${Math.round((performance.now() - from) / 1_000)} s`)
     console.log(show(done))
@@ -136,8 +142,13 @@ function save(report: Report, folder: string): void {
   console.log(join(folder, 'report.md'))
 }
 
-const { only, quick, out, compare: other } = flags()
+const { only, quick, out, tries, release, compare: other } = flags()
 const then: Report | undefined = other === undefined ? undefined : JSON.parse(readFileSync(other, 'utf8'))
-const report = await runSections(chosen(only), quick ? 'quick' : 'full')
+const report = await runSections(chosen(only), {
+  size: quick ? 'quick' : 'full',
+  tries: tries === undefined ? undefined : Number(tries),
+  withRelease: release,
+  log: (line) => console.error(line),
+})
 save(merged(report, out), out)
 if (then !== undefined) for (const table of compare(report, then)) console.log(showTable(table))

@@ -31,8 +31,14 @@ export class FolkmootProcess implements EmbeddedMember {
     this.#child = child
   }
 
-  static async start(name: string, options: Partial<ClusterOptions> = {}): Promise<FolkmootProcess> {
+  /** `library`: another version of the package than this one. */
+  static async start(
+    name: string,
+    options: Partial<ClusterOptions> = {},
+    library?: URL,
+  ): Promise<FolkmootProcess> {
     const child = fork(new URL('./folkmoot-program.js', import.meta.url), {
+      env: { ...process.env, FOLKMOOT_LIBRARY: library?.href },
       serialization: 'advanced',
       stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
     })

@@ -1,26 +1,25 @@
 /**
- * One cluster of 30 processes, and how soon all of them know what happens:
- * `node news.js own|shared ORDER` prints the result. The last member can be a `serf agent` among
- * members of Folkmoot.
+ * One cluster of processes, and how soon all of them know what happens:
+ * `node news.js own|shared ORDER` prints the result.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { runInOwnNetwork, trafficSoFar } from '../../test/helpers/processes/network-namespaces.ts'
 import { cpuOf } from '../../test/helpers/processes/process-cost.ts'
 import { median } from '../report/statistics.ts'
-import { type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
+import { type AskingMember, type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
 
 export interface NewsOrder {
+  trial: keyof typeof TRIALS
   kind: MemberKind
   count: number
-  /** The number of events, queries and changes of tags. */
+  /** So many of them, the last ones, are a `serf agent`. If there are any, only they are killed. */
+  agents: number
   tries: number
-  /** Deaths are repeated for this many milliseconds, but not more often than `tries`. */
-  deathsFor: number
+  /** The milliseconds between the forming of the cluster and the trial. */
+  settle: number
   /** The milliseconds of each measured load. */
   load: number
-  /** The number of deaths of the agent in a cluster of Folkmoot. */
-  agentDeaths: number
 }
 
 /** Per member and second at a number of events a second. */
@@ -32,28 +31,41 @@ export interface Load {
   cpu: number
 }
 
-/** Milliseconds until all knew, one number for each try. */
-export interface News {
-  kind: MemberKind
-  event: number[]
-  query: number[]
-  tags: number[]
-  join: number[]
-  death: number[]
-  agentDeath: number[]
-  loads: Load[]
+/** Shares of all deliveries at a number of events a second. */
+export interface Deliveries {
+  rate: number
+  /** Heard after a later event of the same sender. */
+  inverted: number
+  missed: number
 }
 
-const SETTLE = 5_000
-const AT_ONCE = 2
-const BETWEEN_QUERIES = 300
+export type Known = 'event' | 'query' | 'tags' | 'join' | 'death' | 'agentDeath' | 'mostKilled' | 'silence'
+
+/** What a trial has measured. Times are the milliseconds until all knew, one for each try. */
+export interface News extends Partial<Record<Known, number[]>> {
+  loads?: Load[]
+  deliveries?: Deliveries[]
+}
+
+type Pool = ProcessPool<AskingMember>
+
+const BETWEEN_QUERIES = 600
+/** Milliseconds between a start and its join, and between that and the next death. */
+const CALM = 2_000
 const RATES = [0, 1, 10]
+/** The rest lasts so many times as long as a load, since its push/pulls are half a minute apart. */
+const REST = 3
+const ORDER_RATES = [10, 100, 1_000]
+/** A burst ends after so many events. */
+const MOST_EVENTS = 2_000
 
 export async function news(order: NewsOrder): Promise<News> {
   const output = await runInOwnNetwork(fileURLToPath(import.meta.url), [JSON.stringify(order)])
   // JSON has no Infinity, so null stands for what never came.
   return JSON.parse(output, (_key, value) => value ?? Number.POSITIVE_INFINITY)
 }
+
+const last = (times: Times, of: number) => times[of - 1] ?? Number.POSITIVE_INFINITY
 
 async function load(pool: ProcessPool, rate: number, milliseconds: number): Promise<Load> {
   const { members } = pool
@@ -74,34 +86,90 @@ async function load(pool: ProcessPool, rate: number, milliseconds: number): Prom
   }
 }
 
+async function messages(pool: Pool, { count, tries, load: milliseconds }: NewsOrder): Promise<News> {
+  const loads: Load[] = []
+  const [event, tags, query]: number[][] = [[], [], []]
+  for (const rate of RATES)
+    loads.push(await load(pool, rate, rate === 0 ? REST * milliseconds : milliseconds))
+  await sleep(CALM)
+  for (let i = 0; i < tries; i++) event.push(last(await pool.event(i), count))
+  for (let i = 0; i < tries; i++)
+    tags.push(last(await pool.update(i, (member) => member.setTags(`${i}`)), count))
+  for (let i = 0; i < tries; i++) {
+    await sleep(BETWEEN_QUERIES * (0.5 + Math.random()))
+    query.push(await pool.members[i % count].query(`q${i}`))
+  }
+  return { loads, event, tags, query }
+}
+
+/** One member after the other is killed, and joins again. */
+async function deaths(pool: Pool, { count, agents, tries }: NewsOrder): Promise<News> {
+  const [death, join]: number[][] = [[], []]
+  for (let i = 0; i < tries; i++) {
+    const victims = [count - 1 - (i % (agents || count - 1))]
+    for (const times of await pool.fail(victims)) death.push(last(times, count - 1))
+    for (const times of await pool.revive(victims, CALM)) join.push(last(times, count - 1))
+    await sleep(CALM)
+  }
+  return agents > 0 ? { agentDeath: death } : { death, join }
+}
+
+/** Four of five members fail at once. The cluster serves for one try. */
+async function mostFail(pool: Pool, how: 'killed' | 'silent'): Promise<number[]> {
+  const survivors = Math.ceil(pool.members.length / 5)
+  const all = await pool.fail([...pool.members.keys()].slice(survivors), how)
+  return [Math.max(...all.map((times) => last(times, survivors)))]
+}
+
+/** The first and the last member send bursts of events. */
+async function bursts(pool: Pool, { count, load: milliseconds }: NewsOrder): Promise<News> {
+  const senders = [pool.members[0], pool.members[count - 1]]
+  const deliveries: Deliveries[] = []
+  for (const rate of ORDER_RATES) {
+    const events = Math.min(MOST_EVENTS, (rate * milliseconds) / 1_000)
+    const begun = performance.now()
+    const send = async (sender: AskingMember, first: number) => {
+      for (let number = first; number < events; number += senders.length) {
+        const wait = begun + (number * 1_000) / rate - performance.now()
+        if (wait > 0) await sleep(wait)
+        // An agent sends longer messages first, so all have one length.
+        await sender.userEvent(`${rate}-${String(number).padStart(4, '0')}`)
+      }
+    }
+    await Promise.all(senders.map(send))
+    await sleep(milliseconds / 2)
+    let [heard, inverted] = [0, 0]
+    for (const names of pool.takeEvents()) {
+      const newest = senders.map(() => 0)
+      for (const name of new Set(names)) {
+        const [itsRate, number] = name.split('-').map(Number)
+        if (itsRate !== rate) continue
+        heard += 1
+        if (number < newest[number % senders.length]) inverted += 1
+        else newest[number % senders.length] = number
+      }
+    }
+    deliveries.push({ rate, inverted: inverted / heard, missed: 1 - heard / (events * count) })
+  }
+  return { deliveries }
+}
+
+const TRIALS = {
+  messages,
+  deaths,
+  bursts,
+  mostKilled: async (pool: Pool): Promise<News> => ({ mostKilled: await mostFail(pool, 'killed') }),
+  silence: async (pool: Pool): Promise<News> => ({ silence: await mostFail(pool, 'silent') }),
+}
+
 async function run(order: NewsOrder): Promise<News> {
-  const { kind, count, tries } = order
-  const hasAgent = order.agentDeaths > 0
+  const { trial, kind, count, agents, settle } = order
   const [start, startAgent] = [starterOf(kind), starterOf('serf agent')]
-  const pool = new ProcessPool((number) => (hasAgent && number === count - 1 ? startAgent : start)(number))
-  const last = (times: Times, of: number) => times[of - 1] ?? Number.POSITIVE_INFINITY
-  const found: News = { kind, event: [], query: [], tags: [], join: [], death: [], agentDeath: [], loads: [] }
+  const pool = new ProcessPool((number) => (number < count - agents ? start : startAgent)(number))
   try {
     await pool.form(count)
-    await sleep(SETTLE)
-    for (const rate of RATES) found.loads.push(await load(pool, rate, order.load))
-    for (let i = 0; i < tries; i++) found.event.push(last(await pool.event(i), count))
-    for (let i = 0; i < tries; i++)
-      found.tags.push(last(await pool.update(i, (member) => member.setTags(`${i}`)), count))
-    // An agent answers queries by a script alone, so it is not asked among others.
-    for (let i = 0; i < tries && !hasAgent; i++) {
-      await sleep(BETWEEN_QUERIES * (0.5 + Math.random()))
-      found.query.push(await pool.members[i % count].query(`q${i}`))
-    }
-    const endsAt = performance.now() + order.deathsFor
-    for (let i = 0; found.death.length < tries && performance.now() < endsAt; i++) {
-      const victims = Array.from({ length: AT_ONCE }, (_, j) => 1 + ((i * AT_ONCE + j) % (count - 2)))
-      for (const times of await pool.deaths(victims)) found.death.push(last(times, count - AT_ONCE))
-    }
-    found.join.push(...pool.returns.map((times) => last(times, count - AT_ONCE)))
-    for (let i = 0; i < order.agentDeaths; i++)
-      for (const times of await pool.deaths([count - 1])) found.agentDeath.push(last(times, count - 1))
-    return found
+    await sleep(settle)
+    return await TRIALS[trial](pool, order)
   } finally {
     await pool.end()
   }

@@ -1,8 +1,8 @@
 /**
  * The library as users install it. Its single file starts faster than the compiled modules.
- * `npm run bench` builds it first.
+ * `npm run bench` builds it first. `FOLKMOOT_LIBRARY` is the URL of another version.
  */
-const LIBRARY = new URL('../../../lib/index.js', import.meta.url)
+const LIBRARY = new URL(process.env.FOLKMOOT_LIBRARY ?? '../../../lib/index.js', import.meta.url)
 
 const library: typeof import('folkmoot') = await import(LIBRARY.href)
 

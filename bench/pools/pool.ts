@@ -5,6 +5,8 @@
  */
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { releasedFolder } from '../../test/helpers/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'
@@ -39,7 +41,7 @@ export interface AskingMember extends PoolMember {
  */
 export type StartMember<Member = PoolMember> = (number: number) => Promise<Member>
 
-export type MemberKind = 'Folkmoot' | 'serf agent' | 'Serf library'
+export type MemberKind = 'Folkmoot' | 'last release' | 'serf agent' | 'Serf library'
 
 /**
  * Returns a function that starts members of a kind. On a shared loopback this process has
@@ -51,8 +53,10 @@ export function starterOf(kind: MemberKind): StartMember<AskingMember> {
     return (number) => SerfAgentProcess.start(`m${number}`, 'prints its events', ip(number))
   if (kind === 'Serf library')
     return (number) => SerfLibraryProcess.start(`m${number}`, ip(number), 'prints its events')
+  const library =
+    kind === 'last release' ? pathToFileURL(`${releasedFolder('last')}/lib/index.js`) : undefined
   return async (number) => {
-    const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` })
+    const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` }, library)
     await member.printEvents()
     return member
   }
@@ -77,7 +81,7 @@ const CHECK_EVERY = 50
 /** The number of processes that start at once. More would only wait for each other. */
 const STARTS = 4
 /** The pauses after an event, and after a death and the return of that member. */
-const BETWEEN_EVENTS = 200
+const BETWEEN_EVENTS = 500
 const BETWEEN_DEATHS = 8_000
 const JOIN_TRIES = 3
 const PROBE_INTERVAL = 1_000
@@ -145,36 +149,58 @@ export class ProcessPool<Member extends PoolMember = PoolMember> {
     return times.map((at) => at - from)
   }
 
-  /** The times until the others listed each member that returned after its death. */
-  readonly returns: Times[] = []
+  /** The names of the user events that each member has printed since the last call, in order. */
+  takeEvents(): string[][] {
+    const events = this.#received.splice(0).filter(({ kind }) => kind === 'user-event')
+    return this.members.map((member) =>
+      events.filter(({ who }) => who === member.name).map(({ name }) => name),
+    )
+  }
 
   /**
-   * Kills some members at once. Returns for each the times until the others declared it failed.
-   * Afterwards the members are started again.
+   * Ends some members at once. Returns for each the times until the others declared it failed. A
+   * silent one is stopped: it answers nothing and closes no connection, like a host that is gone.
    */
-  async deaths(victims: readonly number[]): Promise<Times[]> {
+  async fail(victims: readonly number[], how: 'killed' | 'silent' = 'killed'): Promise<Times[]> {
     await this.#calm()
     await sleep(PROBE_INTERVAL * Math.random())
     const survivors = this.members.length - victims.length
-    const found = await Promise.all(
+    const from = performance.now()
+    return Promise.all(
       victims.map(async (victim) => {
         const member = this.members[victim]
-        const from = performance.now()
-        await member.kill()
+        if (how === 'silent') process.kill(member.pid, 'SIGSTOP')
+        else await member.kill()
         const times = await this.#times('EventMemberFailed', member.name, survivors, TIMEOUT)
         return times.map((at) => at - from)
       }),
     )
-    await Promise.all(
+  }
+
+  /**
+   * Starts killed members again, and joins them after a pause. Returns for each the times from its
+   * join until the others listed it. One that gossip has missed waits for a push/pull, and could
+   * not report the next death before.
+   */
+  revive(victims: readonly number[], pause = 0): Promise<Times[]> {
+    const survivors = this.members.length - victims.length
+    return Promise.all(
       victims.map(async (victim) => {
         const member = await this.#start(victim)
         this.members[victim] = member
+        await sleep(pause)
         const from = performance.now()
         await this.#rejoin(member, this.members[0])
-        const times = await this.#times('EventMemberJoin', member.name, survivors, EVENT_TIMEOUT)
-        this.returns.push(times.map((at) => at - from))
+        const times = await this.#times('EventMemberJoin', member.name, survivors, TIMEOUT, member.name)
+        return times.map((at) => at - from)
       }),
     )
+  }
+
+  /** Kills some members at once, and starts them again. Returns the times of `fail`. */
+  async deaths(victims: readonly number[]): Promise<Times[]> {
+    const found = await this.fail(victims)
+    await this.revive(victims)
     this.#calmAt = performance.now() + BETWEEN_DEATHS
     return found
   }
@@ -231,14 +257,15 @@ export class ProcessPool<Member extends PoolMember = PoolMember> {
 
   /**
    * The times at which each member first reported this, in order. Waits for `count` of
-   * them until the timeout.
+   * them until the timeout. The member `except` does not count.
    */
-  async #times(kind: string, name: string, count: number, timeout: number): Promise<Times> {
+  async #times(kind: string, name: string, count: number, timeout: number, except = ''): Promise<Times> {
     const times = () => {
       const first = new Map<string, number>()
       for (const received of this.#received)
         if (received.kind === kind && received.name === name && !first.has(received.who))
           first.set(received.who, received.at)
+      first.delete(except)
       return [...first.values()]
     }
     await this.#until(() => times().length >= count, timeout)

@@ -75,7 +75,7 @@ export interface Report {
   results: Result[]
 }
 
-/** `quick` takes two minutes for all sections and shows that they work. Its numbers are rough. */
+/** `quick` takes a few minutes for all sections and shows that they work. Its numbers are rough. */
 export type Size = 'quick' | 'full'
 
 export interface Section {
@@ -85,6 +85,10 @@ export interface Section {
 
 export interface Context {
   size: Size
+  /** How often what takes seconds or minutes is tried; undefined for the section's own number. */
+  tries?: number | undefined
+  /** Whether the last release is measured too. */
+  withRelease?: boolean
   /** Prints the progress. */
   log(line: string): void
 }

@@ -1,27 +1,51 @@
 /**
  * How soon all of 30 processes know what happens, and what it costs: events, queries, tags, joins
- * and deaths, with Folkmoot, with Serf agents, with Serf's Go library, and with one agent among
+ * and deaths, with Folkmoot, with Serf agents, with Serf's Go library, and with agents among
  * members of Folkmoot. Each cluster has its own network namespace.
  */
 
-import { type News, type NewsOrder, news } from '../pools/news.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hasNamespaces } from '../../test/helpers/processes/network-namespaces.ts'
+import { type Known, type News, type NewsOrder, news } from '../pools/news.ts'
 import type { MemberKind } from '../pools/pool.ts'
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 import { serfVersion } from '../report/machine.ts'
-import type { Context, Result, Section, Table } from '../report/report.ts'
+import {
+  type Aim,
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  type Table,
+  unmeasuredAim,
+} from '../report/report.ts'
 import { formatNumber, median, quantile } from '../report/statistics.ts'
 
-const FULL = { count: 30, tries: 30, deathsFor: 25_000, load: 5_000 }
-const QUICK = { count: 5, tries: 2, deathsFor: 1_000, load: 1_000 }
+/** Within `settle` each member has probed all others, and push/pulls have begun. */
+const FULL = { count: 30, small: 10, tries: 30, deaths: 5, agents: 3, settle: 40_000, load: 20_000 }
+const QUICK = { count: 5, small: 4, tries: 2, deaths: 1, agents: 1, settle: 1_000, load: 1_000 }
+/** Milliseconds for each member between the starts of two clusters that run side by side. */
+const START = 400
+/** Most members are killed once for so many single deaths. Serf needs minutes for it. */
+const DEATHS_PER_MASS = 15
 
-const ROWS = {
-  'an event reaches all': 'event',
-  'all have answered a query': 'query',
-  'new tags are known to all': 'tags',
-  'a join is known to all': 'join',
-  'a killed process is known to all': 'death',
-  'a killed `serf agent` among ours': 'agentDeath',
-} as const
+/** With the aims in milliseconds. */
+const ROWS: readonly (readonly [Known, string, number])[] = [
+  ['event', 'an event reaches all', 30],
+  ['query', 'all have answered a query', 50],
+  ['tags', 'new tags are known to all', 30],
+  ['join', 'a join is known to all', 30],
+  ['death', 'a killed process is known to all', 500],
+  ['agentDeath', 'a killed `serf agent` among ours', 5_000],
+  ['mostKilled', '24 of 30 are killed at once', 3_000],
+  ['silence', '8 of 10 fall silent at once', 20_000],
+]
+
+type Found = News & Pick<NewsOrder, 'kind' | 'agents'>
+
+function timesOf(found: readonly Found[], kind: MemberKind, known: Known): number[] {
+  return found.flatMap((one) => (one.kind === kind && one[known]) || [])
+}
 
 function cell(times: readonly number[]): string {
   if (times.length === 0) return ''
@@ -29,57 +53,102 @@ function cell(times: readonly number[]): string {
   return `${middle}, ${most} (${times.length})`
 }
 
-function tables(found: readonly News[], mixed: News | undefined): Table[] {
-  const times = Object.entries(ROWS).map(([what, name]) => ({
-    what,
-    ...Object.fromEntries(found.map((one) => [one.kind, cell(one[name])])),
-    ...(name === 'agentDeath' && mixed !== undefined && { Folkmoot: cell(mixed.agentDeath) }),
-  }))
-  const loads = found.flatMap(({ kind, loads }) =>
-    loads.map(({ rate, datagrams, bytes, cpu }) => ({
-      members: kind,
-      'events a second': rate,
-      'datagrams a second': datagrams,
-      'bytes a second': bytes,
-      'CPU ms a second': cpu,
-    })),
-  )
+function tables(found: readonly Found[], kinds: readonly MemberKind[]): Table[] {
   return [
     {
       title: 'Until all know, ms',
-      rows: times,
+      rows: ROWS.map(([known, what]) => ({
+        what,
+        ...Object.fromEntries(kinds.map((kind) => [kind, cell(timesOf(found, kind, known))])),
+      })),
       note: 'The median, the 95th percentile, and in brackets the number of tries. An event is timed from when the first member heard of it. Agents acknowledge a query, since they answer by a script alone.',
     },
     {
       title: 'The cost of events',
-      rows: loads,
+      rows: found.flatMap(({ kind, loads = [] }) =>
+        loads.map(({ rate, datagrams, bytes, cpu }) => ({
+          members: kind,
+          'events a second': rate,
+          'datagrams a second': datagrams,
+          'bytes a second': bytes,
+          'CPU ms a second': cpu,
+        })),
+      ),
       note: 'For each member. Bytes are those of the namespace, with headers.',
+    },
+    {
+      title: 'The order of events',
+      rows: found.flatMap(({ kind, agents, deliveries = [] }) =>
+        deliveries.map(({ rate, inverted, missed }) => ({
+          members: agents > 0 ? `${kind} and agents` : kind,
+          'events a second': rate,
+          '% out of order': 100 * inverted,
+          '% missed': 100 * missed,
+        })),
+      ),
+      note: 'Two of ten members send. Half of a mixed cluster are agents, and so is one of its senders. An event is missed if it has not come 5 s after the last one was sent.',
     },
   ]
 }
 
-async function run(context: Context): Promise<Result> {
-  const scope = context.size === 'quick' ? QUICK : FULL
-  const order = (kind: NewsOrder['kind']): NewsOrder => ({ kind, ...scope, agentDeaths: 0 })
+function aims(found: readonly Found[]): Aim[] {
+  return ROWS.map(([known, what, most]) => {
+    const times = timesOf(found, 'Folkmoot', known)
+    const text = `${what}: ${formatNumber(most)} ms`
+    if (times.length === 0) return unmeasuredAim(text, 'not tried')
+    return aim(text, `${formatNumber(median(times))} ms`, median(times) <= most)
+  })
+}
+
+async function run({ size, log, withRelease, tries }: Context): Promise<Result> {
+  const scope = size === 'quick' ? QUICK : FULL
+  const deaths = tries ?? scope.deaths
+  const ours: MemberKind[] = withRelease ? ['Folkmoot', 'last release'] : ['Folkmoot']
   const hasSerf = serfVersion() !== undefined
-  const found: News[] = []
-  const kinds: MemberKind[] = ['Folkmoot']
+  const kinds = [...ours]
   if (hasSerf) kinds.push('serf agent')
   if (hasSerfLibrary) kinds.push('Serf library')
-  for (const kind of kinds) {
-    context.log(`news: ${scope.count} of ${kind}`)
-    found.push(await news(order(kind)))
+  const mixed = hasSerf ? ours : []
+
+  const found: Found[] = []
+  const orders = (trial: NewsOrder['trial'], of: readonly MemberKind[], more: Partial<NewsOrder> = {}) =>
+    of.map((kind): NewsOrder => ({ ...scope, trial, kind, agents: 0, ...more }))
+  const measure = async (order: NewsOrder) => {
+    log(`news: ${order.trial}, ${order.count} of ${order.kind}`)
+    found.push({ ...(await news(order)), kind: order.kind, agents: order.agents })
   }
-  context.log('news: an agent among members of Folkmoot')
-  const few = { count: 7, tries: 0, deathsFor: 0, load: 0, agentDeaths: context.size === 'quick' ? 1 : 3 }
-  const mixed = hasSerf ? await news({ kind: 'Folkmoot', ...few }) : undefined
+  const inTurn = async (all: readonly NewsOrder[]) => {
+    for (const order of all) await measure(order)
+  }
+  // For clusters that wait for timers, and not for a processor.
+  const sideBySide = (all: readonly NewsOrder[]) =>
+    hasNamespaces()
+      ? Promise.all(all.map((order, i) => sleep(i * START * order.count).then(() => measure(order))))
+      : inTurn(all)
+  const repeated = (times: number) => Array.from({ length: times }, () => kinds).flat()
+
+  const small = { count: scope.small, settle: scope.settle / 4, load: scope.load / 2 }
+  await inTurn([
+    ...orders('messages', kinds),
+    ...orders('bursts', kinds, small),
+    ...orders('bursts', mixed, { ...small, agents: scope.small / 2 }),
+    ...orders('deaths', ['Folkmoot'], { tries: deaths }),
+  ])
+  await sideBySide([
+    ...orders('deaths', kinds.slice(1), { tries: deaths }),
+    ...orders('deaths', mixed, { tries: deaths, agents: scope.agents }),
+  ])
+  if (size === 'full') {
+    await sideBySide(orders('mostKilled', repeated(Math.ceil(deaths / DEATHS_PER_MASS))))
+    await sideBySide(orders('silence', repeated(deaths), small))
+  }
   return {
     name: 'news',
     title: 'How soon all know',
-    method: `${scope.count} processes with the settings of the LAN profile. Members take turns to send events and queries and to change their tags. Two at a time are killed with kill -9, and return. The agent dies among ${few.count - 1} members of Folkmoot.`,
-    tables: tables(found, mixed),
+    method: `${scope.count} processes with the settings of the LAN profile. Members take turns to send events and queries, to change their tags, and to be killed with kill -9 and join again. Silent members are stopped by SIGSTOP. Clusters whose deaths take seconds run side by side.`,
+    tables: tables(found, kinds),
     plots: [],
-    aims: [],
+    aims: aims(found),
   }
 }
 
