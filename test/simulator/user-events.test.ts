@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { restingPool } from '../../bench/simulated/pool.ts'
 import { type Burst, playBurst, WHOLE } from './event-bursts.ts'
 
 /** Plays a burst, and returns what is wrong. */
@@ -59,4 +60,18 @@ test('brings everything to a member that the sender cannot reach', () => {
     if (sent === 0) world.split([one], [other])
   }
   assert.deepEqual(wrong({ members: 3, senders: 2, events: 200, perSecond: 200, loss: 0.25, before }), WHOLE)
+})
+
+test('learns from probes of a last event that gossip has not brought', () => {
+  const { world, nodes } = restingPool(5, { seed: 1, options: { pushPullInterval: 0, gossipInterval: 20 } })
+  const deaf = nodes[4]
+  // Longer than the sends of the event last, and too short for a suspicion.
+  world.network.blackout(deaf, 200)
+  world.event(nodes[0], 'first')
+  const hasHeard = () =>
+    world.transitions.some(({ observer, kind }) => observer === deaf.name && kind === 'user')
+  world.run(300)
+  assert.ok(!hasHeard())
+  world.run(5_000)
+  assert.ok(hasHeard())
 })

@@ -1,9 +1,9 @@
 /**
  * When gossip has rounds beside its ticks. News does not wait for a tick, but a packet for each
  * message would cost more than the news is worth. So a round has a price. It is free if its packets
- * are a third full, and costs a token if they carry a few short events:
+ * are a third full, and costs a token if they carry one short event:
  *
- *     share of a packet    up to 0.22    0.275    0.33 and more
+ *     share of a packet    up to 0.11    0.22     0.33 and more
  *     price in tokens      1             0.5      0
  *
  * There is a token for each tick, and unused ones are saved for a while. So an event that
@@ -28,7 +28,7 @@ interface Shares {
 /** A packet is worth its price when it is full to this share. */
 const WORTHWHILE = 0.33
 /** Up to this share it has the full price. */
-const SMALL = 0.22
+const SMALL = 0.11
 const MOST_TOKENS = 10
 /**
  * Milliseconds between two rounds whose packets are not full: about the time in which a packet

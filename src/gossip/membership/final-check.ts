@@ -19,7 +19,6 @@ import type { GossipContext } from '../context.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Announcer } from './announcer.ts'
 import type { Membership } from './membership.ts'
-import { chooseRows } from './node-list.ts'
 import { NODE_STATE } from './protocol-rules.ts'
 
 /**
@@ -105,11 +104,10 @@ export class FinalCheck {
   }
 
   #askOthers(row: number): void {
-    const { members, random, self, settings } = this.#context
-    const [accuser] = this.#membership.suspicions.suspectedBy(row)
-    const isOther = (other: number) => other !== self.row && members.state[other] === NODE_STATE.alive
-    for (const other of chooseRows(members.list, random, settings.gossipNodes, isOther))
-      this.#announcer.askForRefutation(row, other, fromLatin(accuser))
+    const accusers = [...this.#membership.suspicions.suspectedBy(row)]
+    // A suspicion of this node is a question too.
+    if (accusers.includes(this.#context.self.key)) this.#announcer.repeatSuspicion(row)
+    else this.#announcer.askForRefutation(row, fromLatin(accusers[0]))
   }
 
   #exchangeState(row: number): void {

@@ -47,7 +47,7 @@ const RELAY_FRAME = 64
  * Milliseconds between two looks at the newest numbers, and for which pings carry them after the
  * last event.
  */
-const NEWEST_EVERY = 500
+const NEWEST_EVERY = 1_000
 const NEWEST_FOR = 10_000
 /** The same in probe intervals, where these are long. */
 const NEWEST_FOR_PROBES = 10

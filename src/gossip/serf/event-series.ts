@@ -14,6 +14,8 @@ import type { SeenEvent } from './event-buffer.ts'
 
 /** Milliseconds for which a gap is left to gossip, which closes nearly all. */
 export const HOLD = 80
+/** The same once so many later events have come, all of which wait for the missing one. */
+const OVERTAKEN = { by: 8, hold: 50 }
 /** Milliseconds until the same numbers are asked for again. From the fifth time on they double. */
 const RETRY = 100
 const PATIENT_TRIES = 4
@@ -202,7 +204,8 @@ export class EventSeries {
 
   /** The question which event is the first one waits for nothing, since gossip cannot answer it. */
   get #holdFor(): number {
-    return this.next === 0 ? 0 : HOLD
+    if (this.next === 0) return 0
+    return this.#held.size < OVERTAKEN.by ? HOLD : OVERTAKEN.hold
   }
 
   get #patience(): number {

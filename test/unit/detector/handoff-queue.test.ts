@@ -3,7 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ToGossip } from '../../../src/actors/mail.ts'
 import { eachMessage } from '../../../src/actors/message-batches.ts'
-import { HandoffQueue, LONG_BURST, LONG_GATHER } from '../../../src/detector/handoff-queue.ts'
+import {
+  DUPLICATES_GATHER,
+  HandoffQueue,
+  LONG_BURST,
+  LONG_GATHER,
+} from '../../../src/detector/handoff-queue.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
@@ -101,9 +106,8 @@ test('drops messages while gossip is behind', () => {
 
 test('gathers the messages that follow within 5 ms', () => {
   const lone = new LoneDetector()
-  const user = Uint8Array.of(8, 3, 1)
   lone.now = 1_000
-  for (let i = 0; i < 10; i++) lone.receive(user)
+  for (let i = 0; i < 10; i++) lone.receive(Uint8Array.of(8, 3, i))
   assert.equal(lone.toGossip.length, 1)
   lone.advance(5)
   assert.deepEqual(
@@ -119,4 +123,21 @@ test('drops messages beyond handoffQueueDepth', () => {
   lone.advance(10)
   const stats = lone.stats()
   assert.ok(stats['drop.handoff-others'] >= 14, JSON.stringify(stats))
+})
+
+test('wakes gossip for news, and lets duplicates wait without losing one', () => {
+  const lone = new LoneDetector()
+  const weights = () => lone.toGossip.map((mail) => mail.type === 'messages' && mail.weight)
+  const hear = (...events: number[]) => {
+    for (const event of events) {
+      lone.advance(10)
+      lone.receive(Uint8Array.of(8, 3, event))
+    }
+  }
+  hear(1, 1, 1, 1)
+  assert.deepEqual(weights(), [1])
+  hear(2, 2, 1)
+  assert.deepEqual(weights(), [1, 4])
+  lone.advance(DUPLICATES_GATHER)
+  assert.deepEqual(weights(), [1, 4, 2])
 })

@@ -21,14 +21,14 @@ function roundsWithin(milliseconds: number, shares: { own: number; all: number }
   return times
 }
 
-test('begins at once for an event, and again after 5 ms', () => {
-  assert.deepEqual(roundsWithin(10, EVENT), [0, 5, 10])
+test('has two rounds at once after a quiet time, and further ones after 5 ms', () => {
+  assert.deepEqual(roundsWithin(10, EVENT), [0, 0, 5, 10])
 })
 
 test('has as many rounds with small packets as there are ticks, after some saved ones', () => {
   const rounds = roundsWithin(60_000, EVENT).length
-  // 300 ticks, and a little more since a round costs less than a token.
-  assert.ok(rounds > 300 && rounds < 380, `${rounds}`)
+  // 300 ticks, and ten saved tokens.
+  assert.ok(rounds > 300 && rounds <= 310, `${rounds}`)
 })
 
 test('keeps half of the saved rounds for events while members come and go', () => {

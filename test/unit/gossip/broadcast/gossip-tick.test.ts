@@ -33,10 +33,12 @@ test('sends an event in the turn after it, and the last of its sends at a later 
   while (lone.now < from + 1_000) {
     lone.now = Math.max(lone.now, Math.min(from + 1_000, lone.gossip.wakeAt))
     lone.gossip.wake(lone.now)
-    for (const mail of lone.toDetector.splice(0)) if (mail.type === 'send') times.push(lone.now - from)
+    for (const mail of lone.toDetector.splice(0))
+      if (mail.type === 'send') eachOutgoing(mail.bytes, () => times.push(lone.now - from))
   }
-  assert.deepEqual(times.slice(0, 2), [0, 5])
-  assert.ok(times.length === 3 && times[2] >= 400 && times[2] <= 600, times.join())
+  assert.deepEqual(times.slice(0, 6), [0, 0, 0, 0, 0, 0])
+  // The detector has the eighth for a ping.
+  assert.ok(times.length === 7 && times[6] >= 400 && times[6] <= 600, times.join())
 })
 
 test('tells a dead member that it is dead, and nothing else', () => {
