@@ -91,7 +91,8 @@ export class MessageRouter {
         else counters.add('drop.suspect')
         return
       case MESSAGE.dead:
-        if (readSuspect(claim, bytes, start + 1, end)) reportedDeaths.receive(claim, bytes.subarray(start + 1, end))
+        if (readSuspect(claim, bytes, start + 1, end))
+          reportedDeaths.receive(claim, bytes.subarray(start + 1, end))
         else counters.add('drop.dead')
         return
       default:
@@ -154,7 +155,7 @@ export class MessageRouter {
   }
 
   #routeIntent(bytes: Uint8Array, start: number, end: number): void {
-    const { statuses } = this.#handlers
+    const { statuses, reportedDeaths } = this.#handlers
     const { lamport, counters, broadcasts } = this.#context
     const intent = this.#intent
     if (!readIntent(intent, bytes, start + 2, end) || !lamport.members.admits(intent.lamportTime)) {
@@ -163,10 +164,11 @@ export class MessageRouter {
     }
     const { nodeStart, nodeEnd, lamportTime } = intent
     const afterwards = intent.prune ? 'prune' : 'keep'
-    const forward =
-      bytes[start + 1] === SERF.leave
-        ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, afterwards)
-        : statuses.applyJoinIntent(intent.bytes, nodeStart, nodeEnd, lamportTime)
+    const isLeave = bytes[start + 1] === SERF.leave
+    if (isLeave) reportedDeaths.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
+    const forward = isLeave
+      ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, afterwards)
+      : statuses.applyJoinIntent(intent.bytes, nodeStart, nodeEnd, lamportTime)
     if (forward === 'rebroadcast') broadcasts.add('intents', bytes.slice(start, end))
   }
 

@@ -85,7 +85,7 @@ describe('joining a pool of Consul', { concurrency: true, skip: without('consul'
       member.on('member-failed', (event) => failed.push(...event.members.map(({ name }) => name)))
       await member.join([server.ip])
     }
-    for (let i = 0; i < 3; i++) {
+    for (let i = 0; i < 10; i++) {
       for (const { name } of members.map((member) => member.localMember()))
         await server.hasHealth(name, 'passing')
       await sleep(AWAY)

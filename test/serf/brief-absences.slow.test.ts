@@ -14,7 +14,7 @@ import { kill, killAtExit } from '../helpers/processes/child-process.ts'
 import { addressOf, listed, memberEvents, startMember } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
-const RESTARTS = 3
+const RESTARTS = 10
 /** Milliseconds without the agent. After three seconds of refusals it would be declared dead. */
 const AWAY = 2_000
 /**

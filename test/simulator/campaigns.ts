@@ -7,10 +7,10 @@ import type { Shard, ShardResult } from '../../workers/simulator/shard.ts'
 
 const SHARD = 6
 /**
- * The share of scenarios in which a healthy member may be declared failed. It was 2% of 512, since
- * up to a quarter of the datagrams are lost.
+ * The share of scenarios in which a healthy member may be declared failed. It is not 0, since up
+ * to a quarter of the datagrams are lost while paths are cut.
  */
-export const MOST_FALSE = 0.1
+export const MOST_FALSE = 0.0125
 
 /** Runs the seeds from `from` to `to`. */
 export async function campaign(from: number, to: number, bounds: Bounds): Promise<ShardResult> {
@@ -84,6 +84,7 @@ export const RARE = [
   'host: user',
   'host: user, where old ones are refused',
   'folkmoot.refuted',
+  'deaths.disproved',
   'folkmoot.left-by-rumour',
   'folkmoot.leaving.asked',
   'folkmoot.gossip.paused',

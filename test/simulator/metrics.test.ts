@@ -204,7 +204,7 @@ test('counts suspicion, health and death of a member that falls silent', () => {
     [undefined, undefined, undefined],
   )
   assert.equal(before('memberlist.health.score'), 0)
-  for (const node of [one, two]) world.network.cut(node, three, 'all')
+  world.split([one, two], [three])
   for (let i = 0; i < 100 && numbers(world, one)('memberlist.msg.suspect') === undefined; i++) world.run(100)
   assert.equal(numbers(world, one)('memberlist.node.instances', 'suspect'), 1)
   world.run(10 * SECOND)

@@ -69,6 +69,15 @@ export class ReportedDeaths implements TimedPart {
     this.#membership.applySuspect(report.claim)
   }
 
+  /**
+   * A leave intent has come for the member of this name. Its report counts first, since Serf tells
+   * a failure that is made a leave from a member that leaves.
+   */
+  onLeaveIntent(bytes: Uint8Array, nameStart: number, nameEnd: number): void {
+    if (this.#reports.size > 0)
+      this.onChecked(this.#context.members.find(bytes, nameStart, nameEnd), 'silent')
+  }
+
   wake(): void {
     for (const [row, { endsAt }] of this.#reports) {
       if (endsAt > this.#context.clock.now) break
@@ -80,7 +89,8 @@ export class ReportedDeaths implements TimedPart {
     const { members, self } = this.#context
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
-    if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd)) return false
+    if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd))
+      return false
     // The process that has ended may have been another one of this name.
     if (sign !== SIGN.none) return this.#conflicts.isContested(row)
     return !this.#membership.suspicions.isUnanswered(row)

@@ -175,3 +175,14 @@ test('accuses nobody while no member answers', () => {
   lone.advance(300)
   assert.equal(lone.stats()['folkmoot.suspicions'] ?? lone.stats().suspicions, 0)
 })
+
+test('declares no member dead early whose name another process has too', () => {
+  const lone = cluster()
+  hold(lone)
+  lone.receive(alive({ incarnation: 5, name: 'peer', address: [10, 0, 0, 99] }))
+  lone.answerPings(7946)
+  end(lone)
+  watcherSays(lone, 'a')
+  answerFor(lone, 3_500, 'refused')
+  assert.ok(!hasFailed(lone))
+})

@@ -92,3 +92,23 @@ test('limits the pings when many members die at once', () => {
   assert.ok(asked + skipped >= 199)
   assert.ok(asked >= 64 && asked <= 192, `${asked}`)
 })
+
+test('asks other members for a refutation, without accusing the suspect itself', () => {
+  const lone = suspecting()
+  lone.advance(SUSPICION - 2_001)
+  lone.toDetector.length = 0
+  lone.advance(1)
+  const question = suspect('peer', 0, 'self')
+  assert.deepEqual(lone.sentTo(THIRD), [suspect('peer', 5, 'third'), question].map(hex))
+})
+
+test('answers such a question with the refutation', () => {
+  const lone = suspecting()
+  const refutation = alive({ incarnation: 6, name: 'peer', port: PEER })
+  lone.receive(refutation)
+  lone.advance(3_000)
+  lone.toDetector.length = 0
+  lone.receive(suspect('peer', 0, 'third'))
+  assert.deepEqual(lone.sentTo(THIRD), [hex(refutation)])
+  assert.equal(lone.stats().suspicions, 0)
+})

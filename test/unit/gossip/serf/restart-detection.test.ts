@@ -54,7 +54,10 @@ test('reports no restart for one sign alone', () => {
       lone.receive(AGAIN[1])
     },
     (lone) => lone.receive(leaveIntent('peer', 8), ...AGAIN),
-    (lone) => lone.receive(dead('peer', 3, 'other'), ...AGAIN),
+    (lone) => {
+      lone.receive(dead('peer', 3, 'other'))
+      lone.receive(...AGAIN)
+    },
     (lone) => {
       lone.receive(
         alive({ incarnation: 1, name: 'new' }),

@@ -1,0 +1,77 @@
+/** Dead messages of other members: which are believed at once, and which after a check. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MESSAGE } from '../../../../src/wire/message-types.ts'
+import { SIGN, writeSuspect } from '../../../../src/wire/messages/claim.ts'
+import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { alive, dead, LoneGossip, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+
+const REPORT = dead('peer', 5, 'other')
+const FAILED = ['failed peer failed']
+
+function cluster(): LoneGossip {
+  const lone = new LoneGossip()
+  lone.confirmsDeaths = false
+  lone.receive(alive({ incarnation: 5, name: 'peer' }), alive({ incarnation: 1, name: 'other', port: 7_001 }))
+  lone.advance(3_000)
+  lone.newEvents()
+  lone.toDetector.length = 0
+  return lone
+}
+
+function earlyDeath(): Uint8Array {
+  const writer = new Writer()
+  const evidence = { sign: SIGN.connection, witness: utf8('third') }
+  writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('other'), evidence })
+  return writer.copy()
+}
+
+test('only suspects a member that is reported dead and answers', () => {
+  const lone = cluster()
+  lone.receive(REPORT)
+  lone.answerChecks('alive')
+  lone.advance(1_000)
+  assert.deepEqual(lone.events, [])
+  assert.ok(lone.hasGossiped(suspect('peer', 5, 'other')) && !lone.hasGossiped(REPORT))
+  assert.equal(lone.stats()['deaths.disproved'], 1)
+})
+
+test('believes a report after probeTimeout without an answer, however often it comes', () => {
+  const lone = cluster()
+  lone.receive(REPORT)
+  lone.advance(480)
+  lone.receive(REPORT)
+  assert.deepEqual(lone.events, [])
+  assert.equal(lone.toDetector.filter(({ type }) => type === 'check').length, 1)
+  lone.advance(10)
+  assert.deepEqual(lone.events, FAILED)
+  lone.advance(400)
+  assert.ok(lone.hasGossiped(REPORT))
+})
+
+test('drops a report that is refuted while it waits, and keeps a newer one', () => {
+  for (const [later, events] of [
+    [[], []],
+    [[dead('peer', 6, 'other')], FAILED],
+  ] as const) {
+    const lone = cluster()
+    lone.receive(REPORT, alive({ incarnation: 6, name: 'peer' }), ...later)
+    lone.advance(1_000)
+    assert.deepEqual(lone.events, ['change peer alive', ...events])
+  }
+})
+
+test('believes a report at once if its own pings got no answer either', () => {
+  const lone = cluster()
+  lone.receive(suspect('peer', 5, 'other'))
+  lone.advance(3_000)
+  lone.receive(REPORT)
+  assert.deepEqual(lone.events, FAILED)
+})
+
+test('believes the end of a process at once, unless another one has its name', () => {
+  const [plain, contested] = [cluster(), cluster()]
+  contested.receive(alive({ incarnation: 5, name: 'peer', address: [127, 0, 0, 9] }))
+  for (const lone of [plain, contested]) lone.receive(earlyDeath())
+  assert.deepEqual([plain.events, contested.events], [FAILED, []])
+})
