@@ -51,7 +51,7 @@ export type { DeliveryPolicy, EventsOptions } from './cluster/events/event-itera
 export type { HandlerHandle, HandlerOptions } from './cluster/events/handler-threads.ts'
 export type { Payload } from './cluster/events/payload.ts'
 export type { KeyOptions, LocalKeys, Rotated, RotationOptions } from './cluster/keys.ts'
-export type { Drained, DrainOptions } from './cluster/lifecycle.ts'
+export type { Drained, DrainOptions, ShutdownOptions } from './cluster/lifecycle.ts'
 export type { MemberBefore } from './cluster/members/member.ts'
 export type { MemberSelector, WaitOptions } from './cluster/members/wait-for.ts'
 export type { Near, NearestOptions, PingCompleted, PingsOptions } from './cluster/network.ts'

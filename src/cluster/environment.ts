@@ -90,9 +90,9 @@ export interface Actors {
   credit(mail: DeliveryControl): void
   /**
    * Ends the actors and their threads. Resolves when nothing is left open. A second call
-   * returns the same promise.
+   * returns the same promise. `isRestart`: the watchers are told that the member will be back.
    */
-  shutdown(): Promise<void>
+  shutdown(isRestart?: boolean): Promise<void>
 }
 
 /**

@@ -20,6 +20,14 @@ import { DRAIN_TAG } from './members/member.ts'
 import type { Mirror } from './members/mirror.ts'
 import type { StartedQueries } from './queries.ts'
 
+export interface ShutdownOptions {
+  /**
+   * The member will be started again at the same address. The others wait about 5 s for it before
+   * they report a failure. Default false.
+   */
+  restart?: boolean
+}
+
 export interface DrainOptions {
   /**
    * Work that must be done before the leave: a promise, or a function that starts it. The function

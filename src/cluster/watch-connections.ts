@@ -14,7 +14,7 @@
 import type { Actor } from '../actors/actor.ts'
 import type { Watcher, WatcherList } from '../actors/mail.ts'
 import type { Streams } from '../actors/transport.ts'
-import { WATCHERS } from '../gossip/watch-ring.ts'
+import { FAREWELL, WATCHERS } from '../gossip/watch-ring.ts'
 
 /** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
 const SETTLED = 1_000
@@ -26,8 +26,6 @@ const FIRST_RETRY = 300
 const LAST_RETRY = 60_000
 /** The same for a member that has answered and closed the connection. */
 const NEXT_TRY = 600_000
-/** Any byte on the connection says that its end means nothing. */
-const FAREWELL = Uint8Array.of(0)
 /** Milliseconds for the connection and the answer. */
 const TIMEOUT = 10_000
 
@@ -39,6 +37,8 @@ export type ToWatchConnections =
   | { type: 'closed'; stream: number; error: string }
   /** The process leaves the cluster without ending. */
   | { type: 'end' }
+  /** The member has stopped, and will be started again in a moment. */
+  | { type: 'restart' }
 
 interface Connection {
   readonly stream: number
@@ -88,6 +88,10 @@ export class WatchConnections implements Actor<ToWatchConnections> {
         break
       case 'closed':
         this.#onClosed(mail.stream, mail.error, now)
+        break
+      case 'restart':
+        this.#wanted = []
+        for (const connection of this.#held.values()) this.#release(connection, FAREWELL.restart)
         break
       case 'end':
         this.#wanted = []
@@ -162,8 +166,8 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     this.#pauses.set(key, { until: now + wait, failures: failures + 1 })
   }
 
-  #release(connection: Connection): void {
-    if (connection.state !== 'dialled') this.#streams.write(connection.stream, FAREWELL.slice())
+  #release(connection: Connection, farewell: number = FAREWELL.released): void {
+    if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(farewell))
     this.#drop(connection)
   }
 

@@ -73,7 +73,8 @@ export const METRIC_HELP = {
   'folkmoot.accusations-unknown': 'Suspicions of members that are not known yet.',
   'folkmoot.deaths.early':
     'Members declared dead before their suspicion had timed out, since their processes had ended.',
-  'folkmoot.deaths.disproved': 'Reports of a death that were not believed, since the member answered a check.',
+  'folkmoot.deaths.disproved':
+    'Reports of a death that were not believed, since the member answered a check.',
   'folkmoot.appeals': 'Pings to suspects that are about to be declared dead.',
   'folkmoot.appeals-answered': 'Suspects about to be declared dead that answered such a ping.',
   'folkmoot.appeals-skipped': 'Pings to suspects left out because too many were about to be declared dead.',

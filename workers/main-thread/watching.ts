@@ -60,6 +60,11 @@ export class Watching {
     this.#receive({ type: 'end' })
   }
 
+  /** Tells the watchers that this member will be back in a moment. */
+  announceRestart(): void {
+    this.#receive({ type: 'restart' })
+  }
+
   /** Closes the connections. Their watchers then look whether this member still answers. */
   async close(): Promise<void> {
     this.#isClosed = true

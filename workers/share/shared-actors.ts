@@ -115,12 +115,12 @@ export class SharedActors implements Actors {
     if (this.#changing === undefined) this.#actors?.credit(mail)
   }
 
-  shutdown(): Promise<void> {
-    this.#shutdown ??= this.#close()
+  shutdown(isRestart = false): Promise<void> {
+    this.#shutdown ??= this.#close(isRestart)
     return this.#shutdown
   }
 
-  async #close(): Promise<void> {
+  async #close(isRestart: boolean): Promise<void> {
     this.#isClosed = true
     this.#next?.cancel()
     await this.#changing
@@ -129,7 +129,7 @@ export class SharedActors implements Actors {
     const isSupervisor = actors !== undefined && !(actors instanceof Link)
     if (isSupervisor && (await actors.handOver(() => this.#place.served(LONGEST_GAP))))
       await this.#place.release()
-    await actors?.shutdown()
+    await actors?.shutdown(isRestart)
     await this.#next?.actors.catch(() => undefined)
     await this.#place.release()
   }

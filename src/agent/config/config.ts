@@ -277,6 +277,7 @@ function clusterOptions(layer: Layer, { nodeName, tags, bind, compression, notic
   const times: [SettingName, string][] = [
     ['reconnect_interval', 'reconnectInterval'],
     ['reconnect_timeout', 'reconnectTimeout'],
+    ['restart_grace', 'restartGrace'],
     ['tombstone_timeout', 'tombstoneTimeout'],
   ]
   for (const [name, option] of times) {

@@ -87,6 +87,11 @@ export const SETTINGS = {
     'udp-buffer-size',
     'bytes that a packet has at most, all framing counted in (default 1400)',
   ),
+  restart_grace: also(
+    'duration',
+    'restart-grace',
+    'how long a member whose process has ended may take to be back (default 0s)',
+  ),
   expect: also('int', 'expect', 'members to wait for before this node counts as ready'),
   http_addr: also(
     'text',

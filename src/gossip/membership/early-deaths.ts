@@ -8,7 +8,8 @@
  *     its connection is open here, or two processes have its name                                                            --> never early
  *
  * In a cluster of two or three nobody else has to suspect it. A Serf agent that is restarted in
- * place comes back within those 3 s. The option `restartGrace` gives all members such a time.
+ * place comes back within those 3 s. The option `restartGrace` gives all members such a time, and
+ * a member that announces its restart has 5 s.
  *
  *     stream ends, or a suspicion comes --> check (detector) --> alive: forgotten
  *                                             ^          '-----> refused, silent: suspected, and the other watchers are told --> judged
@@ -23,7 +24,7 @@ import { formatIp } from '../../wire/address.ts'
 import { SIGN } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
 import type { WatchedStreams } from '../push-pull/watched-streams.ts'
-import { followers, WATCHERS } from '../watch-ring.ts'
+import { followers, WATCHERS, type WatchEnd } from '../watch-ring.ts'
 import type { Watchers } from '../watchers.ts'
 import type { Announcer } from './announcer.ts'
 import type { Membership } from './membership.ts'
@@ -37,6 +38,8 @@ import { isActive, NODE_STATE } from './protocol-rules.ts'
 const ONE_WATCHER = 2_000
 /** The same if nobody watches it. */
 const NO_WATCHER = 3_000
+/** The same if it has announced a restart. */
+const RESTART = 5_000
 /**
  * Milliseconds after which a member that wants to be watched has connected, also if this
  * node has just restarted.
@@ -88,6 +91,8 @@ interface Case {
   endedAt: number | undefined
   /** Since when all checks have failed; undefined before the first one. */
   failingSince: number | undefined
+  /** Milliseconds that the member has to be back. */
+  grace: number
   isRefused: boolean
   /** The application has asked whether the member lives. */
   isAsked: boolean
@@ -142,7 +147,7 @@ export class EarlyDeaths implements TimedPart {
    * The process of a member no longer holds the connection by which it was watched from
    * this address.
    */
-  connectionEnded(name: string, ip: string): void {
+  connectionEnded(name: string, ip: string, end: WatchEnd): void {
     const { members, clock, self } = this.#context
     const bytes = fromLatin(name)
     const row = members.find(bytes, 0, bytes.length)
@@ -158,6 +163,7 @@ export class EarlyDeaths implements TimedPart {
     const found = this.#open(row)
     if (found === undefined) return
     found.endedAt = clock.now
+    if (end === 'restart') found.grace = Math.max(found.grace, RESTART)
     this.#check(row, found)
     this.#checkOthers(row)
   }
@@ -245,7 +251,7 @@ export class EarlyDeaths implements TimedPart {
   }
 
   #open(row: number): Case | undefined {
-    const { members } = this.#context
+    const { members, settings } = this.#context
     const instance = members.instance.get(row)
     const known = this.#cases.get(row)
     const incarnation = members.incarnation.get(row)
@@ -256,6 +262,7 @@ export class EarlyDeaths implements TimedPart {
       incarnation,
       endedAt: undefined,
       failingSince: undefined,
+      grace: settings.restartGrace,
       isRefused: false,
       isAsked: false,
       watchers: new Set(),
@@ -292,22 +299,22 @@ export class EarlyDeaths implements TimedPart {
   }
 
   #judge(row: number, found: Case): void {
-    const { members, clock, self, settings } = this.#context
-    const { failingSince, endedAt, watchers, others, isRefused } = found
+    const { members, clock, self } = this.#context
+    const { failingSince, endedAt, watchers, others, isRefused, grace } = found
     if (failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
     if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return this.forget(row)
     if (this.#conflicts.isContested(row)) return this.forget(row)
     const isSmall = members.aliveCount <= WATCHERS
     const failingFor = clock.now - failingSince
     if (endedAt !== undefined) {
-      if (clock.now - endedAt < settings.restartGrace) return
+      if (clock.now - endedAt < grace) return
       const [watcher] = watchers
       if (watcher !== undefined) return this.#declare(row, SIGN.connection, watcher)
       if (failingFor < ONE_WATCHER || !isRefused) return
       if (isSmall || others.size > 0) this.#declare(row, SIGN.connection, [...others][0] ?? '')
       return
     }
-    if (!isRefused || failingFor < Math.max(NO_WATCHER, settings.restartGrace)) return
+    if (!isRefused || failingFor < Math.max(NO_WATCHER, grace)) return
     const witness = [...watchers, ...others][0]
     if (witness === undefined && !isSmall) return
     if (this.#isUnwatched(row)) this.#declare(row, SIGN.refusal, witness ?? '')
@@ -333,10 +340,10 @@ export class EarlyDeaths implements TimedPart {
    * Those that do not watch a member cannot know that, so they accuse it only if many fail
    * together. And a node that nobody answers may be ill itself.
    */
-  #mayAccuse(row: number, { failingSince, endedAt, isAsked, watchers, others }: Case): boolean {
-    const { members, clock, settings } = this.#context
+  #mayAccuse(row: number, { failingSince, endedAt, isAsked, watchers, others, grace }: Case): boolean {
+    const { members, clock } = this.#context
     if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return false
-    if (clock.now - (failingSince ?? clock.now) < settings.restartGrace) return false
+    if (clock.now - (failingSince ?? clock.now) < grace) return false
     if (endedAt !== undefined) return true
     const isHeard = clock.now - this.#heardAt <= HEARD
     if (!isHeard && watchers.size + others.size === 0) return false

@@ -1,6 +1,6 @@
 /**
  * The streams by which this node watches other members. Each is held by the process of its member.
- * If a byte comes, its end means nothing. A member is known by its name and its own address, so
+ * It may say a `FAREWELL` before its end. A member is known by its name and its own address, so
  * nobody can hold a stream in the name of another.
  */
 

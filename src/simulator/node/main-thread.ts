@@ -92,8 +92,11 @@ export class SimulatedActors implements Actors {
   }
 
   /** Writes the files, then ends the process. It may have been killed in between. */
-  shutdown(): Promise<void> {
-    this.#shutdown ??= this.dispatch({ type: 'sync' }).then(() => this.#node.kill())
+  shutdown(isRestart = false): Promise<void> {
+    this.#shutdown ??= this.dispatch({ type: 'sync' }).then(() => {
+      if (isRestart) this.#node.announceRestart()
+      this.#node.kill()
+    })
     return this.#shutdown
   }
 

@@ -64,6 +64,7 @@ test('decodes every key of a configuration file', () => {
     retry_max_attempts: 5,
     retry_interval: '60s',
     broadcast_timeout: '10s',
+    restart_grace: '4s',
     retry_join: ['127.0.0.1'],
     rejoin_after_leave: true,
     snapshot_path: '/tmp/s',
@@ -76,6 +77,7 @@ test('decodes every key of a configuration file', () => {
   const found = config(['-config-file=/a.json'], { '/a.json': file })
   const { cluster } = found
   assert.equal(cluster.nodeName, 'foo')
+  assert.equal(cluster.restartGrace, 4_000)
   assert.equal(cluster.bind, '127.0.0.2:7946')
   assert.deepEqual({ ...cluster.tags }, { foo: 'bar', test: 'qux' })
   assert.deepEqual(

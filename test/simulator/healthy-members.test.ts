@@ -1,0 +1,56 @@
+/** Members that most others can reach stay in the cluster, and so do those that restart on purpose. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { Cluster } from 'folkmoot'
+import { simulate } from 'folkmoot/simulator'
+
+/** Seven members at rest, and each failure that one of them hears of. */
+async function seven(t: TestContext) {
+  const failures: { observer: string; name: string }[] = []
+  const program = (cluster: Cluster) =>
+    cluster.on('member-failed', ({ members }) => {
+      for (const { name } of members) failures.push({ observer: cluster.localMember().name, name })
+    })
+  const sim = await simulate({ nodes: 7, program })
+  t.after(() => sim.end())
+  await sim.advance('20s')
+  return { sim, failures }
+}
+
+test('does not believe a member that comes back from a partition and declares others dead', async (t) => {
+  const { sim, failures } = await seven(t)
+  const [alone, ...others] = sim.nodes
+  sim.partition([alone], others)
+  await sim.until(() => failures.some(({ observer }) => observer === alone.name), '2m')
+  sim.heal()
+  await sim.advance('10s')
+  assert.deepEqual(
+    failures.filter(({ observer, name }) => observer !== alone.name && name !== alone.name),
+    [],
+  )
+})
+
+test('reports no failure of a member that announces its restart and is back in 4 s', async (t) => {
+  const { sim, failures } = await seven(t)
+  for (const node of sim.nodes) {
+    await sim.settled(node.cluster.shutdown({ restart: true }))
+    node.kill()
+    await sim.advance('4s')
+    await node.restart()
+    await sim.advance('5s')
+  }
+  assert.deepEqual(failures, [])
+})
+
+test('reports it after 5 s if it is not back, and at once without the announcement', async (t) => {
+  const { sim, failures } = await seven(t)
+  const knownAfter = async (index: number, restart: boolean) => {
+    const { cluster, name } = sim.nodes[index]
+    await sim.settled(cluster.shutdown({ restart }))
+    return sim.until(() => failures.some((failure) => failure.name === name))
+  }
+  const announced = await knownAfter(1, true)
+  assert.ok(announced > 4_500 && announced < 6_000, `${announced} ms`)
+  await sim.advance('5s')
+  assert.ok((await knownAfter(2, false)) < 500)
+})
