@@ -116,7 +116,12 @@ export class MainThreadWatchdog {
   #onSilence(now: number): MainThreadState | undefined {
     const silentFor = now - this.#changedAt
     if (this.isStalled && silentFor > this.#after / 2) this.#steadySince = undefined
-    return !this.isStalled && silentFor >= this.#after ? this.#stall(this.#changedAt, now) : undefined
+    if (this.isStalled) return undefined
+    const stallsAt = this.#changedAt + this.#after
+    if (now >= stallsAt) return this.#stall(this.#changedAt, now)
+    // An early look moves the later ones, which must not delay the report.
+    this.#lookAt = Math.min(this.#lookAt, stallsAt)
+    return undefined
   }
 
   #onHeartbeat(now: number): MainThreadState | undefined {
