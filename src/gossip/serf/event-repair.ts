@@ -51,6 +51,8 @@ const NEWEST_EVERY = 1_000
 const NEWEST_FOR = 10_000
 /** The same in probe intervals, where these are long. */
 const NEWEST_FOR_PROBES = 10
+/** Milliseconds from an event to the next look. */
+const NEWEST_AFTER = 250
 /** Bytes of a sender beside its name. */
 const NEWEST_BYTES = 14
 /** Bytes of a ping that they may take. */
@@ -105,7 +107,7 @@ export class EventRepair implements TimedPart {
 
   /** An event was delivered or sent. Pings tell its number from the next look on. */
   onEvent(): void {
-    if (this.#newestAt === Number.POSITIVE_INFINITY) this.#newestAt = this.#context.clock.now + NEWEST_EVERY
+    this.#newestAt = Math.min(this.#newestAt, this.#context.clock.now + NEWEST_AFTER)
   }
 
   /** A message of these types: memberlist's type byte at `start`, then Serf's. */
