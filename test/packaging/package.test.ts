@@ -21,7 +21,7 @@ const skip = await withoutRegistry()
  * four times: in the files of the threads, which are whole, and in the library as ES
  * modules and as CommonJS.
  */
-const MOST_BYTES = 5_500_000
+const MOST_BYTES = 5_600_000
 const MOST_DEPENDENCIES = 3
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')

@@ -115,8 +115,8 @@ function masked(output: string): string {
   return output
     .replace(/Usage: [\s\S]*/, 'Usage')
     .replace(/\nNo agent listens at .*/, '')
-    .replace(/\d+(\.\d+)?(ms|µs|s)\b/g, 'TIME')
     .replace(/^[\w+/]{43}=$/m, 'KEY')
+    .replace(/\d+(\.\d+)?(ms|µs|s)\b/g, 'TIME')
     .split('\n')
     .map((line) => line.replace(/\S+=\S+/g, (list) => list.split(',').sort().join()).trimEnd())
     .sort()
