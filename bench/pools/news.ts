@@ -108,7 +108,9 @@ async function deaths(pool: Pool, { count, agents, tries }: NewsOrder): Promise<
   for (let i = 0; i < tries; i++) {
     const victims = [count - 1 - (i % (agents || count - 1))]
     for (const times of await pool.fail(victims)) death.push(last(times, count - 1))
-    for (const times of await pool.revive(victims, CALM)) join.push(last(times, count - 1))
+    const [times] = await pool.revive(victims, CALM)
+    // Now and then another member finds it before it joins.
+    if (times[0] >= 0) join.push(last(times, count - 1))
     await sleep(CALM)
   }
   return agents > 0 ? { agentDeath: death } : { death, join }

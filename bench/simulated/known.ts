@@ -4,6 +4,7 @@
  * milliseconds, or Infinity if it was not known to all before the limit.
  */
 
+import { MOST_TRIED } from '../../src/detector/probe/checks.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
 import type { SimulatedNode } from '../../src/simulator/index.ts'
 import { Meter, type Pool, restingPool } from './pool.ts'
@@ -92,8 +93,8 @@ export function deathsKnown(tries: Tries, deaths: number, how: 'killed' | 'silen
     const [dead, living] = [nodes.slice(0, deaths), nodes.slice(deaths)]
     const names = new Set(dead.map(({ name }) => name))
     const observers = new Set(living.map(({ name }) => name))
-    // By then each has probed all others, which takes a second for each.
-    world.run(tries.members * 1_500 + world.faults.next() * 1_000)
+    // By then each has tried the ports of all others, one a second, if the cluster is small enough.
+    world.run(Math.min(tries.members, MOST_TRIED) * 1_500 + world.faults.next() * 1_000)
     if (how === 'silent') world.split(dead, living)
     const from = world.now
     for (const node of dead) node.kill()

@@ -192,6 +192,11 @@ test('tells events soon while a cluster three times as large is merged', () => {
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: NOW }
 
+test('knows within 3 s of 24 of 30 processes that are killed at once', () => {
+  const times = deathsKnown({ ...TRIES, members: 30, repeat: 5 }, 24, 'killed')
+  assert.ok(Math.max(...times) <= 3_000, times.join())
+})
+
 test('knows within 20 s of 8 of 10 members that fall silent, nine times in ten', () => {
   const times = deathsKnown({ ...TRIES, members: 10 }, 8, 'silent')
   assert.ok(quantile(times, 0.9) <= 20_000, times.join())

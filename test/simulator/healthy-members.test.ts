@@ -4,21 +4,21 @@ import { type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 
-/** Seven members at rest, and each failure that one of them hears of. */
-async function seven(t: TestContext) {
+/** Members at rest, and each failure that one of them hears of. */
+async function atRest(t: TestContext, nodes: number) {
   const failures: { observer: string; name: string }[] = []
   const program = (cluster: Cluster) =>
     cluster.on('member-failed', ({ members }) => {
       for (const { name } of members) failures.push({ observer: cluster.localMember().name, name })
     })
-  const sim = await simulate({ nodes: 7, program })
+  const sim = await simulate({ nodes, program })
   t.after(() => sim.end())
-  await sim.advance('20s')
+  await sim.advance('30s')
   return { sim, failures }
 }
 
 test('does not believe a member that comes back from a partition and declares others dead', async (t) => {
-  const { sim, failures } = await seven(t)
+  const { sim, failures } = await atRest(t, 7)
   const [alone, ...others] = sim.nodes
   sim.partition([alone], others)
   await sim.until(() => failures.some(({ observer }) => observer === alone.name), '2m')
@@ -31,7 +31,7 @@ test('does not believe a member that comes back from a partition and declares ot
 })
 
 test('reports no failure of a member that announces its restart and is back in 4 s', async (t) => {
-  const { sim, failures } = await seven(t)
+  const { sim, failures } = await atRest(t, 7)
   for (const node of sim.nodes) {
     await sim.settled(node.cluster.shutdown({ restart: true }))
     node.kill()
@@ -43,7 +43,7 @@ test('reports no failure of a member that announces its restart and is back in 4
 })
 
 test('reports it after 5 s if it is not back, and at once without the announcement', async (t) => {
-  const { sim, failures } = await seven(t)
+  const { sim, failures } = await atRest(t, 7)
   const knownAfter = async (index: number, restart: boolean) => {
     const { cluster, name } = sim.nodes[index]
     await sim.settled(cluster.shutdown({ restart }))
@@ -53,4 +53,15 @@ test('reports it after 5 s if it is not back, and at once without the announceme
   assert.ok(announced > 4_500 && announced < 6_000, `${announced} ms`)
   await sim.advance('5s')
   assert.ok((await knownAfter(2, false)) < 500)
+})
+
+test('reports no failure when most members announce their restart together', async (t) => {
+  const { sim, failures } = await atRest(t, 20)
+  const restarting = sim.nodes.slice(4)
+  await sim.settled(Promise.all(restarting.map(({ cluster }) => cluster.shutdown({ restart: true }))))
+  for (const node of restarting) node.kill()
+  await sim.advance('4s')
+  for (const node of restarting) await node.restart()
+  await sim.advance('10s')
+  assert.deepEqual(failures, [])
 })

@@ -4,6 +4,7 @@
  *
  *     ping, and a ping over TCP --> ack ----------------------------------------> alive
  *        |--> the connection is refused --> more pings, also by helpers: no ack --> refused
+ *        |--> the connection breaks ------> dialled again: a process that just ends accepts, and resets
  *        '--> nothing comes -------------> more pings, also by helpers: no ack --> silent
  *
  * The system refuses connections to a process that has ended. Firewalls and proxies refuse them for
@@ -27,7 +28,7 @@ const MOST_CHECKS = 64
 const MOST_WAITING = 1_024
 
 /** In larger clusters only the ports of watched members are tried. */
-const MOST_TRIED = 64
+export const MOST_TRIED = 64
 /** A port may not answer in time while a cluster forms, so it is tried again with later probes. */
 const MOST_TRIES = 5
 
@@ -62,6 +63,7 @@ interface Check {
   tcpPing: TcpPing | undefined
   /** Number of the ping over TCP; 0 if there is none. */
   tcpNumber: number
+  dialledAt: number
   isRefused: boolean
   /** The result is sent, and only the answer over TCP is awaited. */
   isAlive: boolean
@@ -81,8 +83,8 @@ export class Checks implements TimedPart {
   /** By row. */
   readonly #running = new Map<number, Check>()
   readonly #waiting = new Map<number, number>()
-  /** Members whose port has accepted a connection of this node: instances by row. */
-  readonly #accepting = new Map<number, number>()
+  /** Members whose port has accepted a connection of this node, by row. */
+  readonly #accepting = new Map<number, { readonly instance: number; readonly isWatched: boolean }>()
   /** When a check was last answered. */
   #answeredAt = Number.NEGATIVE_INFINITY
   /** How often the ports of members were tried for this, by row. */
@@ -129,7 +131,7 @@ export class Checks implements TimedPart {
     if (check?.tcpPing === undefined) return
     check.tcpPing.onData(bytes)
     if (!check.tcpPing.isAnswered) return
-    this.onAccepted(check.peer)
+    this.onAccepted(check.peer, check.tcpPing)
     if (!check.isAlive) this.#conclude(check, 'alive')
     this.#end(check.peer.row)
   }
@@ -142,15 +144,15 @@ export class Checks implements TimedPart {
     if (!isRefused || !this.hasAccepted(check.peer)) return
     const { clock, settings } = this.#context
     check.isRefused = true
-    const roundTrips = ROUND_TRIPS * (clock.now - check.startedAt)
+    const roundTrips = ROUND_TRIPS * (clock.now - check.dialledAt)
     check.endsAt = clock.now + roundTrips + AFTER_REFUSAL * settings.probeTimeout * this.#patience
     // Helpers are asked at once.
     this.#ping(check)
   }
 
   /** The port of this peer has accepted a connection, and the peer has answered on it. */
-  onAccepted({ row, instance }: Peer): void {
-    this.#accepting.set(row, instance)
+  onAccepted({ row, instance }: Peer, { isWatched }: TcpPing): void {
+    this.#accepting.set(row, { instance, isWatched })
   }
 
   /**
@@ -162,12 +164,12 @@ export class Checks implements TimedPart {
     const tried = this.#tried.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MOST_TRIES
     if (isEnough || this.#context.probeList.peers > MOST_TRIED) return
-    if (this.#accepting.get(row) !== instance && !this.#running.has(row)) this.#begin(peer, 'port')
+    if (!this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
   }
 
   /** Whether a refusal by the port of this peer means something. */
   hasAccepted({ row, instance }: Peer): boolean {
-    return this.#accepting.get(row) === instance
+    return this.#accepting.get(row)?.instance === instance
   }
 
   /** The peer has left or was declared dead. */
@@ -205,6 +207,7 @@ export class Checks implements TimedPart {
       pings: [],
       tcpPing: undefined,
       tcpNumber: 0,
+      dialledAt: clock.now,
       isRefused: false,
       isAlive: what === 'port',
       pause,
@@ -218,10 +221,15 @@ export class Checks implements TimedPart {
     const tried = this.#tried.get(row)
     this.#tried.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
     if (what === 'life') check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
-    if (!this.#mayPingOverTcp(peer)) return
+    if (this.#mayPingOverTcp(peer)) this.#dial(check)
+  }
+
+  #dial(check: Check): void {
+    const { pings, clock } = this.#context
+    check.dialledAt = clock.now
     check.tcpNumber = pings.expectAck({ onAck: () => this.#onAck(check) })
     check.pings.push(check.tcpNumber)
-    check.tcpPing = new TcpPing(this.#context, check.tcpNumber, peer)
+    check.tcpPing = new TcpPing(this.#context, check.tcpNumber, check.peer)
   }
 
   /** Pings again, and asks helpers to do so too. */
@@ -232,6 +240,7 @@ export class Checks implements TimedPart {
     check.pause *= 2
     const seqNo = pings.send(peer, { onAck: () => this.#onAck(check) })
     check.pings.push(seqNo)
+    if (check.tcpPing?.hasFailed && !check.isRefused && this.hasAccepted(peer)) this.#dial(check)
     if (!isUnicast(peer.ip)) return
     for (const { ip, port } of probeList.randomAlive(settings.indirectChecks, peer.row))
       packetSender.sendWithBroadcasts(self.indirectPing(seqNo, peer, 'ack'), ip, port)
@@ -273,7 +282,8 @@ export class Checks implements TimedPart {
     check.pingAt = Number.POSITIVE_INFINITY
     check.endsAt = clock.now + IN_SILENCE * settings.probeTimeout
     const took = clock.now - check.startedAt
-    environment.gossip.send({ type: 'checked', row, instance, incarnation, result, took })
+    const isWatched = this.hasAccepted(check.peer) && this.#accepting.get(row)?.isWatched === true
+    environment.gossip.send({ type: 'checked', row, instance, incarnation, result, took, isWatched })
   }
 
   #end(row: number): void {

@@ -42,6 +42,8 @@ export class TcpPing {
   readonly #seqNo: number
   readonly #streamReader: StreamReader
   #state: 'open' | 'answered' | 'failed' = 'open'
+  /** The peer has answered that it has itself watched. */
+  isWatched = false
 
   /** Sends a ping with this number. */
   constructor(context: DetectorContext, seqNo: number, { name, ip, port }: PingTarget) {
@@ -58,14 +60,19 @@ export class TcpPing {
     return this.#state === 'answered'
   }
 
+  get hasFailed(): boolean {
+    return this.#state === 'failed'
+  }
+
   /** All bytes of the answer so far. */
   onData(bytes: Uint8Array): void {
     if (this.#state !== 'open') return
     this.#streamReader.push(bytes.subarray(this.#streamReader.received))
     const step = this.#step()
     if (step.kind === 'more') return
-    const isAck = step.kind === 'ack' && readAck(step.bytes, step.start, step.end)?.seqNo === this.#seqNo
-    this.#finish(isAck ? 'answered' : 'failed')
+    const ack = step.kind === 'ack' ? readAck(step.bytes, step.start, step.end) : undefined
+    this.isWatched = ack?.watch === true
+    this.#finish(ack?.seqNo === this.#seqNo ? 'answered' : 'failed')
   }
 
   /** Closes the connection. Also called when it has failed, or when the probe is over. */

@@ -5,11 +5,13 @@
  *     the member was watched here, and its connection has ended; no ack comes since; and another watcher says the same      --> dead at once
  *     the same, but only somebody who has not watched it suspects it                                                        --> dead after 2 s
  *     nobody watches it, as a Serf agent; its port refuses connections, no ack comes, and another member suspects it too     --> dead after 3 s
+ *     the same for one that is no agent, while many fail together: its watchers are gone too                                 --> dead after 2 s
  *     its connection is open here, or two processes have its name                                                            --> never early
  *
  * In a cluster of two or three nobody else has to suspect it. A Serf agent that is restarted in
  * place comes back within those 3 s. The option `restartGrace` gives all members such a time, and
- * a member that announces its restart has 5 s.
+ * a member that announces its restart has 5 s. Others may restart with it and tell only watchers
+ * that restart too, so for that time only the end of a connection counts.
  *
  *     stream ends, or a suspicion comes --> check (detector) --> alive: forgotten
  *                                             ^          '-----> refused, silent: suspected, and the other watchers are told --> judged
@@ -27,13 +29,14 @@ import type { WatchedStreams } from '../push-pull/watched-streams.ts'
 import { followers, WATCHERS, type WatchEnd } from '../watch-ring.ts'
 import type { Watchers } from '../watchers.ts'
 import type { Announcer } from './announcer.ts'
+import { MassFailure } from './mass-failure.ts'
 import type { Membership } from './membership.ts'
 import type { NameConflicts } from './name-conflicts.ts'
 import { isActive, NODE_STATE } from './protocol-rules.ts'
 
 /**
  * Milliseconds for which a member must refuse or be silent if only one watcher says that its
- * connection has ended.
+ * connection has ended, or if its watchers have ended with it.
  */
 const ONE_WATCHER = 2_000
 /** The same if nobody watches it. */
@@ -58,17 +61,6 @@ const WARD_AGAIN = 5_000
  * be dead too.
  */
 const SPARES = 3
-/** If two processes end within this time, more may have ended with them, and all are checked. */
-const TOGETHER = 5_000
-/**
- * Milliseconds until all may be checked again. They double each time that all answer, since a
- * network that loses much gives such signs all the time.
- */
-const NEXT_ROUND = { first: 1_000, last: 60_000 }
-/** From so many on they are accused by members that do not watch them. */
-const MANY = 3
-/** So many are checked. */
-const MOST_AT_ONCE = 64
 /**
  * A member accuses another one by itself only if a third one has answered it within this time.
  * Otherwise the fault may be here.
@@ -94,6 +86,8 @@ interface Case {
   /** Milliseconds that the member has to be back. */
   grace: number
   isRefused: boolean
+  /** It has said that it has itself watched, so it is no Serf agent. */
+  isWatched: boolean
   /** The application has asked whether the member lives. */
   isAsked: boolean
   /**
@@ -115,11 +109,10 @@ export class EarlyDeaths implements TimedPart {
   readonly #cases = new Map<number, Case>()
   /** When a check was last answered. */
   #heardAt = Number.NEGATIVE_INFINITY
-  /** The last sign that a process has ended. */
-  #failed = { row: -1, at: Number.NEGATIVE_INFINITY }
+  /** When a member last announced its restart. */
+  #restartAt = Number.NEGATIVE_INFINITY
+  readonly #massFailure: MassFailure
   readonly #checkedWards = new Throttle<string>(WARD_AGAIN, MOST_CASES)
-  #nextRoundAt = Number.NEGATIVE_INFINITY
-  #pause = NEXT_ROUND.first
 
   constructor(
     context: GossipContext,
@@ -135,6 +128,7 @@ export class EarlyDeaths implements TimedPart {
     this.#streams = streams
     this.#watchers = watchers
     this.#conflicts = conflicts
+    this.#massFailure = new MassFailure(context, (row) => this.check(row))
   }
 
   get wakeAt(): number {
@@ -163,9 +157,12 @@ export class EarlyDeaths implements TimedPart {
     const found = this.#open(row)
     if (found === undefined) return
     found.endedAt = clock.now
-    if (end === 'restart') found.grace = Math.max(found.grace, RESTART)
+    if (end === 'restart') {
+      found.grace = Math.max(found.grace, RESTART)
+      this.#restartAt = clock.now
+    }
     this.#check(row, found)
-    this.#checkOthers(row)
+    this.#massFailure.onSign(row)
   }
 
   /** `from` suspects a member, perhaps because the connection by which it watched it has ended. */
@@ -185,7 +182,7 @@ export class EarlyDeaths implements TimedPart {
   }
 
   /** The detector has checked a member. */
-  onChecked({ row, instance, incarnation, result, took }: Checked): void {
+  onChecked({ row, instance, incarnation, result, took, isWatched }: Checked): void {
     const { clock, members } = this.#context
     if (result === 'alive') {
       this.#heardAt = clock.now
@@ -199,12 +196,13 @@ export class EarlyDeaths implements TimedPart {
     // Silence alone is left to the regular probes and to the usual timeouts.
     if (result === 'silent' && found.endedAt === undefined && !found.isAsked) return this.forget(row)
     if (found.failingSince === undefined) {
-      this.#pause = NEXT_ROUND.first
-      this.#nextRoundAt = Math.min(this.#nextRoundAt, clock.now + this.#pause)
       found.failingSince = clock.now - took
+      this.#massFailure.onNewFailure()
     }
+    this.#massFailure.onFailing(this.#failing)
+    found.isWatched = isWatched
     found.isRefused = result === 'refused'
-    this.#checkOthers(row)
+    this.#massFailure.onSign(row)
     this.#planCheck(found, took)
     if (!this.#mayAccuse(row, found)) return
     this.#membership.probeFailed(row, instance, incarnation)
@@ -264,6 +262,7 @@ export class EarlyDeaths implements TimedPart {
       failingSince: undefined,
       grace: settings.restartGrace,
       isRefused: false,
+      isWatched: false,
       isAsked: false,
       watchers: new Set(),
       others: new Set(),
@@ -300,7 +299,7 @@ export class EarlyDeaths implements TimedPart {
 
   #judge(row: number, found: Case): void {
     const { members, clock, self } = this.#context
-    const { failingSince, endedAt, watchers, others, isRefused, grace } = found
+    const { failingSince, endedAt, watchers, others, isRefused, isWatched, grace } = found
     if (failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
     if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return this.forget(row)
     if (this.#conflicts.isContested(row)) return this.forget(row)
@@ -314,7 +313,8 @@ export class EarlyDeaths implements TimedPart {
       if (isSmall || others.size > 0) this.#declare(row, SIGN.connection, [...others][0] ?? '')
       return
     }
-    if (!isRefused || failingFor < Math.max(NO_WATCHER, grace)) return
+    const patience = isWatched && this.#massFailure.isUnderWay ? ONE_WATCHER : NO_WATCHER
+    if (!isRefused || failingFor < Math.max(patience, grace) || this.#isRestartUnderWay) return
     const witness = [...watchers, ...others][0]
     if (witness === undefined && !isSmall) return
     if (this.#isUnwatched(row)) this.#declare(row, SIGN.refusal, witness ?? '')
@@ -327,7 +327,7 @@ export class EarlyDeaths implements TimedPart {
   #isUnwatched(row: number): boolean {
     const ward = this.#watchers.wards.get(row)
     if (ward === undefined) return false
-    return this.#context.clock.now - ward.since >= CONNECTED || this.#failing >= MANY
+    return this.#context.clock.now - ward.since >= CONNECTED || this.#massFailure.isUnderWay
   }
 
   #declare(row: number, sign: number, witness: string): void {
@@ -347,33 +347,18 @@ export class EarlyDeaths implements TimedPart {
     if (endedAt !== undefined) return true
     const isHeard = clock.now - this.#heardAt <= HEARD
     if (!isHeard && watchers.size + others.size === 0) return false
-    return isAsked || this.#watchers.wards.has(row) || this.#failing >= MANY
+    if (isAsked) return true
+    return !this.#isRestartUnderWay && (this.#watchers.wards.has(row) || this.#massFailure.isUnderWay)
+  }
+
+  get #isRestartUnderWay(): boolean {
+    return this.#context.clock.now - this.#restartAt < RESTART
   }
 
   get #failing(): number {
     let failing = 0
     for (const { failingSince } of this.#cases.values()) if (failingSince !== undefined) failing += 1
     return failing
-  }
-
-  /**
-   * Members on one host, or in one rack, end together. Regular probes would find one of
-   * them a second.
-   */
-  #checkOthers(row: number): void {
-    const { clock, members, random, self } = this.#context
-    const before = this.#failed
-    const isTogether = before.row !== row && clock.now - before.at <= TOGETHER
-    this.#failed = { row, at: clock.now }
-    if (!isTogether || clock.now < this.#nextRoundAt) return
-    this.#nextRoundAt = clock.now + this.#pause
-    this.#pause = Math.min(NEXT_ROUND.last, 2 * this.#pause)
-    const { size } = members.list
-    const first = random.below(size)
-    for (let i = 0; i < Math.min(size, MOST_AT_ONCE); i++) {
-      const other = members.list.at((first + i) % size)
-      if (other !== self.row && members.state[other] === NODE_STATE.alive) this.check(other)
-    }
   }
 
   #tellWatchers(row: number, sign: number): void {

@@ -209,7 +209,10 @@ export class LoneGossip {
     for (const mail of mails) {
       if (mail.type !== 'check') continue
       const incarnation = this.gossip.context.members.incarnation.get(mail.row)
-      this.gossip.receive({ ...mail, type: 'checked', incarnation, result, took: 0 }, this.now)
+      this.gossip.receive(
+        { ...mail, type: 'checked', incarnation, result, took: 0, isWatched: false },
+        this.now,
+      )
     }
   }
 

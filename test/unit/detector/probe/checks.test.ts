@@ -24,9 +24,9 @@ function check(lone: LoneDetector): void {
   lone.mail({ type: 'check', row: 1, instance: 1 })
 }
 
-function answerOverTcp(lone: LoneDetector): void {
+function answerOverTcp(lone: LoneDetector, isWatched = false): void {
   const seqNo = lone.dialled.at(-1)?.seqNo ?? 0
-  lone.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null) })
+  lone.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null, isWatched) })
 }
 
 function refuse(lone: LoneDetector): void {
@@ -61,6 +61,29 @@ test('finds a member gone soon after its port has refused, if no ack comes', () 
   const sent = one.sent()
   assert.ok(sent.filter(({ type }) => type === MESSAGE.ping).length >= 3, 'one ping may be lost')
   assert.ok(sent.filter(({ type }) => type === MESSAGE.indirectPing).length >= 3, 'helpers are asked')
+})
+
+test('dials again if the connection breaks, as it does while a process ends', () => {
+  const one = lone()
+  check(one)
+  one.mail({ type: 'ping-stream-failed', seqNo: one.dialled.at(-1)?.seqNo ?? 0, isRefused: false })
+  one.advance(60)
+  refuse(one)
+  one.advance(250)
+  assert.deepEqual(results(one), ['1 refused'])
+})
+
+test('says whether the member has said over TCP that it is watched', () => {
+  const one = lone()
+  const said = () => one.toGossip.flatMap((mail) => (mail.type === 'checked' ? [mail.isWatched] : [])).at(-1)
+  for (const isWatched of [true, false]) {
+    check(one)
+    answerOverTcp(one, isWatched)
+    check(one)
+    refuse(one)
+    one.advance(250)
+    assert.equal(said(), isWatched)
+  }
 })
 
 test('takes an ack of a helper after a refusal, since firewalls refuse for living members', () => {

@@ -15,7 +15,10 @@ function withPeer(): LoneGossip {
 const probe = (lone: LoneGossip, name = 'peer') => lone.command({ type: 'probe', name })
 
 function answer(lone: LoneGossip, result: CheckResult): void {
-  lone.gossip.receive({ type: 'checked', row: 1, instance: 1, incarnation: 5, result, took: 1 }, lone.now)
+  lone.gossip.receive(
+    { type: 'checked', row: 1, instance: 1, incarnation: 5, result, took: 1, isWatched: false },
+    lone.now,
+  )
 }
 
 function value(lone: LoneGossip, id: number): unknown {

@@ -38,13 +38,13 @@ function end(lone: LoneGossip, stream = 1): void {
 }
 
 /** Answers the checks for so long, each after 200 ms. */
-function answerFor(lone: LoneGossip, milliseconds: number, result: CheckResult): void {
+function answerFor(lone: LoneGossip, milliseconds: number, result: CheckResult, isWatched = false): void {
   for (const until = lone.now + milliseconds; lone.now < until; lone.advance(10)) {
     const checks = lone.toDetector.splice(0).filter((mail) => mail.type === 'check' && mail.row === ROW)
     if (checks.length === 0) continue
     lone.advance(200)
     const checked = { type: 'checked', row: ROW, instance: 1, incarnation: 5, result, took: 200 } as const
-    lone.gossip.receive(checked, lone.now)
+    lone.gossip.receive({ ...checked, isWatched }, lone.now)
   }
 }
 
@@ -129,6 +129,36 @@ test('leaves a new member to its suspicion, since it may not have connected yet'
   assert.ok(!hasFailed(lone))
 })
 
+/** Three other members refuse connections, and then answer again. */
+function manyFail(lone: LoneGossip): void {
+  const checked = { type: 'checked', instance: 1, incarnation: 1, took: 200, isWatched: true } as const
+  for (const result of ['refused', 'alive'] as const)
+    for (const row of [2, 3, 4]) lone.gossip.receive({ ...checked, row, result }, lone.now)
+}
+
+test('gives a member that has lost its watchers two seconds when many fail, and an agent three', () => {
+  for (const [isWatched, patience] of [
+    [true, 2_000],
+    [false, 3_000],
+  ] as const) {
+    const lone = cluster()
+    manyFail(lone)
+    lone.receive(suspect('peer', 5, 'a'))
+    answerFor(lone, patience - 200, 'refused', isWatched)
+    assert.ok(!hasFailed(lone))
+    answerFor(lone, 500, 'refused', isWatched)
+    assert.ok(hasFailed(lone))
+  }
+})
+
+test('gives a member that fails alone three seconds, since others may hold its connections', () => {
+  const lone = cluster()
+  lone.advance(15_000)
+  lone.receive(suspect('peer', 5, 'a'))
+  answerFor(lone, 2_800, 'refused', true)
+  assert.ok(!hasFailed(lone))
+})
+
 test('lets it go if it is back after two', () => {
   const lone = cluster()
   lone.receive(suspect('peer', 5, 'a'))
@@ -171,7 +201,7 @@ test('accuses nobody while no member answers', () => {
   const lone = cluster()
   lone.toDetector.length = 0
   const checked = { type: 'checked', instance: 1, incarnation: 5, result: 'silent', took: 2_000 } as const
-  for (const row of [1, 2, 3]) lone.gossip.receive({ ...checked, row }, lone.now)
+  for (const row of [1, 2, 3]) lone.gossip.receive({ ...checked, row, isWatched: false }, lone.now)
   lone.advance(300)
   assert.equal(lone.stats()['folkmoot.suspicions'] ?? lone.stats().suspicions, 0)
 })
