@@ -8,6 +8,8 @@
  *     memberlist    tick 1    tick 2       tick 3
  *     here          at once   within 5 ms  tick 3
  *
+ * Clusters of a hundred and more have further early rounds, since six sends miss one member in 400.
+ *
  * A message is young while it has a round that needs no tick. The detector may lend older messages
  * only, or a young one would wait for a ping.
  */
@@ -52,6 +54,11 @@ export const ANY: Choice = { addedBy: () => ALWAYS, receivers: 1 }
 
 /** One send in so many waits for a tick. */
 const LATE_SHARE = 4
+/**
+ * Early sends beyond the natural logarithm of the number of members. With two, all are reached
+ * seven times in eight. A member that is left out waits for a tick.
+ */
+const SURPLUS = 2
 
 export type SendSettings = Pick<Numbers, 'gossipInterval' | 'gossipNodes' | 'extraGossipRounds'>
 
@@ -105,9 +112,10 @@ export class SendTimes {
     // Two rounds, unless a single one has room for as many sends.
     const [inOne, inTwo] = [Math.min(atTick, most), Math.min(atTick, most >> 1)]
     if (inOne <= 0) return NONE
-    return 2 * inTwo > inOne
-      ? { receivers: inTwo, youngUntil: inTwo + 1 }
-      : { receivers: inOne, youngUntil: 1 }
+    if (2 * inTwo <= inOne) return { receivers: inOne, youngUntil: 1 }
+    const needed = Math.ceil((Math.log(others) + SURPLUS) / inTwo)
+    const rounds = Math.max(2, Math.min(needed, Math.floor(most / inTwo)))
+    return { receivers: inTwo, youngUntil: (rounds - 1) * inTwo + 1 }
   }
 
   #choiceAtTick({ youngUntil }: Early, others: number): Choice {

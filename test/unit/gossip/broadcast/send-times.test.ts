@@ -20,12 +20,18 @@ test('gives most sends to rounds that need no tick, and keeps a quarter for tick
   ])
 })
 
+test('has more early rounds in larger clusters, so that hardly a member waits for a tick', () => {
+  const sendTimes = new SendTimes(LAN, clock)
+  const early = (limit: number, others: number) => sendTimes.early(limit, others).youngUntil + 2
+  assert.deepEqual([early(8, 98), early(12, 200), early(16, 1_000), early(20, 10_000)], [6, 9, 9, 12])
+})
+
 test('uses as many early sends as fit into equal rounds, whatever the profile', () => {
   for (const gossipNodes of [1, 2, 3, 4, 7])
     for (const others of [1, 2, 3, 9, 50])
       for (let limit = 2; limit <= 40; limit++) {
         const { receivers, youngUntil } = new SendTimes({ ...LAN, gossipNodes }, clock).early(limit, others)
-        const sends = youngUntil > 1 ? 2 * receivers : receivers
+        const sends = Math.ceil(youngUntil / receivers) * receivers
         const most = limit - Math.ceil(limit / 4)
         const where = `${gossipNodes} of ${others} with ${limit} sends`
         assert.ok(receivers >= 1 && receivers <= Math.min(gossipNodes, others) && sends <= most, where)

@@ -69,6 +69,23 @@ test('declares a member dead when its connections to two watchers have ended', (
   assert.match(JSON.stringify(lone.replies.get(id)), /"its connections to self and a ended"/)
 })
 
+test('passes such a death on before other news in a cluster that is too large to tell each', () => {
+  const firstBytes = (members: number) => {
+    const lone = cluster(
+      {},
+      Array.from({ length: members }, (_, i) => `m${i}`),
+    )
+    lone.advance(10_000)
+    hold(lone)
+    end(lone)
+    answerFor(lone, 230, 'refused')
+    watcherSays(lone, 'm0')
+    assert.ok(hasFailed(lone))
+    return lone.gossip.context.broadcasts.membership.bytesSentLess(Number.POSITIVE_INFINITY, 'first')
+  }
+  assert.deepEqual([firstBytes(20) > 0, firstBytes(40) > 0], [false, true])
+})
+
 test('forgets the end of a connection when the member answers', () => {
   const lone = cluster()
   hold(lone)
