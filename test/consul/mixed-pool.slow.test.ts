@@ -95,5 +95,7 @@ describe('joining a pool of Consul', { concurrency: true, skip: without('consul'
       await server.isReady()
     }
     assert.deepEqual(failed, [])
+    assert.match(server.server.output, /EventMemberJoin: web-1/)
+    assert.doesNotMatch(server.server.output, /EventMemberFailed|conflict/i)
   })
 })

@@ -42,6 +42,7 @@ test('reports no failure of an agent that is restarted in place', { skip: withou
     await agent.join([judge.address])
     for (const member of members) await listed(member, 'restarted', 'alive')
     await sleep(i === 0 ? UNWATCHED : AWAY)
+    assert.deepEqual([await agent.failures(), agent.conflicts], [[], []])
     if (i === RESTARTS) break
     await agent.kill()
     await sleep(AWAY)
