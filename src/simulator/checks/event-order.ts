@@ -2,6 +2,9 @@
  * The promise about user events: each member has those of each sender once, in the order in which
  * they were sent, or knows how many are lost. An application gets its own events at once and in
  * order, so its list is what the lists of the others are compared with.
+ *
+ * The order is that of one process. An event of an earlier one can lie behind a partition, and
+ * neither the new process nor the receiver knows of it.
  */
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
@@ -9,6 +12,8 @@ import type { SimulatedNode } from '../node/node.ts'
 interface Sent {
   readonly place: number
   readonly lamportTime: number
+  /** How often its sender had started. */
+  readonly start: number
 }
 
 /** The user events of one sender, as the application of one process has got them. */
@@ -24,7 +29,11 @@ export class EventOrderChecks {
   /** All nodes by their names. Two nodes with one name have no common order. */
   readonly #nodes = new Map<string, Set<SimulatedNode>>()
 
+  /** How often each node has started. */
+  readonly #starts = new WeakMap<SimulatedNode, number>()
+
   onStart(node: SimulatedNode): void {
+    this.#starts.set(node, (this.#starts.get(node) ?? 0) + 1)
     this.#heard.set(node, new Map())
     const same = this.#nodes.get(node.name)
     if (same === undefined) this.#nodes.set(node.name, new Set([node]))
@@ -38,8 +47,8 @@ export class EventOrderChecks {
     if (source === observer) {
       const sent = this.#sent.get(source) ?? new Map<string, Sent>()
       this.#sent.set(source, sent)
-      if (!sent.has(event))
-        sent.set(event, { place: sent.size, lamportTime: Number(detail.split(' ', 1)[0]) })
+      const [lamportTime, start] = [Number(detail.split(' ', 1)[0]), this.#starts.get(node) ?? 0]
+      if (!sent.has(event)) sent.set(event, { place: sent.size, lamportTime, start })
     }
     this.#heardBy(node, source).events.push(event)
   }
@@ -66,15 +75,19 @@ export class EventOrderChecks {
     const sent = this.#sent.get(source) ?? new Map<string, Sent>()
     const counted = events.flatMap((event) => {
       const one = sent.get(event)
-      return one === undefined || one.lamportTime < since ? [] : [one.place]
+      return one === undefined || one.lamportTime < since ? [] : [one]
     })
-    const early = counted.findIndex((place, i) => i > 0 && place < counted[i - 1])
-    if (early > 0) return `event ${counted[early]} came after ${counted[early - 1]}`
+    const newest = new Map<number, number>()
+    for (const { place, start } of counted) {
+      const before = newest.get(start) ?? place
+      if (place < before) return `event ${place} came after ${before}`
+      newest.set(start, place)
+    }
     if (events.length + lost > sentEvents)
       return `${events.length} events and ${lost} lost ones of ${sentEvents}`
     const had = new Set(counted)
     const missing = [...sent.values()].filter(
-      ({ place, lamportTime }) => place > counted[0] && lamportTime >= since && !had.has(place),
+      (one) => one.place > counted[0]?.place && one.lamportTime >= since && !had.has(one),
     )
     return missing.length <= lost ? '' : `${missing.length} are missing, and ${lost} are known to be lost`
   }
