@@ -77,7 +77,7 @@ func print(event serf.Event) {
 	}
 }
 
-// Microseconds until the last member has answered.
+// Microseconds until the last member has answered; 0 if gossip has missed one.
 func ask(member *serf.Serf, name string) (int64, error) {
 	from := time.Now()
 	response, err := member.Query(name, nil, nil)
@@ -86,7 +86,7 @@ func ask(member *serf.Serf, name string) (int64, error) {
 	}
 	for waiting := len(member.Members()); waiting > 0; waiting-- {
 		if _, isAnswer := <-response.ResponseCh(); !isAnswer {
-			return 0, fmt.Errorf("%d members have not answered", waiting)
+			return 0, nil
 		}
 	}
 	return time.Since(from).Microseconds(), nil

@@ -108,7 +108,7 @@ export class SerfLibraryProcess implements EmbeddedMember {
 
   /** Asks all members. Resolves with the milliseconds until the last answer. */
   async query(name: string): Promise<number> {
-    return (await this.#ask(`query ${name}`)) / 1_000
+    return (await this.#ask(`query ${name}`)) / 1_000 || Number.POSITIVE_INFINITY
   }
 
   kill(): Promise<void> {

@@ -28,6 +28,8 @@ const QUICK = { count: 5, small: 4, tries: 2, deaths: 1, agents: 1, settle: 1_00
 const START = 400
 /** Most members are killed once for so many single deaths. Serf needs minutes for it. */
 const DEATHS_PER_MASS = 15
+/** The same for members that fall silent. */
+const DEATHS_PER_SILENCE = 3
 
 /** With the aims in milliseconds. */
 const ROWS: readonly (readonly [Known, string, number])[] = [
@@ -115,7 +117,15 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
     of.map((kind): NewsOrder => ({ ...scope, trial, kind, agents: 0, ...more }))
   const measure = async (order: NewsOrder) => {
     log(`news: ${order.trial}, ${order.count} of ${order.kind}`)
-    found.push({ ...(await news(order)), kind: order.kind, agents: order.agents })
+    try {
+      const result = await news(order)
+      log(`news: ${order.kind}: ${JSON.stringify(result)}`)
+      found.push({ ...result, kind: order.kind, agents: order.agents })
+    } catch (error) {
+      // The other trials are still worth their half hour. The cells of this one stay empty.
+      log(`news: ${order.kind} failed: ${error}`)
+      process.exitCode = 1
+    }
   }
   const inTurn = async (all: readonly NewsOrder[]) => {
     for (const order of all) await measure(order)
@@ -125,27 +135,31 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
     hasNamespaces()
       ? Promise.all(all.map((order, i) => sleep(i * START * order.count).then(() => measure(order))))
       : inTurn(all)
-  const repeated = (times: number) => Array.from({ length: times }, () => kinds).flat()
+  const repeated = (of: readonly MemberKind[], deathsForEach: number) =>
+    Array.from({ length: Math.ceil(deaths / deathsForEach) }, () => of).flat()
 
   const small = { count: scope.small, settle: scope.settle / 4, load: scope.load / 2 }
+  const [current, ...others] = kinds
   await inTurn([
-    ...orders('messages', kinds),
+    ...orders('messages', ours),
     ...orders('bursts', kinds, small),
     ...orders('bursts', mixed, { ...small, agents: scope.small / 2 }),
-    ...orders('deaths', ['Folkmoot'], { tries: deaths }),
+    ...orders('deaths', [current], { tries: deaths }),
   ])
   await sideBySide([
-    ...orders('deaths', kinds.slice(1), { tries: deaths }),
+    ...orders('deaths', others, { tries: deaths }),
     ...orders('deaths', mixed, { tries: deaths, agents: scope.agents }),
+    ...orders('messages', kinds.slice(ours.length)),
   ])
   if (size === 'full') {
-    await sideBySide(orders('mostKilled', repeated(Math.ceil(deaths / DEATHS_PER_MASS))))
-    await sideBySide(orders('silence', repeated(deaths), small))
+    await inTurn(orders('mostKilled', repeated([current], DEATHS_PER_MASS)))
+    await sideBySide(orders('mostKilled', repeated(others, DEATHS_PER_MASS)))
+    await sideBySide(orders('silence', repeated(kinds, DEATHS_PER_SILENCE), small))
   }
   return {
     name: 'news',
     title: 'How soon all know',
-    method: `${scope.count} processes with the settings of the LAN profile. Members take turns to send events and queries, to change their tags, and to be killed with kill -9 and join again. Silent members are stopped by SIGSTOP. Clusters whose deaths take seconds run side by side.`,
+    method: `${scope.count} processes with the settings of the LAN profile. Members take turns to send events and queries, to change their tags, and to be killed with kill -9 and join again. Silent members are stopped by SIGSTOP. Clusters of Serf, and those whose deaths take seconds, run side by side.`,
     tables: tables(found, kinds),
     plots: [],
     aims: aims(found),
