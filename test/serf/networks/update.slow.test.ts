@@ -142,3 +142,16 @@ test('lets all versions and Serf hear the same', {
     assert.ok(agent.isRunning, agent.name)
   }
 })
+
+test('gives released members an ack over TCP that they accept', { skip }, async (t) => {
+  const network = new VirtualNetwork(t)
+  const [seed, ...places] = [network.add(), network.add(), network.add()]
+  network.drop({ protocol: 'udp' })
+  const start = (name: string, program: Program, { ip, namespace }: Place, ...flags: string[]) =>
+    SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
+  await start('new', 'folkmoot', seed)
+  for (const [i, release] of (['first', 'last'] as const).entries()) {
+    const agent = await start(release, programOf(release), places[i], `-retry-join=${seed.ip}`)
+    await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
+  }
+})
