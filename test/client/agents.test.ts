@@ -2,16 +2,17 @@
  * `folkmoot/client` with real agents, of Serf and of this package: everything that Serf's own
  * client for Go can do.
  */
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { AgentRefused, type Client, type ClientOptions, connect } from 'folkmoot/client'
 import { ownerOf } from '../../src/cluster/members/owner.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const TOKEN = 'open-sesame'
@@ -26,8 +27,7 @@ async function clientOf(t: TestContext, agent: SerfAgent, options?: ClientOption
 
 /** The config file of an agent that asks for the token. */
 function configWithToken(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-client-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t, 'folkmoot-client-')
   const file = join(folder, 'agent.json')
   writeFileSync(file, JSON.stringify({ rpc_auth: TOKEN }))
   writeFileSync(join(folder, 'token'), `${TOKEN}\n`)

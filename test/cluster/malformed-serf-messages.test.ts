@@ -4,9 +4,9 @@
  * expressions, and names with line feeds. All are counted or dropped. The member, its cluster
  * and its clocks stay as before.
  */
+
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,6 +17,7 @@ import type { QueryFields } from '../../src/wire/messages/queries.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../src/wire/messages/query-filters.ts'
 import { queryMessage } from '../helpers/actors/dispatch-alone.ts'
 import { leaveIntent, userEvent, utf8 } from '../helpers/actors/gossip-alone.ts'
+import { folderOf } from '../helpers/local.ts'
 import { assertAnswersPing, listener, until } from '../helpers/malformed-input.ts'
 
 /** The number of names in each flood. */
@@ -40,8 +41,7 @@ interface Fixture {
 }
 
 async function startFixture(t: TestContext): Promise<Fixture> {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t)
   const snapshotPath = join(folder, 'snapshot')
   // A prune takes effect after the sum of these two.
   const times = { broadcastTimeout: 800, leavePropagateDelay: 200 }

@@ -3,14 +3,15 @@
  * then shows exactly these. Where Serf puts a name into the name of a metric, here it is a label,
  * and the number of its values is bounded.
  */
+
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, type Metric } from '../../src/index.ts'
 import { LoneGossip } from '../helpers/actors/gossip-alone.ts'
+import { folderOf } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 
 /** The metrics of Serf. Its samples and timers are histograms here. */
@@ -43,8 +44,7 @@ const SAMPLED = ['serf.queue.Event', 'serf.queue.Intent', 'serf.queue.Query']
 const RARE = ['serf.coordinate.rejected', 'serf.coordinate.zero-rtt']
 
 test("shows exactly Serf's metrics under Serf's names", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t)
   const options = {
     profile: 'local',
     threads: 'none',

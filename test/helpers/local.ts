@@ -11,9 +11,26 @@ export function addressOf(cluster: Cluster): string {
   return `${address}:${port}`
 }
 
-/** A folder that is removed after the test. */
-export function folderOf(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+const leftovers: string[] = []
+
+/**
+ * A folder that is removed after the test. Members that are ended later may write to it meanwhile.
+ * An error here would skip the hooks that end them, so the folder is tried again at the exit.
+ */
+export function folderOf(t: Pick<TestContext, 'after'>, prefix = 'folkmoot-'): string {
+  const folder = mkdtempSync(join(tmpdir(), prefix))
+  t.after(() => {
+    try {
+      remove(folder)
+    } catch {
+      leftovers.push(folder)
+    }
+  })
   return folder
+}
+
+process.once('exit', () => leftovers.forEach(remove))
+
+function remove(folder: string): void {
+  rmSync(folder, { recursive: true, force: true })
 }

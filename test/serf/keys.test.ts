@@ -2,21 +2,21 @@
  * A key rotation in a mixed cluster that a dead member stops. Rotations under traffic are tested in
  * random-pool-record.ts.
  */
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { type Cluster, RotationStopped } from 'folkmoot'
+import { folderOf } from '../helpers/local.ts'
 import { addressOf, listed, startMember } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const keyOf = () => randomBytes(32).toString('base64')
 
 async function mixedPool(t: TestContext, key: string, names: { agents: string[]; members: string[] }) {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t)
   const ringOf = (name: string) => join(folder, name)
   const agents: SerfAgent[] = []
   for (const name of names.agents) {
@@ -54,8 +54,7 @@ describe('keys', { skip: withoutSerf }, () => {
     const stopped = await member.keys.rotate().catch((error: unknown) => error)
     assert.ok(stopped instanceof RotationStopped)
     assert.deepEqual([stopped.step, stopped.members], ['install', ['agent-2']])
-    const ring = join(mkdtempSync(join(tmpdir(), 'folkmoot-')), 'ring')
-    t.after(() => rmSync(join(ring, '..'), { recursive: true, force: true }))
+    const ring = join(folderOf(t), 'ring')
     writeFileSync(ring, JSON.stringify([key]))
     const back = await SerfAgent.start(t, { name: 'agent-2', bind, keyringFile: ring })
     await back.join([addressOf(member)])

@@ -4,13 +4,14 @@
  * that could not be decrypted, from the start to the end and across restarts. Other members
  * and agents can join.
  */
+
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { addressOf } from '../helpers/processes/pool.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
@@ -53,8 +54,7 @@ export class MixedPool {
 
   /** Starts the six members, and resolves when each lists all others. */
   static async start(scope: Scope): Promise<MixedPool> {
-    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-    scope.after(() => rmSync(folder, { recursive: true, force: true }))
+    const folder = folderOf(scope)
     const pool = new MixedPool(scope, folder)
     const [agents, ours] = await Promise.all([
       Promise.all(['agent-1', 'agent-2', 'agent-3'].map((name) => pool.agent(name))),

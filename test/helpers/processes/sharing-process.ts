@@ -1,10 +1,11 @@
 /** Processes that share a member, each with the program `shared-member.ts`. */
+
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
+import { folderOf } from '../local.ts'
 import type { SharingFunctions } from '../programs/shared-member.ts'
 import { Calls, freeze, kill, killAtExit } from './child-process.ts'
 
@@ -16,8 +17,7 @@ export interface Scope {
 
 /** A folder in which processes find each other. It is removed after the test. */
 export function shareFolder(t: Scope): string {
-  const folder = mkdtempSync(join(tmpdir(), 'share-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t, 'share-')
   return folder
 }
 

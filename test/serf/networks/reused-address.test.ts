@@ -2,12 +2,12 @@
  * Two clusters without labels in one network. One gets the address of a dead member of the other,
  * and they stay apart.
  */
+
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
+import { folderOf } from '../../helpers/local.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
@@ -22,8 +22,7 @@ async function hasTried(member: MemberProcess, metric: string, times: number): P
 test('does not join another cluster at the address of a failed or remembered member', {
   skip: withoutNamespaces || withoutSerf,
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t)
   const network = new VirtualNetwork(t)
   const [one, two, three] = [network.add(), network.add(), network.add()]
   const options = {

@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster, type ThreadName } from '../../../src/index.ts'
 import { modulePath } from '../../helpers/checkout.ts'
+import { folderOf } from '../../helpers/local.ts'
 
 const original = (name: ThreadName) => pathToFileURL(modulePath(`workers/${name}.ts`))
 
 /** A thread file that writes its name into the file `mark`, and then runs the original. */
 function threadFileWithMark(t: TestContext, name: ThreadName): { file: string; mark: string } {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-thread-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t, 'folkmoot-thread-')
   const mark = join(folder, 'mark')
   const file = join(folder, `${name}.mjs`)
   writeFileSync(

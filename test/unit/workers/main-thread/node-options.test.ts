@@ -5,14 +5,14 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { keptOptions, wordsOf } from '../../../../workers/main-thread/node-options.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
+import { folderOf } from '../../../helpers/local.ts'
 
 const library = pathToFileURL(modulePath('src/index.ts'))
 
@@ -43,8 +43,7 @@ async function runIn(
   env: (folder: string) => Record<string, string> = () => ({}),
 ): Promise<string> {
   // The path has a space, as on many desktops.
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot options-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t, 'folkmoot options-')
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
   const options = { env: { ...process.env, ...env(folder) }, cwd: folder, timeout: 60_000 }
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args(folder), options)
