@@ -36,6 +36,7 @@ export interface MixedOutcome {
 /** The longest payload of an event with a name of one letter and a Lamport time of one byte. */
 const LARGEST_EVENT = 481
 const QUERY_LIMIT = 1_024
+const QUERY_ATTEMPTS = 4
 const ENDING = ['gone-agent-1', 'gone-agent-2', 'gone-folk-1', 'gone-folk-2']
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
@@ -143,19 +144,38 @@ async function queries(pool: MixedPool): Promise<void> {
   await Promise.all([queriesOfOurs(pool), queriesOfAgents(pool)])
 }
 
+/**
+ * Gossip of six members misses one of them about once in 70 times, and nobody repairs a query. So
+ * a query is asked again while it has too few answers, as its user would do.
+ */
+async function answeredBy<Result>(
+  count: number,
+  ask: () => Promise<Result>,
+  answersOf: (result: Result) => object,
+): Promise<Result> {
+  for (let attempt = 1; ; attempt++) {
+    const result = await ask()
+    if (Object.keys(answersOf(result)).length >= count || attempt === QUERY_ATTEMPTS) return result
+  }
+}
+
 async function queriesOfOurs({ ours, names }: MixedPool): Promise<void> {
-  const timeout = 60_000
+  const timeout = 10_000
   const all = [...names].sort()
-  const whole = await ours[0].query('who', '', { requestAck: true, relayFactor: 2, timeout }).finished
+  const ask = (count: number, member: Cluster, ...[name, payload, options]: Parameters<Cluster['query']>) =>
+    answeredBy(
+      count,
+      () => member.query(name, payload, { ...options, timeout }).finished,
+      ({ answers }) => answers,
+    )
+  const whole = await ask(all.length, ours[0], 'who', '', { requestAck: true, relayFactor: 2 })
   assert.deepEqual(whole.answers.map(({ from }) => from).sort(), all)
   for (const { from, payload } of whole.answers) assert.equal(text(payload).trim(), from)
   assert.deepEqual([[...whole.acks].sort(), whole.silent], [all, []])
-  const tagged = await ours[1].query('who', '', { tags: { kind: '^(agent|folk)$', number: '[12]' }, timeout })
-    .finished
+  const tagged = await ask(4, ours[1], 'who', '', { tags: { kind: '^(agent|folk)$', number: '[12]' } })
   assert.deepEqual(tagged.answers.map(({ from }) => from).sort(), ['agent-1', 'agent-2', 'folk-1', 'folk-2'])
   assert.deepEqual(tagged.acks, [])
-  const named = await ours[2].query('who', '', { nodes: ['agent-3', 'folk-1'], tags: { kind: 'a' }, timeout })
-    .finished
+  const named = await ask(1, ours[2], 'who', '', { nodes: ['agent-3', 'folk-1'], tags: { kind: 'a' } })
   assert.deepEqual(
     named.answers.map(({ from }) => from),
     ['agent-3'],
@@ -169,7 +189,7 @@ async function queriesOfOurs({ ours, names }: MixedPool): Promise<void> {
     ours[0].query('echo', new Uint8Array(largest + 1), { timeout }).finished,
     QueryTooLarge,
   )
-  const { answers } = await ours[0].query('echo', new Uint8Array(largest), { timeout }).finished
+  const { answers } = await ask(all.length, ours[0], 'echo', new Uint8Array(largest))
   assert.deepEqual(answers.map(({ from }) => from).sort(), all)
   // An agent adds a line feed to the input of its handlers.
   for (const { from, payload } of answers)
@@ -178,12 +198,18 @@ async function queriesOfOurs({ ours, names }: MixedPool): Promise<void> {
 
 async function queriesOfAgents({ agents, names }: MixedPool): Promise<void> {
   const all = [...names].sort()
-  const whole = await agents[0].query('-timeout=3s', '-relay-factor=2', 'who')
+  const ask = (count: number, agent: SerfAgent, ...args: string[]) =>
+    answeredBy(
+      count,
+      () => agent.query('-timeout=3s', ...args),
+      ({ Responses }) => Responses ?? {},
+    )
+  const whole = await ask(all.length, agents[0], '-relay-factor=2', 'who')
   assert.deepEqual([whole.Acks?.sort(), Object.keys(whole.Responses ?? {}).sort()], [all, all])
   const [silent, tagged, named] = await Promise.all([
-    agents[1].query('-timeout=3s', '-no-ack', 'who'),
-    agents[2].query('-timeout=3s', '-tag=kind=^fo', '-tag=number=2|3', 'who'),
-    agents[0].query('-timeout=3s', '-node=folk-3', '-node=agent-2', 'who'),
+    ask(all.length, agents[1], '-no-ack', 'who'),
+    ask(2, agents[2], '-tag=kind=^fo', '-tag=number=2|3', 'who'),
+    ask(2, agents[0], '-node=folk-3', '-node=agent-2', 'who'),
   ])
   assert.deepEqual([silent.Acks ?? [], Object.keys(silent.Responses ?? {}).sort()], [[], all])
   assert.deepEqual(tagged.Acks?.sort(), ['folk-2', 'folk-3'])
@@ -192,7 +218,7 @@ async function queriesOfAgents({ agents, names }: MixedPool): Promise<void> {
   // query and of its sender.
   const overhead = 79 + 5 + 1 + 1 + 5 + 1 + (1 + 4) + 3 + 3 + 1 + (1 + 'agent-1'.length) + 5
   const largest = QUERY_LIMIT - overhead
-  const { Responses } = await agents[0].query('-timeout=3s', 'echo', 'x'.repeat(largest))
+  const { Responses } = await ask(all.length, agents[0], 'echo', 'x'.repeat(largest))
   for (const name of all)
     assert.equal(Number(Responses?.[name]), name.startsWith('agent') ? largest + 1 : largest, name)
   await assert.rejects(agents[0].query('-timeout=1s', 'echo', 'x'.repeat(largest + 1)), (error) =>
@@ -293,6 +319,8 @@ async function restarts(pool: MixedPool, traffic: Traffic): Promise<void> {
   await pool.ours[0].userEvent('last', '')
   await pool.allHear(['last'])
   await sleep(200)
+  // The agent would not have an event in its file that reached it just before its end.
+  await pool.agents[2].kill()
   traffic.resume()
   await Promise.all([pool.restartOurs(2), pool.restartAgent(2)])
   await Promise.all([pool.allSee('folk-3', 'alive'), pool.allSee('agent-3', 'alive')])

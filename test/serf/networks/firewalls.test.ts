@@ -108,13 +108,6 @@ describe('firewalls and loss', { concurrency: true, skip: withoutNamespaces || w
       const scene = await assemble(t, [], 'lan')
       const { network, ours, real, ourObserver, realObserver, ourBlocked, realBlocked, all } = scene
       network.drop(rule(ours), rule(real))
-      // A member that receives but is not heard knows that the firewall is on its side, until its
-      // peers have declared it dead and fall silent.
-      const hasCause = eventually(
-        'the member has the cause',
-        async () => (await ourBlocked.paths()).some(({ status }) => status === cause),
-        WAIT,
-      )
       const blocked = [ourBlocked.name, realBlocked.name]
       for (const observer of [ourObserver, realObserver]) {
         await eventually(
@@ -123,7 +116,6 @@ describe('firewalls and loss', { concurrency: true, skip: withoutNamespaces || w
           WAIT,
         )
       }
-      await hasCause
       // Checked before the firewall is removed. Afterwards the blocked members would report the
       // observers as dead until these refute it.
       for (const observer of [ourObserver, realObserver]) {
@@ -131,6 +123,26 @@ describe('firewalls and loss', { concurrency: true, skip: withoutNamespaces || w
       }
       await healed(scene)
       assert.deepEqual(await ourObserver.listed('alive'), all.map(({ name }) => name).sort())
+    })
+
+    test(`says '${cause}' behind such a firewall`, async (t) => {
+      const network = new VirtualNetwork(t)
+      const places = [network.add(), network.add()]
+      // Once a member is dead its peers fall silent, and it cannot tell the direction any more.
+      const [observer, blocked] = await Promise.all(
+        places.map(({ ip, namespace }, i) =>
+          MemberProcess.start(t, {
+            nodeName: `member-${i}`,
+            namespace,
+            bind: `${ip}:7946`,
+            profile: 'local',
+            suspicionMult: 100,
+          }),
+        ),
+      )
+      await joinAll([observer, blocked])
+      network.drop(rule(places[1]))
+      await paths(blocked, { [observer.name]: cause })
     })
   }
   const UDP_OUT_FAILS = 'UDP out fails, TCP works'
