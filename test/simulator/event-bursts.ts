@@ -30,6 +30,9 @@ export interface BurstResult {
 /** Nothing is wrong. */
 export const WHOLE = { missing: 0, twice: 0, outOfOrder: 0, unnamed: 0, lost: 0 }
 
+/** A burst that needs repairs. */
+export const ON_BAD_NETWORK: Burst = { members: 6, senders: 2, events: 100, perSecond: 200, loss: 0.5 }
+
 /** Time for repairs after the last event, in ms. */
 const REPAIRS = 15_000
 

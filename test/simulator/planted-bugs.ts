@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 import { BUGS } from './planted.ts'
 
 /** Far fewer seeds than the thousand that are allowed, so that bugs are found soon. */
@@ -19,6 +20,9 @@ export function findPlantedBugs(half: 0 | 1): void {
       const file = join(import.meta.dirname, 'planted-run.js')
       const { stdout } = await promisify(execFile)(process.execPath, [file, bug, String(MOST_SEEDS)])
       assert.notEqual(stdout.trim(), 'null', `not within ${MOST_SEEDS} seeds`)
+      if (!BUGS[bug].isBurst) return
+      const { slowest: _, ...wrong } = playBurst({ ...ON_BAD_NETWORK, seed: JSON.parse(stdout).seed })
+      assert.deepEqual(wrong, WHOLE, 'the network alone has caused it')
     })
   }
 }

@@ -11,7 +11,7 @@ register('./planted-hooks.js', { parentURL: import.meta.url, data: BUGS[bug] })
 // Modules that are loaded from here on have the bug.
 const { chaos, ScenarioFailed } = await import('../../src/simulator/index.js')
 
-const { playBurst, WHOLE } = await import('./event-bursts.js')
+const { ON_BAD_NETWORK, playBurst, WHOLE } = await import('./event-bursts.js')
 
 const { isCounted = false, isBurst = false } = BUGS[bug]
 /** So many scenarios with a false failure can be chance. */
@@ -20,7 +20,7 @@ let wrong = 0
 let found: { seed: number; rule: string } | undefined
 for (let seed = 1; seed <= Number(most) && found === undefined; seed++) {
   if (isBurst) {
-    const result = playBurst({ members: 6, senders: 2, events: 100, perSecond: 200, loss: 0.5, seed })
+    const result = playBurst({ ...ON_BAD_NETWORK, seed })
     const rule = Object.keys(WHOLE).find((count) => Reflect.get(result, count) > 0)
     if (rule !== undefined) found = { seed, rule: `no event of a burst is ${rule}` }
     continue

@@ -123,14 +123,9 @@ export const BUGS: Readonly<Record<string, Plan>> = {
     ],
     isBurst: true,
   },
-  'a member answers for another sender': {
+  'missing events are not asked for': {
     module: 'gossip/serf/event-repair.js',
-    changes: [
-      [
-        'const isOwn = series !== undefined && this.#order.isOwn(series);',
-        'const isOwn = series !== undefined;',
-      ],
-    ],
+    changes: [['this.#ask(series, numbers);', ';']],
     isBurst: true,
   },
   'a queue without a bound': {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restingPool } from '../../bench/simulated/pool.ts'
-import { type Burst, playBurst, WHOLE } from './event-bursts.ts'
+import { type Burst, ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 
 /** Plays a burst, and returns what is wrong. */
 function wrong(burst: Burst): Omit<ReturnType<typeof playBurst>, 'slowest'> {
@@ -52,7 +52,7 @@ test('keeps the order when the sender starts again', () => {
 })
 
 test('asks for what a bad network has not brought', () => {
-  assert.deepEqual(wrong({ members: 6, senders: 2, events: 100, perSecond: 200, loss: 0.5 }), WHOLE)
+  assert.deepEqual(wrong(ON_BAD_NETWORK), WHOLE)
 })
 
 test('brings everything to a member that the sender cannot reach', () => {
