@@ -71,10 +71,10 @@ const TAG_TIMEOUT = 1_000
 const TAG_DELAY = 250
 /**
  * Turns of the event loop before `until` is called. A server that closes resets connections that
- * are not accepted yet, and those whose request is not read yet. On a busy main thread both may
- * have waited for long.
+ * are not accepted yet, and those whose request is not read yet. Node accepts one connection in
+ * each turn, and up to 511 wait. So a busy main thread gets as many turns as fit in the time.
  */
-const TURNS_BEFORE_UNTIL = 8
+const TURNS_BEFORE_UNTIL = { least: 8, most: 520, within: 2_000 }
 
 export interface LifecycleContext {
   readonly nodeName: string
@@ -211,6 +211,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const { signal } = this.#drainOver
     const passed = mainThread.sleep(milliseconds, signal).then((): 'passed' => 'passed')
     const deadline = { passed, signal }
+    const endsAt = mainThread.date() + milliseconds
     const published = this.#publishTag(actors)
     // These promises are awaited later, and may reject before that.
     for (const promise of [
@@ -221,8 +222,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
       promise.catch(() => undefined)
     try {
       await Promise.race([this.#tagAcknowledged(actors, published, signal), passed])
-      for (let turn = 0; turn < TURNS_BEFORE_UNTIL; turn++)
-        await new Promise<void>((resolve) => mainThread.later(resolve))
+      await this.#connectionsAccepted(Math.min(TURNS_BEFORE_UNTIL.within, (endsAt - mainThread.date()) / 2))
       let { how, error } = await Promise.race([outcomeOf(until), passed.then(() => outcome('deadline'))])
       if (how !== 'deadline' && !(await this.#workDone('all', deadline)) && how === 'done') how = 'deadline'
       const isPublished = await Promise.race([published, passed.then(() => false)])
@@ -270,6 +270,14 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     await Promise.race([acknowledged, unpublished, mainThread.sleep(TAG_TIMEOUT, signal)]).catch(
       () => undefined,
     )
+  }
+
+  async #connectionsAccepted(within: number): Promise<void> {
+    const { mainThread } = this.#context
+    const { least, most } = TURNS_BEFORE_UNTIL
+    const endsAt = mainThread.date() + within
+    for (let turn = 0; turn < least || (turn < most && mainThread.date() < endsAt); turn++)
+      await new Promise<void>((resolve) => mainThread.later(resolve))
   }
 
   /**

@@ -1,9 +1,10 @@
 /** `drain`, `handleSignals` and `waitFor`. */
+
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { getEventListeners, once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync } from 'node:fs'
+import { createServer, get } from 'node:http'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,7 +18,7 @@ import {
   type QueryEvent,
 } from '../../src/index.ts'
 import { HttpListener } from '../../workers/agent/http-server.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, folderOf } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 
@@ -41,8 +42,7 @@ async function pair(t: TestContext, options: ClusterOptions = {}): Promise<[Clus
 }
 
 test('publishes a tag in drain() before the member leaves', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t)
   const tagsFile = join(folder, 'tags')
   const [one, two] = await pair(t, { tags: { role: 'web' }, tagsFile })
   await two.setTags({ role: 'web', zone: 'b' })
@@ -235,9 +235,23 @@ test('keeps queries open after leave() until the process has ended', async (t) =
 
 const HANDLERS = new URL('../helpers/programs/handlers.js', import.meta.url)
 
+test('lets a server accept the connections that wait before it calls until', async (t) => {
+  const cluster = await start(t, 'one')
+  const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1')
+  t.after(() => server.close())
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${Object(server.address()).port}`
+  const statuses = Array.from({ length: 100 }, async () => {
+    const [response] = await once(get(url, { agent: false }), 'response')
+    return response.resume().statusCode
+  })
+  const drained = cluster.drain({ until: () => new Promise((resolve) => server.close(resolve)) })
+  assert.deepEqual(new Set(await Promise.all(statuses)), new Set([200]))
+  assert.equal((await drained).how, 'done')
+})
+
 test('waits in drain() for the handlers of handle()', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = folderOf(t)
   const file = join(folder, 'done')
   const failures: string[] = []
   const busy = async (name: string) => {
