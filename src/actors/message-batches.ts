@@ -2,7 +2,7 @@
  * Packed mail between the detector and gossip: many messages in one buffer, so that a burst takes
  * one mail and no objects. The formats are named after the mail:
  *
- *     messages:   { length u32, message | length u32 + SOURCE, ip text }*              the source of the messages after it
+ *     messages:   { length u32 [+ FANNED_OUT], message | length u32 + SOURCE, ip text }*   the source of the messages after it
  *     send:       { length u32, port u16, crc u8, ip length u8, ip text, message }*    length: of the message
  *     piggyback:  { length u32, allowance u8, message }*
  *     peers:      { row u32, instance u32, incarnation u32, port u16, state u8, protocolMax u8,
@@ -17,15 +17,29 @@ import type { Checksum } from '../wire/framing/framing.ts'
 
 const LATIN = 128
 
+/** This bit of a length marks a message that came by a fan-out. No message is that long. */
+const FANNED_OUT = 0x4000_0000
+
 /** Adds a message for `messages`. */
-export function addMessage(byteBuffer: ByteBuffer, bytes: Uint8Array, start: number, end: number): void {
+export function addMessage(
+  byteBuffer: ByteBuffer,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  cameByFanOut = false,
+): void {
   const length = end - start
   const at = byteBuffer.reserve(4 + length)
-  byteBuffer.view.setUint32(at, length, true)
+  byteBuffer.view.setUint32(at, cameByFanOut ? length + FANNED_OUT : length, true)
   copy(byteBuffer.bytes, at + 4, bytes, start, end)
 }
 
-/** This bit of a length marks an address. No message is that long. */
+/** Whether the message of `messages` whose type byte is at `start` came by a fan-out. */
+export function isFannedOut(bytes: Uint8Array, start: number): boolean {
+  return ((bytes[start - 1] << 24) & FANNED_OUT) !== 0
+}
+
+/** This bit of a length marks an address. */
 const SOURCE = 0x8000_0000
 
 /** Adds the source of the messages that follow, for `messages`. */
@@ -47,7 +61,7 @@ export function eachMessage(
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   for (let at = 0; at < bytes.length; ) {
     const length = view.getUint32(at, true)
-    const end = at + 4 + (length % SOURCE)
+    const end = at + 4 + (length % FANNED_OUT)
     if (length >= SOURCE) from(toLatin(bytes, at + 4, end))
     else visit(bytes, at + 4, end)
     at = end

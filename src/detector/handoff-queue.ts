@@ -66,6 +66,8 @@ export interface HandoffServices {
 }
 
 export class HandoffQueue implements TimedPart {
+  /** Whether the packet that is being read counts as a fan-out that has reached every member. */
+  cameByFanOut = false
   readonly #services: HandoffServices
   readonly #lanes: Record<Lane, GatheredMessages> = {
     alive: { lane: 'alive', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-alive' },
@@ -109,7 +111,7 @@ export class HandoffQueue implements TimedPart {
       addSource(gathered.byteBuffer, ip)
       this.#source = ip
     }
-    addMessage(gathered.byteBuffer, bytes, start, end)
+    addMessage(gathered.byteBuffer, bytes, start, end, this.cameByFanOut)
     if (this.#weight === 0) this.#firstAt = clock.now
     if (this.#weight >= FEW || !this.#recent.isDuplicate(bytes, start, end, clock.now)) this.#hasNews = true
     gathered.weight += weight

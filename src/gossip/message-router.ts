@@ -3,7 +3,7 @@
  * `delegate.NotifyMsg` of Serf. Malformed ones are counted.
  */
 
-import { eachMessage } from '../actors/message-batches.ts'
+import { eachMessage, isFannedOut } from '../actors/message-batches.ts'
 import { MESSAGE, SERF } from '../wire/message-types.ts'
 import { Claim, readAlive, readSuspect } from '../wire/messages/claim.ts'
 import { IntentCursor, readIntent } from '../wire/messages/user-events.ts'
@@ -58,17 +58,26 @@ export class MessageRouter {
       packed,
       (bytes, start, end) => {
         const isKept = bytes[start] === MESSAGE.user && this.#lamportOrder.keep(bytes, start, end)
-        if (!isKept) this.route(bytes, start, end)
+        if (!isKept) this.#routeOfBatch(bytes, start, end)
       },
       (ip) => {
         admission.source = ip
       },
     )
     admission.source = ''
-    this.#lamportOrder.release(packed, (start, end) => this.route(packed, start, end))
+    this.#lamportOrder.release(packed, (start, end) => this.#routeOfBatch(packed, start, end))
     // Without this, the batch would stay in memory until the next one.
     this.#claim.reset(NOTHING)
     this.#intent.bytes = NOTHING
+  }
+
+  /** Suspicions and deaths spread at once in any case, since members answer them with their own. */
+  #routeOfBatch(packed: Uint8Array, start: number, end: number): void {
+    const { broadcasts } = this.#context
+    const type = packed[start]
+    broadcasts.cameByFanOut = (type === MESSAGE.user || type === MESSAGE.alive) && isFannedOut(packed, start)
+    this.route(packed, start, end)
+    broadcasts.cameByFanOut = false
   }
 
   /** One message from a packet, with memberlist's type byte at `start`. */

@@ -187,6 +187,7 @@ export const METRIC_HELP = {
   'folkmoot.host.stalled-ms': 'Milliseconds that the main thread of the application hung.',
   'folkmoot.host.is-stalled': '1 while the main thread of the application hangs, else 0.',
   'folkmoot.detector.paused': 'Times that the whole process stood still, as the detector noticed.',
+  'folkmoot.gossip.fan-outs': 'Packets of gossip that this member has sent to all others at once.',
   'folkmoot.gossip.paused': 'Times that the whole process stood still, as the gossip actor noticed.',
   'folkmoot.loop.lag-ms': 'Milliseconds that a timer of the actor was late.',
   'folkmoot.loop.lag.p50': 'Median delay of timers in the last one to two minutes, in milliseconds.',

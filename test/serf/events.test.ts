@@ -1,11 +1,12 @@
 /** User events and tags between members and Serf agents, in both directions. */
+
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import type { UserEvent } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import { memberEvents, startMember, twoAgents } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
@@ -81,9 +82,30 @@ describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
     })
   }
 
+  test('reaches Serf agents by a fan-out, about whose mark they log nothing', async (t) => {
+    const agents = await Promise.all([1, 2, 3, 4].map((i) => SerfAgent.start(t, { name: `agent-${i}` })))
+    const member = await startMember(t, { nodeName: 'folk' })
+    await member.join(agents.map(({ address }) => address))
+    const fanOuts = async () => (await member.stats()).gossip['gossip.fan-outs'] ?? 0
+    // The news of the join may still fill the packets.
+    await eventually(
+      'an event is fanned out',
+      async () => {
+        const before = await fanOuts()
+        await member.userEvent('deploy', '')
+        return (await fanOuts()) > before
+      },
+      { every: 500 },
+    )
+    await member.userEvent('last', '')
+    for (const agent of agents) {
+      await agent.prints('user-event: last')
+      assert.doesNotMatch(agent.output, /\[(ERR|WARN)\].*(nack|decode|type)/i)
+    }
+  })
+
   test('passes events to the handler of a Serf agent', async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-    t.after(() => rmSync(folder, { recursive: true }))
+    const folder = folderOf(t)
     const file = join(folder, 'heard')
     const agent = await SerfAgent.start(t, {
       name: 'agent-one',

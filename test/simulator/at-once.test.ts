@@ -116,6 +116,40 @@ test('misses no more events than Serf when no packet arrives for a moment', () =
     }
 })
 
+/**
+ * The milliseconds until each of 300 queries has reached all members, or `Infinity`. Unlike events,
+ * queries are not repaired.
+ */
+function queryTimes(members: number, loss: number, options: Options): number[] {
+  const { world, nodes } = pool(members, options)
+  world.network.weather = { ...CALM, loss }
+  return Array.from({ length: 300 }, () => {
+    const from = world.now
+    const reached: number[] = []
+    for (const node of nodes) node.queries.answer = () => void reached.push(world.now - from)
+    nodes[world.faults.below(members)].queries.ask({ timeout: 1_000 })
+    world.run(1_500 + world.faults.next() * 200)
+    return reached[members - 1] ?? Number.POSITIVE_INFINITY
+  })
+}
+
+test('reaches all of a small cluster with every query at once', () => {
+  const slowest = Math.max(...queryTimes(9, 0, NOW))
+  assert.ok(slowest <= 30, `${slowest} ms`)
+})
+
+test('reaches all of 20 members at once although a tenth of the packets is lost', () => {
+  const time = quantile(queryTimes(20, 0.1, NOW), 0.75)
+  assert.ok(time <= 30, `${time} ms`)
+})
+
+test('misses no more members with queries than Serf when 40% of the packets are lost', () => {
+  const [before, now] = [BEFORE, NOW].map(
+    (options) => queryTimes(9, 0.4, options).filter((time) => !Number.isFinite(time)).length,
+  )
+  assert.ok(before > 0 && now <= before, `${now} now, ${before} before`)
+})
+
 /** The share of receivers that hear the second of two events of one member first. */
 function inverted(gap: number, perSecond: number, options: Options): number {
   const { world, nodes } = pool(12, options)

@@ -70,6 +70,12 @@ export class PathStats {
     return count
   }
 
+  /** Whether there is such a peer. Then datagrams were lost lately. */
+  get hasLoss(): boolean {
+    for (const { last } of this.#impaired.values()) if (last !== 'none') return true
+    return false
+  }
+
   /**
    * Peers whose packets come, although they did not answer directly. Packets of this node
    * do not reach them.

@@ -16,17 +16,21 @@
 import type { Clock } from '../../actors/actor.ts'
 import type { Numbers } from '../../options/defaults.ts'
 
-/** A round of gossip at a tick, or one for young messages beside the ticks. */
-export type Round = 'tick' | 'extra'
+/**
+ * A round of gossip at a tick, one for young messages beside the ticks, or one that brings new
+ * messages to every member (`fan-out.ts`).
+ */
+export type Round = 'tick' | 'extra' | 'fan-out'
 
 /** The messages that a packet takes. */
 export interface Choice {
+  readonly round: Round
   /**
    * The time until which a message must have been added if it was sent so often. `-Infinity`: none
    * that was sent so often.
    */
   addedBy(sends: number): number
-  /** The number of members that get the packet. */
+  /** The sends that the packet uses: one for each member that gets it, but fewer in a fan-out. */
   readonly receivers: number
 }
 
@@ -50,7 +54,8 @@ const NEVER = Number.NEGATIVE_INFINITY
 const NONE: Early = { receivers: 0, youngUntil: 0 }
 
 /** All messages, in a packet for one member, as in memberlist. */
-export const ANY: Choice = { addedBy: () => ALWAYS, receivers: 1 }
+export const ANY: Choice = { round: 'tick', addedBy: () => ALWAYS, receivers: 1 }
+const UNSENT: Choice['addedBy'] = (sends) => (sends === 0 ? ALWAYS : NEVER)
 
 /** One send in so many waits for a tick. */
 const LATE_SHARE = 4
@@ -87,8 +92,9 @@ export class SendTimes {
 
   /** What a packet for so many receivers has of the messages with `limit` sends. */
   choice(round: Round, receivers: number, limit: number, others: number): Choice {
-    const { atTick, inExtraRound } = this.#planOf(limit, others)
-    return round === 'tick' ? atTick : { addedBy: inExtraRound, receivers }
+    const { early, atTick, inExtraRound } = this.#planOf(limit, others)
+    if (round === 'fan-out') return { round, addedBy: UNSENT, receivers: early.youngUntil }
+    return round === 'tick' ? atTick : { round, addedBy: inExtraRound, receivers }
   }
 
   #planOf(limit: number, others: number): Plan {
@@ -123,7 +129,7 @@ export class SendTimes {
     const atTick = this.#atTick(others)
     const addedBy = (sends: number) =>
       sends < atTick ? ALWAYS : this.#clock.now - this.#settings.gossipInterval * Math.floor(sends / atTick)
-    return { addedBy, receivers: 1 }
+    return { round: 'tick', addedBy, receivers: 1 }
   }
 
   #atTick(others: number): number {

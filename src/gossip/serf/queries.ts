@@ -128,6 +128,7 @@ export class Queries {
     if (bytes.length - 1 > querySizeLimit) return new QueryTooLarge(bytes.length - 1, querySizeLimit)
     if (!broadcasts.fits(bytes.length)) return new QueryTooLarge(bytes.length, broadcasts.longest)
     this.#addOpen(lamportTime, { id, endsAt: clock.now + timeout, message: bytes.slice() })
+    broadcasts.noteOwnNews()
     this.apply(bytes, 0, bytes.length)
     return { id, lamportTime }
   }

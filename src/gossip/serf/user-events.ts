@@ -126,6 +126,7 @@ export class UserEvents implements TimedPart {
     const bytes =
       broadcasts.fits(numbered.length) && numbered.length <= LARGEST_EVENT ? numbered : this.#write(event)
     lamport.events.increment()
+    broadcasts.noteOwnNews()
     this.apply(bytes, 0, bytes.length)
     outbox.reply(id, { lamportTime }, 0)
   }

@@ -191,9 +191,18 @@ export class LoneGossip {
 
   /** Receives these messages in one packet from this address. */
   receiveFrom(ip: string, ...messages: Uint8Array[]): void {
+    this.#receivePacket(ip, messages, false)
+  }
+
+  /** Receives these messages in a packet with the mark of a fan-out. */
+  receiveFanOut(...messages: Uint8Array[]): void {
+    this.#receivePacket('', messages, true)
+  }
+
+  #receivePacket(ip: string, messages: Uint8Array[], cameByFanOut: boolean): void {
     const pack = new ByteBuffer()
     if (ip !== '') addSource(pack, ip)
-    for (const message of messages) addMessage(pack, message, 0, message.length)
+    for (const message of messages) addMessage(pack, message, 0, message.length, cameByFanOut)
     const before = this.toDetector.length
     this.gossip.receive(
       { type: 'messages', lane: 'others', weight: messages.length, bytes: pack.take() },

@@ -23,7 +23,8 @@ test('waits for ticks while it is alone', () => {
 
 test('sends an event in the turn after it, and the last of its sends at a later tick', () => {
   const lone = new LoneGossip(AT_ONCE)
-  for (let i = 2; i < 12; i++)
+  // Too many for a fan-out.
+  for (let i = 2; i < 40; i++)
     lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
   lone.advance(30_000)
   const from = lone.now
