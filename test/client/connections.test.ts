@@ -113,8 +113,9 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
   })
 
   test('keeps no process running that has nothing else to do', async (t) => {
-    const { rpc } = await SerfAgent.run(t, { name: 'one' })
     const run = async (program: string) => {
+      // With one agent for all, a program could hear the event of another.
+      const { rpc } = await SerfAgent.run(t, { name: 'one' })
       const code = `import { connect } from 'folkmoot/client'\nconst client = await connect('${rpc}')\n${program}`
       const options = { cwd: join(import.meta.dirname, '..', '..'), timeout: 60_000 }
       const { stdout } = await promisify(execFile)(
