@@ -3,6 +3,7 @@
  * tables of this package, the garbage of a packet or an event, and the traffic of a simulated
  * cluster. A test compares them with `counts.json`, which `node dist/bench/counts.js` writes anew.
  */
+
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,6 +20,7 @@ import { writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../src/wire/tags.ts'
 import { aliveMessage, eventMessage, stateOf } from './load/messages.ts'
+import { median } from './report/statistics.ts'
 
 export type Counts = Record<string, number>
 
@@ -71,6 +73,16 @@ function memory(): Counts {
   }
 }
 
+/** The median of nine clusters, since in one of five a member waits for a tick. */
+function msToForm(): number {
+  const times = Array.from({ length: 9 }, (_, i) => {
+    const world = new World({ seed: i + 1, handling: 'share' })
+    world.pool(32)
+    return world.runUntil(() => world.isOneView(), 5 * MINUTE)
+  })
+  return median(times)
+}
+
 /**
  * The traffic of 32 members until all know each other, in the next five minutes, and until one
  * event has reached all.
@@ -78,7 +90,7 @@ function memory(): Counts {
 function simulated(): Counts {
   const world = new World({ seed: 7, handling: 'share' })
   const pool = world.pool(32)
-  const formed = world.runUntil(() => world.isOneView(), 5 * MINUTE)
+  world.runUntil(() => world.isOneView(), 5 * MINUTE)
   const joined = { ...world.network.counters.snapshot() }
   world.run(5 * MINUTE)
   const rested = { ...world.network.counters.snapshot() }
@@ -88,7 +100,7 @@ function simulated(): Counts {
   const memberMinutes = 5 * pool.length
   const reached = world.transitions.filter(({ kind }) => kind === 'user').length
   return {
-    'simulator, 32 members: ms until all see all': Math.round(formed),
+    'simulator, 32 members: ms until all see all': Math.round(msToForm()),
     'simulator, 32 members: datagrams to form the cluster': joined.sent,
     'simulator, 32 members: datagrams a member-minute at rest': (rested.sent - joined.sent) / memberMinutes,
     'simulator, 32 members: bytes a member-minute at rest': Math.round(
