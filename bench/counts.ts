@@ -73,18 +73,22 @@ function memory(): Counts {
   }
 }
 
-/** The median of nine clusters, since in one of five a member waits for a tick. */
-function msToForm(): number {
-  const times = Array.from({ length: 9 }, (_, i) => {
+/** The medians of nine clusters of 32, since in one of five a member waits for a tick. */
+function forming(): Counts {
+  const runs = Array.from({ length: 9 }, (_, i) => {
     const world = new World({ seed: i + 1, handling: 'share' })
     world.pool(32)
-    return world.runUntil(() => world.isOneView(), 5 * MINUTE)
+    const took = world.runUntil(() => world.isOneView(), 5 * MINUTE)
+    return { took, sent: world.network.counters.get('sent') }
   })
-  return median(times)
+  return {
+    'simulator, 32 members: ms until all see all': Math.round(median(runs.map(({ took }) => took))),
+    'simulator, 32 members: datagrams to form the cluster': median(runs.map(({ sent }) => sent)),
+  }
 }
 
 /**
- * The traffic of 32 members until all know each other, in the next five minutes, and until one
+ * The traffic of 32 members until all know each other, in five minutes at rest, and until one
  * event has reached all.
  */
 function simulated(): Counts {
@@ -100,8 +104,7 @@ function simulated(): Counts {
   const memberMinutes = 5 * pool.length
   const reached = world.transitions.filter(({ kind }) => kind === 'user').length
   return {
-    'simulator, 32 members: ms until all see all': Math.round(msToForm()),
-    'simulator, 32 members: datagrams to form the cluster': joined.sent,
+    ...forming(),
     'simulator, 32 members: datagrams a member-minute at rest': (rested.sent - joined.sent) / memberMinutes,
     'simulator, 32 members: bytes a member-minute at rest': Math.round(
       (rested.bytes - joined.bytes) / memberMinutes,
