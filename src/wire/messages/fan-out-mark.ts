@@ -2,6 +2,7 @@
  * The first part of a packet that its sender sends to every member. It is a nack without a sequence
  * number, since memberlist logs every unknown type and ignores such a nack.
  */
+import { isEqualRange } from '../../util/bytes.ts'
 import { MESSAGE } from '../message-types.ts'
 import { Writer } from '../msgpack/writer.ts'
 
@@ -18,7 +19,5 @@ function writeMark(): Uint8Array {
 
 /** Whether the body of a nack is that of the mark. */
 export function isFanOutMark(bytes: Uint8Array, start: number, end: number): boolean {
-  if (end - start !== FAN_OUT_MARK.length - 1) return false
-  for (let at = start; at < end; at++) if (bytes[at] !== FAN_OUT_MARK[1 + at - start]) return false
-  return true
+  return isEqualRange(bytes, start, end, FAN_OUT_MARK, 1, FAN_OUT_MARK.length)
 }

@@ -17,8 +17,7 @@ export interface Scope {
 
 /** A folder in which processes find each other. It is removed after the test. */
 export function shareFolder(t: Scope): string {
-  const folder = folderOf(t, 'share-')
-  return folder
+  return folderOf(t, 'share-')
 }
 
 export class SharingProcess {
