@@ -2,6 +2,7 @@
 import { InvalidOption } from '../errors/errors.ts'
 import { refuseUnknown, texts } from '../options/checks.ts'
 import type { ClusterOptions } from '../options/options.ts'
+import { VERSION } from '../util/version.ts'
 import { admissionModule } from './admission-module.ts'
 
 export interface ConsulPoolOptions {
@@ -20,12 +21,6 @@ export interface ConsulPoolOptions {
   /** Further tags. `setTags()` changes these and no others. Default none. */
   tags?: Record<string, string>
 }
-
-/**
- * The version of this package, which Consul shows as that of the node. Newer servers register
- * no node without one.
- */
-export const BUILD = '0.1.0'
 
 const HOUR = 3_600_000
 const KNOWN = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
@@ -51,7 +46,8 @@ export function consulPoolOptions(
     vsn: '2',
     vsn_min: '2',
     vsn_max: '3',
-    build: `${BUILD}:folkmoot`,
+    // Newer servers register no node without a version.
+    build: `${VERSION}:folkmoot`,
   }
   if (forgetAfter !== undefined) fixedTags.rc_tm = `${checkedTime(forgetAfter)}ms`
   const taken = Object.keys(tags).find((tag) => Object.hasOwn(fixedTags, tag) || tag === 'rc_tm')

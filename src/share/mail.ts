@@ -9,12 +9,6 @@ import type { EventPosition } from '../actors/event-position.ts'
 import type { DeliveryControl, Self, ToFacade } from '../actors/mail.ts'
 import type { SerializedError } from '../errors/serialize.ts'
 
-/**
- * Only processes with the same version of the package understand each other. A test compares it
- * with `package.json`.
- */
-export const VERSION = '0.1.0'
-
 /** The first mail of a process that attaches. It stays readable for all versions, as JSON. */
 export interface Hello {
   version: string

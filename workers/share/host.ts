@@ -22,10 +22,10 @@ import {
   type TagsSet,
   type ToAttached,
   type ToHost,
-  VERSION,
   type Welcome,
 } from '../../src/share/mail.ts'
 import { Processes, type Tags } from '../../src/share/processes.ts'
+import { VERSION } from '../../src/util/version.ts'
 import { encodeTags, META_LIMIT } from '../../src/wire/tags.ts'
 import type { Runtimes } from '../runtime/thread.ts'
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../runtime/timers.ts'

@@ -6,7 +6,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { BUILD } from '../../../src/consul/consul-pool.ts'
 import { InvalidOption } from '../../../src/index.ts'
 import { consulPool } from '../../../workers/consul/index.ts'
 import { checkout } from '../../helpers/checkout.ts'
@@ -24,7 +23,7 @@ describe('consulPool()', () => {
 
   test('gives the version of this package', () => {
     const manifest = readFileSync(join(checkout, 'package.json'), 'utf8')
-    assert.equal(BUILD, JSON.parse(manifest).version)
+    assert.equal(pool('web-1').fixedTags?.build, `${JSON.parse(manifest).version}:folkmoot`)
   })
 
   test('refuses tags that Consul reads, and names that are missing', () => {
