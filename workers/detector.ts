@@ -14,4 +14,4 @@ const detector = new DetectorRuntime(
   contextOf('detector', data),
 )
 readPort<ToDetector>(gossip.port, gossip.inward, (mail) => detector.receive(mail))
-serve(data, { detector }, () => detector.close())
+serve(data, { detector, close: () => detector.close() })

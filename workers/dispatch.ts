@@ -14,4 +14,4 @@ const dispatch = new DispatchRuntime(
   contextOf('dispatch', data),
 )
 readPort<ToDispatch>(gossip.port, gossip.inward, (mail) => dispatch.receive(mail))
-serve(data, { dispatch }, () => dispatch.close())
+serve(data, { dispatch, close: () => dispatch.close() })

@@ -16,4 +16,4 @@ const gossip = new GossipRuntime(
 )
 for (const { port, inward } of [detector, dispatch])
   readPort<ToGossip>(port, inward, (mail) => gossip.receive(mail))
-serve(data, { gossip }, () => gossip.close())
+serve(data, { gossip, close: () => gossip.close() })

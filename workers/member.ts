@@ -3,6 +3,7 @@
  * host can share it.
  */
 import { workerData } from 'node:worker_threads'
+import { placementOf } from './runtime/placement.ts'
 import { SingleThread } from './runtime/single-thread.ts'
 import { contextOf, serve, type ThreadData } from './runtime/thread.ts'
 import { Host } from './share/host.ts'
@@ -19,9 +20,4 @@ const member = new SingleThread(data.settings, (actor) => {
     },
   }
 })
-const { detector, gossip, dispatch } = member
-if (host === undefined) serve(data, { detector, gossip, dispatch }, () => member.close())
-else {
-  const close = () => host.close(() => member.close())
-  serve(data, host.serve(member), close, () => host.handOver())
-}
+serve(data, member, host?.serve(placementOf(member)))

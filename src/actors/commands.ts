@@ -1,9 +1,59 @@
 /**
- * The commands of the facade to each actor, and the answers. Each command is answered once, with a
- * `Reply` that carries the type named beside it. Mail between the actors: `mail.ts`.
+ * The commands of the facade, the actor that runs each, and its answer. Each command is answered
+ * once. Mail between the actors: `mail.ts`.
  */
-import type { SeedOutcome } from '../errors/errors.ts'
+import type { ActorName, SeedOutcome } from '../errors/errors.ts'
 import type { EventPosition } from './event-position.ts'
+
+interface Commands {
+  detector: DetectorCommand
+  gossip: GossipCommand
+  dispatch: DispatchCommand
+}
+
+type OfOneActor<Name extends ActorName> = Exclude<Commands[Name], { type: 'metrics' }>
+
+/** All actors have `metrics`, so this command names one. */
+export type Command = OfOneActor<ActorName> | { type: 'metrics'; of: ActorName }
+
+const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
+  coordinate: 'detector',
+  coordinates: 'detector',
+  distances: 'detector',
+  paths: 'detector',
+  ping: 'detector',
+  'next-pings': 'detector',
+  'end-pings': 'detector',
+  join: 'gossip',
+  'found-seeds': 'gossip',
+  'cancel-join': 'gossip',
+  leave: 'gossip',
+  'force-leave': 'gossip',
+  'set-tags': 'gossip',
+  'tell-tags': 'gossip',
+  'user-event': 'gossip',
+  history: 'gossip',
+  probe: 'gossip',
+  query: 'dispatch',
+  'query-close': 'dispatch',
+  respond: 'dispatch',
+  restore: 'dispatch',
+  sync: 'dispatch',
+  encrypt: 'dispatch',
+  'keep-tags': 'dispatch',
+  fingerprints: 'dispatch',
+}
+
+export function actorOf(command: Command): ActorName {
+  return command.type === 'metrics' ? command.of : ACTOR_OF[command.type]
+}
+
+export function isFor<Name extends ActorName>(
+  actor: Name,
+  command: Command,
+): command is Command & Commands[Name] {
+  return actorOf(command) === actor
+}
 
 // Detector
 

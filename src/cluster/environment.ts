@@ -3,7 +3,7 @@
  * the real thread; the simulator has one in virtual time.
  */
 import type { Reply } from '../actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../actors/commands.ts'
+import type { Command } from '../actors/commands.ts'
 import type { DeliveryControl, ToFacade } from '../actors/mail.ts'
 import type { Member } from '../actors/member.ts'
 import type { Transport } from '../actors/transport.ts'
@@ -83,9 +83,7 @@ export interface Discovery {
  * rejection is an ActorExited.
  */
 export interface Actors {
-  gossip(command: GossipCommand): Promise<Reply<unknown>>
-  detector(command: DetectorCommand): Promise<Reply<unknown>>
-  dispatch(command: DispatchCommand): Promise<Reply<unknown>>
+  ask(command: Command): Promise<Reply<unknown>>
   /** Tells dispatch what it may deliver next. */
   credit(mail: DeliveryControl): void
   /**

@@ -14,8 +14,7 @@ import { KeyOperationFailed, type KeyResult, RotationStopped } from '../errors/k
 import { refuseAborted } from '../options/checks.ts'
 import { checkKey, checkKeys, toBase64 } from '../options/encryption.ts'
 import { readKeyResponse, writeKeyRequest } from '../wire/messages/internal-queries.ts'
-import type { ActorCommands } from './actor-client.ts'
-import { isNothing, isTexts } from './actor-client.ts'
+import type { Ask } from './actor-client.ts'
 import type { MainThread } from './environment.ts'
 import type { QueryHandle } from './queries.ts'
 
@@ -58,7 +57,7 @@ export interface Rotated {
 }
 
 export interface KeyContext {
-  readonly actors: Pick<ActorCommands, 'dispatch'>
+  readonly ask: Ask
   readonly mainThread: Pick<MainThread, 'sleep' | 'randomKey'>
   query(request: QueryRequest, signal: AbortSignal | undefined): QueryHandle
   members(): readonly Member[]
@@ -119,7 +118,7 @@ export class Keys {
    * fingerprint has eight hex digits, is the same on all members, and may be shown and logged.
    */
   fingerprints(): Promise<readonly string[]> {
-    return this.#context.actors.dispatch('keys.fingerprints', { type: 'fingerprints' }, isTexts)
+    return this.#context.ask('keys.fingerprints', { type: 'fingerprints' })
   }
 
   /**
@@ -157,7 +156,7 @@ export class Keys {
   setLocal(change: LocalKeys): Promise<void> {
     const command = localChange(change)
     return this.#exclusive(async () => {
-      await this.#context.actors.dispatch('keys.setLocal', { type: 'encrypt', ...command }, isNothing)
+      await this.#context.ask('keys.setLocal', { type: 'encrypt', ...command })
     })
   }
 

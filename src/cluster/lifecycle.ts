@@ -12,8 +12,7 @@ import { STALL_TAG } from '../gossip/local/main-thread-stall.ts'
 import { refuseUnknown } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import type { ActorClient } from './actor-client.ts'
-import { isNothing, isTold } from './actor-client.ts'
-import type { ActorEvents, Actors, MainThread } from './environment.ts'
+import type { ActorEvents, MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
 import { DRAIN_TAG } from './members/member.ts'
@@ -118,7 +117,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     if (this.#leave === undefined) {
       if (actorClient.state === 'shutdown') return Promise.reject(actorClient.closed('leave'))
       actorClient.state = 'leaving'
-      this.#leave = this.#leaveOnce(actorClient.whileRunning('leave'))
+      this.#leave = this.#leaveOnce()
     }
     return this.#leave
   }
@@ -133,7 +132,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const isPromise = typeof until === 'object' && until !== null && 'then' in until
     if (until !== undefined && typeof until !== 'function' && !isPromise)
       throw new InvalidArgument('drain: until must be a promise or a function')
-    this.#drain = this.#drainOnce(this.#context.actorClient.forMembers('drain'), until, deadline)
+    this.#context.actorClient.refuseAfterLeave('drain')
+    this.#drain = this.#drainOnce(until, deadline)
     return this.#drain
   }
 
@@ -173,7 +173,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const { actorClient, queries, logger } = this.#context
     logger?.error(death.message)
     if (actorClient.state !== 'alive') return 'end'
-    actorClient.pending.fail(death)
+    actorClient.failAll(death)
     queries.end(() => death)
     return 'restart'
   }
@@ -197,22 +197,22 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     listeners.addNotice({ type: 'restarted', actor, error: cause })
   }
 
-  async #leaveOnce(actors: Actors): Promise<{ told: number }> {
+  async #leaveOnce(): Promise<{ told: number }> {
     const { actorClient } = this.#context
-    const told = await actorClient.result('leave', actors.gossip({ type: 'leave' }), isTold)
+    const told = await actorClient.ask('leave', { type: 'leave' })
     // The snapshot must record the leave before the process ends.
-    await actorClient.result('leave', actors.dispatch({ type: 'sync' }), isNothing)
+    await actorClient.ask('leave', { type: 'sync' })
     if (actorClient.state === 'leaving') actorClient.state = 'left'
     return told
   }
 
-  async #drainOnce(actors: Actors, until: DrainOptions['until'], milliseconds: number): Promise<Drained> {
+  async #drainOnce(until: DrainOptions['until'], milliseconds: number): Promise<Drained> {
     const { actorClient, mainThread } = this.#context
     const { signal } = this.#drainOver
     const passed = mainThread.sleep(milliseconds, signal).then((): 'passed' => 'passed')
     const deadline = { passed, signal }
     const endsAt = mainThread.date() + milliseconds
-    const published = this.#publishTag(actors)
+    const published = this.#publishTag()
     // These promises are awaited later, and may reject before that.
     for (const promise of [
       passed,
@@ -221,7 +221,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     ])
       promise.catch(() => undefined)
     try {
-      await Promise.race([this.#tagAcknowledged(actors, published, signal), passed])
+      await Promise.race([this.#tagAcknowledged(published, signal), passed])
       await this.#connectionsAccepted(Math.min(TURNS_BEFORE_UNTIL.within, (endsAt - mainThread.date()) / 2))
       let { how, error } = await Promise.race([outcomeOf(until), passed.then(() => outcome('deadline'))])
       if (how !== 'deadline' && !(await this.#workDone('all', deadline)) && how === 'done') how = 'deadline'
@@ -244,12 +244,12 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
    * Sets the tag, but not by `setTags()`, which would write it to the tags file and bring it back
    * after a restart. Resolves with whether it was sent.
    */
-  async #publishTag(actors: Actors): Promise<boolean> {
+  async #publishTag(): Promise<boolean> {
     const { actorClient, mirror, nodeName } = this.#context
     const { [STALL_TAG]: _, ...tags } = mirror.member(nodeName)?.tags ?? {}
     const command = { type: 'set-tags' as const, tags: { ...tags, [DRAIN_TAG]: 'true' } }
     try {
-      await actorClient.result('drain', actors.gossip(command), isNothing)
+      await actorClient.ask('drain', command)
       return true
     } catch (error) {
       if (error instanceof BroadcastTimeout || error instanceof TagsTooLarge) return false
@@ -261,10 +261,10 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
    * Resolves when every living member has acknowledged the tag, at once if there is none, and after
    * a second in any case.
    */
-  async #tagAcknowledged(actors: Actors, published: Promise<boolean>, signal: AbortSignal): Promise<void> {
+  async #tagAcknowledged(published: Promise<boolean>, signal: AbortSignal): Promise<void> {
     const { actorClient, mainThread } = this.#context
     const acknowledged = actorClient
-      .result('drain', actors.gossip({ type: 'tell-tags' }), isTold)
+      .ask('drain', { type: 'tell-tags' })
       .then(({ told }) => (told > 0 ? mainThread.sleep(TAG_DELAY, signal) : undefined))
     const unpublished = published.then((isPublished) => (isPublished ? acknowledged : undefined))
     await Promise.race([acknowledged, unpublished, mainThread.sleep(TAG_TIMEOUT, signal)]).catch(

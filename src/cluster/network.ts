@@ -13,16 +13,7 @@ import {
   UnknownMember,
 } from '../errors/errors.ts'
 import { textOf } from '../util/bytes.ts'
-import type { ActorCommands } from './actor-client.ts'
-import {
-  isCoordinate,
-  isCoordinates,
-  isDistances,
-  isNothing,
-  isPaths,
-  isPing,
-  isPings,
-} from './actor-client.ts'
+import type { Ask } from './actor-client.ts'
 import type { MemberFilter } from './event-types.ts'
 import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from './network-types.ts'
 
@@ -62,7 +53,7 @@ const STATUS_TEXTS: Record<PathReport['heard'], Record<ProbePath, MemberPath['st
 const MOST_NAMES = 1_000
 
 export interface NetworkContext {
-  readonly actors: ActorCommands
+  readonly ask: Ask
   /** Name of this member. */
   readonly ownName: string
   readonly hasCoordinates: boolean
@@ -86,17 +77,17 @@ export class Network {
 
   async coordinate(name = this.#context.ownName): Promise<NetworkCoordinate | undefined> {
     checkName('coordinate', name)
-    const { actors, ownName, hasCoordinates } = this.#context
+    const { ask, ownName, hasCoordinates } = this.#context
     if (!hasCoordinates && name === ownName) throw new CoordinatesDisabled('coordinate')
-    return (await actors.detector('coordinate', { type: 'coordinate', name }, isCoordinate)) ?? undefined
+    return (await ask('coordinate', { type: 'coordinate', name })) ?? undefined
   }
 
   async coordinates(): Promise<Map<string, NetworkCoordinate>> {
-    const { actors, members } = this.#context
+    const { ask, members } = this.#context
     if (!this.#context.hasCoordinates) throw new CoordinatesDisabled('coordinates')
     const found = new Map<string, NetworkCoordinate>()
     for (const names of slices(namesOf(members({})))) {
-      const slice = await actors.detector('coordinates', { type: 'coordinates', names }, isCoordinates)
+      const slice = await ask('coordinates', { type: 'coordinates', names })
       for (const [index, coordinate] of slice.entries())
         if (coordinate !== null) found.set(names[index], coordinate)
     }
@@ -125,7 +116,7 @@ export class Network {
     const member = this.#context.member(name)
     if (member === undefined) throw new UnknownMember(name)
     const command = { type: 'ping', name, ip: member.address, port: member.port } as const
-    return this.#context.actors.detector('ping', command, isPing)
+    return this.#context.ask('ping', command)
   }
 
   /**
@@ -135,14 +126,14 @@ export class Network {
    */
   async probe(name: string): Promise<MemberLife> {
     checkName('probe', name)
-    return this.#context.actors.gossip('probe', { type: 'probe', name }, isMemberLife)
+    return this.#context.ask('probe', { type: 'probe', name })
   }
 
   async paths(): Promise<MemberPath[]> {
     const others = this.#context.members({}).filter(({ name }) => name !== this.#context.ownName)
     const found: MemberPath[] = []
     for (const names of slices(namesOf(others))) {
-      const paths = await this.#context.actors.detector('paths', { type: 'paths', names }, isPaths)
+      const paths = await this.#context.ask('paths', { type: 'paths', names })
       for (const [index, path] of paths.entries()) {
         const { direct, indirect, tcp, none } = path ?? { direct: 0, indirect: 0, tcp: 0, none: 0 }
         const status = path === null ? 'not probed yet' : STATUS_TEXTS[path.heard][path.last]
@@ -155,15 +146,11 @@ export class Network {
   async #distances(call: string, from: string, all: string[]): Promise<(number | null)[]> {
     const distances: (number | null)[] = []
     for (const names of slices(all)) {
-      const slice = await this.#context.actors.detector(call, { type: 'distances', from, names }, isDistances)
+      const slice = await this.#context.ask(call, { type: 'distances', from, names })
       for (const distance of slice) distances.push(distance)
     }
     return distances
   }
-}
-
-function isMemberLife(value: unknown): value is MemberLife {
-  return value === 'alive' || value === 'failed' || value === 'unknown'
 }
 
 function checkName(call: string, name: unknown): void {
@@ -207,7 +194,7 @@ let readers = 0
  * the actors are lost.
  */
 export async function* completedPings(
-  actors: ActorCommands,
+  ask: Ask,
   { signal }: PingsOptions,
 ): AsyncGenerator<PingCompleted, void, undefined> {
   if (signal !== undefined && !(signal instanceof AbortSignal)) {
@@ -216,13 +203,13 @@ export async function* completedPings(
   readers += 1
   const reader = readers
   const end = () => {
-    actors.detector('pings', { type: 'end-pings', reader }, isNothing).catch(() => undefined)
+    ask('pings', { type: 'end-pings', reader }).catch(() => undefined)
   }
   signal?.addEventListener('abort', end, { once: true })
   let crashes = 0
   try {
     while (!signal?.aborted) {
-      const next = await nextOf(actors, reader)
+      const next = await nextOf(ask, reader)
       if (next === 'closed') return
       // A second crash without a ping in between closes the cluster.
       crashes = 'crash' in next ? crashes + 1 : 0
@@ -242,11 +229,11 @@ export async function* completedPings(
 }
 
 async function nextOf(
-  actors: ActorCommands,
+  ask: Ask,
   reader: number,
 ): Promise<CompletedPingBatch | { crash: ActorExited } | 'closed'> {
   try {
-    return await actors.detector('pings', { type: 'next-pings', reader }, isPings)
+    return await ask('pings', { type: 'next-pings', reader })
   } catch (error) {
     if (error instanceof ClusterClosed) return 'closed'
     if (error instanceof ActorExited) return { crash: error }

@@ -220,7 +220,7 @@ export class StartedQueries {
   start(
     request: QueryRequest,
     signal: AbortSignal | undefined,
-    send: (command: DispatchCommand) => Promise<{ lasts: number } | null>,
+    send: (command: QueryCommand) => Promise<{ lasts: number } | null>,
     callSite?: CallSite,
   ): QueryHandle {
     this.#lastNumber += 1
@@ -250,6 +250,8 @@ export class StartedQueries {
     for (const pending of [...this.#open.values()]) pending.fail(error())
   }
 }
+
+export type QueryCommand = Extract<DispatchCommand, { type: 'query' | 'query-close' }>
 
 const MOST_RELAYS = 255
 const LONGEST_TIMEOUT = 86_400_000

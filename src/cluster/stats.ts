@@ -4,8 +4,7 @@ import type { ActorName } from '../errors/errors.ts'
 import type { HistoryEntry } from '../gossip/membership/history.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
 import { flatten, type Report } from '../util/counters.ts'
-import type { ActorCommands } from './actor-client.ts'
-import { isHistory, isReport } from './actor-client.ts'
+import type { Ask } from './actor-client.ts'
 
 /** Counters and gauges by name, of each actor. */
 export interface Stats {
@@ -33,10 +32,10 @@ const SERF_STATS = [
 ]
 
 export class ClusterStats {
-  readonly #actors: ActorCommands
+  readonly #ask: Ask
 
-  constructor(actors: ActorCommands) {
-    this.#actors = actors
+  constructor(ask: Ask) {
+    this.#ask = ask
   }
 
   async stats(): Promise<Stats> {
@@ -51,7 +50,7 @@ export class ClusterStats {
 
   /** The last changes of a member, oldest first; of all members for an empty name. */
   history(name: string): Promise<HistoryEntry[]> {
-    return this.#actors.gossip('history', { type: 'history', name }, isHistory)
+    return this.#ask('history', { type: 'history', name })
   }
 
   async metrics(labels: MetricLabels): Promise<Metric[]> {
@@ -66,9 +65,9 @@ export class ClusterStats {
 
   async #reports(call: string): Promise<Record<ActorName, Report>> {
     const [detector, gossip, dispatch] = await Promise.all([
-      this.#actors.detector(call, { type: 'metrics' }, isReport),
-      this.#actors.gossip(call, { type: 'metrics' }, isReport),
-      this.#actors.dispatch(call, { type: 'metrics' }, isReport),
+      this.#ask(call, { type: 'metrics', of: 'detector' }),
+      this.#ask(call, { type: 'metrics', of: 'gossip' }),
+      this.#ask(call, { type: 'metrics', of: 'dispatch' }),
     ])
     return { detector, gossip, dispatch }
   }

@@ -4,7 +4,7 @@
  * of its thread.
  */
 import type { Reply } from '../actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../actors/commands.ts'
+import type { Command } from '../actors/commands.ts'
 import type { EventPosition } from '../actors/event-position.ts'
 import type { DeliveryControl, Self, ToFacade } from '../actors/mail.ts'
 import type { SerializedError } from '../errors/serialize.ts'
@@ -26,14 +26,9 @@ export interface Hello {
  */
 export type Welcome = { state: 'welcome' | 'later' } | { state: 'refused'; reason: string }
 
-export type ActorCommand =
-  | { actor: 'gossip'; command: GossipCommand }
-  | { actor: 'detector'; command: DetectorCommand }
-  | { actor: 'dispatch'; command: DispatchCommand }
-
 /** To the process that runs the member. */
 export type ToHost =
-  | ({ type: 'command'; number: number } & ActorCommand)
+  | { type: 'command'; number: number; command: Command }
   | { type: 'control'; mail: DeliveryControl }
   /** Asks for a sign of life. */
   | { type: 'beat' }

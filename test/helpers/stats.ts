@@ -1,7 +1,7 @@
-import { isReport } from '../../src/cluster/actor-client.ts'
+import { answerTo } from '../../src/cluster/actor-client.ts'
 import { flatten } from '../../src/util/counters.ts'
 
 /** Counters and gauges by name, from the reply of an actor to the command `metrics`. */
 export function statsIn(value: unknown): Record<string, number> {
-  return isReport(value) ? flatten(value) : {}
+  return value ? flatten(answerTo('metrics', { ok: true, value, after: 0 })) : {}
 }

@@ -11,9 +11,10 @@ import { CrashMemory, type Recollection } from '../../src/gossip/local/crash-mem
 import type { Settings } from '../../src/options/options.ts'
 import { decodeTags } from '../../src/wire/tags.ts'
 import { advertisedAddressAfterCrash, bindAddressAfterCrash } from '../network/addresses.ts'
+import type { Placement } from '../runtime/placement.ts'
 import { sleep } from '../runtime/timers.ts'
 import { ActorSet } from './actor-set.ts'
-import type { Placement, Shared } from './placements.ts'
+import type { Shared } from './placements.ts'
 
 /**
  * Attempts to bind the old port, and the milliseconds between them. The system may hold the port
@@ -62,7 +63,7 @@ export async function continueMember(
     if (userEvents !== undefined) {
       crash.position = userEvents.position
       // Other processes of the share may lack some of them.
-      actorSet.actors.dispatch.receive({ type: 'recent-events', bytes: userEvents.recent })
+      actorSet.actors.tell({ type: 'recent-events', bytes: userEvents.recent })
     }
     await actorSet.begin(self, restoredAfter(restored, last, crash))
     return { actorSet, self }
@@ -80,7 +81,7 @@ async function bind(actorSet: ActorSet, port: number): Promise<void> {
       return
     } catch (error) {
       if (!(error instanceof BindFailed) || tries === MOST_BINDS) throw error
-      await actorSet.actors.gossip.unlisten()
+      await actorSet.actors.unlisten()
       await sleep(BIND_INTERVAL)
     }
   }

@@ -5,16 +5,11 @@
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
 import { type Remote, releaseProxy, wrap } from 'comlink'
 import type { Reply } from '../../src/actors/actor.ts'
+import type { Command } from '../../src/actors/commands.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
-import {
-  type CommandMail,
-  crashOf,
-  endpointOf,
-  type MailedCommand,
-  type ReplyMail,
-  readMail,
-} from '../runtime/ports.ts'
+import type { Placement } from '../runtime/placement.ts'
+import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from '../runtime/ports.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 
 /** Time for a thread to end by itself, in milliseconds. After it the thread is terminated. */
@@ -30,17 +25,14 @@ export function commandPorts(): { port: MessagePort; workerPort: MessagePort } {
   return { port: port1, workerPort: port2 }
 }
 
-export class Thread<Api extends { close(): Promise<void> }> {
+export class Thread {
   readonly worker: Worker
-  readonly api: Remote<Api>
+  readonly api: Remote<Placement>
   readonly #actor: ActorName
   readonly #commands: MessagePort
   readonly #pending = new Set<(error: ActorExited) => void>()
-  /** Commands that were sent as mail, by number. */
-  readonly #mailed = new Map<
-    number,
-    { resolve(reply: Reply<unknown>): void; reject(error: ActorExited): void }
-  >()
+  /** Commands that wait for their replies, by number. */
+  readonly #asked = new Map<number, (reply: Reply<unknown>) => void>()
   #lastNumber = 0
   readonly #exit: Promise<void>
   readonly #preloads: boolean
@@ -63,10 +55,10 @@ export class Thread<Api extends { close(): Promise<void> }> {
     this.#preloads = preloads
     this.worker = worker
     this.#commands = commands
-    this.api = wrap<Api>(endpointOf(commands))
+    this.api = wrap<Placement>(endpointOf(commands))
     readMail<ReplyMail>(commands, ({ number, reply }) => {
-      this.#mailed.get(number)?.resolve(reply)
-      this.#mailed.delete(number)
+      this.#asked.get(number)?.(reply)
+      this.#asked.delete(number)
     })
     worker.once('error', (error) => this.#die(error, died))
     // The port closes some turns after `close()`, or when the thread has ended. Either
@@ -87,7 +79,7 @@ export class Thread<Api extends { close(): Promise<void> }> {
   /**
    * Calls a function of the thread. Rejects with ActorExited if the thread ends before it replies.
    */
-  call<Value>(send: (api: Remote<Api>) => Promise<Value>): Promise<Value> {
+  call<Value>(send: (api: Remote<Placement>) => Promise<Value>): Promise<Value> {
     if (this.#death !== undefined) return Promise.reject(this.#death)
     return new Promise((resolve, reject) => {
       this.#pending.add(reject)
@@ -100,16 +92,12 @@ export class Thread<Api extends { close(): Promise<void> }> {
     })
   }
 
-  /**
-   * Sends a command as mail, which costs less than a call through comlink. Rejects as `call` does.
-   */
-  mail(command: MailedCommand): Promise<Reply<unknown>> {
-    if (this.#death !== undefined) return Promise.reject(this.#death)
-    return new Promise((resolve, reject) => {
-      this.#lastNumber += 1
-      const mail: CommandMail<MailedCommand> = { type: 'command', number: this.#lastNumber, command }
+  /** Sends a command. Rejects as `call` does. */
+  ask(command: Command): Promise<Reply<unknown>> {
+    const mail: CommandMail = { type: 'command', number: ++this.#lastNumber, command }
+    return this.call(() => {
       this.#commands.postMessage(mail)
-      this.#mailed.set(mail.number, { resolve, reject })
+      return new Promise((resolve) => this.#asked.set(mail.number, resolve))
     })
   }
 
@@ -140,8 +128,7 @@ export class Thread<Api extends { close(): Promise<void> }> {
 
   #rejectAll(error: ActorExited): void {
     for (const reject of this.#pending) reject(error)
-    for (const { reject } of this.#mailed.values()) reject(error)
     this.#pending.clear()
-    this.#mailed.clear()
+    this.#asked.clear()
   }
 }

@@ -6,7 +6,7 @@
  *     mailbox.X      mail from X that waits for the actor
  */
 import type { Reply } from '../../src/actors/actor.ts'
-import { isReport } from '../../src/cluster/actor-client.ts'
+import { answerTo } from '../../src/cluster/actor-client.ts'
 import { Counters, joinReports, type Report } from '../../src/util/counters.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 import { Histogram, merged, quantile } from '../../src/util/histogram.ts'
@@ -97,8 +97,8 @@ export class LoopMetrics {
 
   /** Adds these metrics to the reply to the command `metrics`. Other replies stay as they are. */
   join(reply: Reply<unknown>, command: string): Reply<unknown> {
-    if (command !== 'metrics' || !reply.ok || !isReport(reply.value)) return reply
-    return { ...reply, value: joinReports(reply.value, this.report()) }
+    if (command !== 'metrics' || !reply.ok) return reply
+    return { ...reply, value: joinReports(answerTo(command, reply), this.report()) }
   }
 
   stop(): void {

@@ -9,7 +9,7 @@
 import type { MessagePort, Transferable } from 'node:worker_threads'
 import type { Endpoint } from 'comlink'
 import type { Lane, Mailbox, Reply } from '../../src/actors/actor.ts'
-import type { DispatchCommand, GossipCommand } from '../../src/actors/commands.ts'
+import type { Command } from '../../src/actors/commands.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import type { SerializedError } from '../../src/errors/serialize.ts'
 import { deserializeError, serializeError } from '../../src/errors/serialize.ts'
@@ -164,23 +164,18 @@ function isCrashed(error: unknown): error is Crashed {
   return typeof error === 'object' && error !== null && 'crash' in error
 }
 
-// The port for commands between the main thread and a worker thread. Frequent commands go as plain
-// mail, since comlink costs more than the command itself. All other calls go through comlink. Both
-// use the same port, so that an actor gets all commands in the order in which they were sent.
+// The port between the main thread and a worker thread. Commands go as plain mail, since comlink
+// costs more than most commands. Comlink starts and ends the actors. Both use the same port, so
+// that the end does not overtake a command.
 
 type Listener = Parameters<Endpoint['addEventListener']>[1]
 
-/** Commands that go as mail. */
-export type MailedCommand =
-  | Extract<GossipCommand, { type: 'user-event' }>
-  | Extract<DispatchCommand, { type: 'respond' }>
-
 /** A command, and the reply with the same number. */
-export type CommandMail<Command> = { type: 'command'; number: number; command: Command }
+export type CommandMail = { type: 'command'; number: number; command: Command }
 export type ReplyMail = { type: 'reply'; number: number; reply: Reply<unknown> }
 
 /** Calls `receive` for each mail. Messages of comlink on the same port are ignored. */
-export function readMail<Mail extends CommandMail<unknown> | ReplyMail>(
+export function readMail<Mail extends CommandMail | ReplyMail>(
   port: MessagePort,
   receive: (mail: Mail) => void,
 ): void {

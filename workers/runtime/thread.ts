@@ -11,18 +11,8 @@ import { sufferFaults } from '../main-thread/fault-injection.ts'
 import type { Heartbeats } from '../main-thread/heartbeat.ts'
 import { loadTransport } from '../network/custom-transport.ts'
 import type { ThreadContext } from './actor-runtime.ts'
-import type { DetectorRuntime } from './detector-runtime.ts'
-import type { DispatchRuntime } from './dispatch-runtime.ts'
-import type { GossipRuntime } from './gossip-runtime.ts'
-import {
-  type CommandMail,
-  Crashed,
-  endpointOf,
-  type MailedCommand,
-  type ReplyMail,
-  readMail,
-  transfersOf,
-} from './ports.ts'
+import { placementOf, type Runtimes } from './placement.ts'
+import { type CommandMail, Crashed, endpointOf, type ReplyMail, readMail, transfersOf } from './ports.ts'
 import { performance, setImmediate } from './timers.ts'
 
 /** One end of the two mailboxes between neighbours in different threads. */
@@ -44,13 +34,6 @@ export interface ThreadData {
   faults?: MessagePort | undefined
   /** Actors in other threads that the actor of this thread exchanges mail with. */
   neighbours: Partial<Record<ActorName, PortPair>>
-}
-
-/** The actors that run in a thread, as the main thread calls them. */
-export interface Runtimes {
-  readonly detector: Pick<DetectorRuntime, 'receive' | 'listen' | 'begin' | 'command'>
-  readonly gossip: Pick<GossipRuntime, 'receive' | 'listen' | 'unlisten' | 'begin' | 'command'>
-  readonly dispatch: Pick<DispatchRuntime, 'receive' | 'command'>
 }
 
 /** Log lines per second at most. Without a limit, a flood of warnings would be a flood of mail. */
@@ -95,22 +78,16 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
 }
 
 /**
- * Lets the main thread call the actors of this thread. `close` ends the actors; then all ports are
- * closed, and the thread ends.
+ * Lets the main thread call the actors of this thread. After `close` all ports are closed, and the
+ * thread ends.
  */
-export function serve(
-  data: ThreadData,
-  actors: Partial<Runtimes>,
-  close: () => Promise<void>,
-  handOver = async () => false,
-): void {
+export function serve(data: ThreadData, actors: Runtimes, placement = placementOf(actors)): void {
   const { commands, neighbours } = data
-  const { gossip, dispatch } = actors
   // A diagnostic report looks up the names of all peers, for seconds, while this thread stands
   // still. Each thread has its own flag. Bun and Deno have no reports.
   Object.assign(process.report ?? {}, { excludeNetwork: true })
   const end = async (): Promise<void> => {
-    await close()
+    await placement.close()
     // The reply to this very call still has to go out.
     setImmediate(() => {
       for (const { port } of Object.values(neighbours)) port.close()
@@ -119,11 +96,10 @@ export function serve(
       commands.close()
     })
   }
-  readMail<CommandMail<MailedCommand>>(commands, async ({ number, command }) => {
-    const reply = await (command.type === 'respond' ? dispatch?.command(command) : gossip?.command(command))
-    if (reply !== undefined) commands.postMessage({ type: 'reply', number, reply } satisfies ReplyMail)
+  readMail<CommandMail>(commands, async ({ number, command }) => {
+    commands.postMessage({ type: 'reply', number, reply: await placement.ask(command) } satisfies ReplyMail)
   })
-  if (dispatch !== undefined) parentPort?.on('message', (mail: ToDispatch) => dispatch.receive(mail))
-  expose({ ...actors, handOver, close: end }, endpointOf(commands))
+  if (actors.dispatch !== undefined) parentPort?.on('message', (mail: ToDispatch) => placement.tell(mail))
+  expose({ ...placement, close: end }, endpointOf(commands))
   sufferFaults(data.faults, actors)
 }

@@ -9,14 +9,13 @@
 import { rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import type { Reply } from '../../src/actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../../src/actors/commands.ts'
+import type { Command } from '../../src/actors/commands.ts'
 import type { Self, ToMainThread } from '../../src/actors/mail.ts'
 import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
 import { BroadcastTimeout } from '../../src/errors/errors.ts'
 import { type SerializedError, serializeError } from '../../src/errors/serialize.ts'
 import type { Settings } from '../../src/options/options.ts'
 import {
-  type ActorCommand,
   CLOCKS,
   type Hello,
   type TagsSet,
@@ -27,7 +26,7 @@ import {
 import { Processes, type Tags } from '../../src/share/processes.ts'
 import { VERSION } from '../../src/util/version.ts'
 import { encodeTags, META_LIMIT } from '../../src/wire/tags.ts'
-import type { Runtimes } from '../runtime/thread.ts'
+import type { Placement } from '../runtime/placement.ts'
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
 
@@ -69,7 +68,7 @@ export class Host {
   readonly #processes = new Processes()
   readonly #attached = new Map<number, Attached>()
   readonly #sockets = new Set<Socket>()
-  #member: Runtimes | undefined
+  #member: Placement | undefined
   #server: Server | undefined
   #lastId = OWN
   #sentMemory = new Uint8Array(0)
@@ -112,30 +111,17 @@ export class Host {
    * The actors as the main thread of this process calls them. The others can attach once they have
    * begun.
    */
-  serve(member: Runtimes): Runtimes {
+  serve(member: Placement): Placement {
     this.#member = member
-    const { detector, gossip, dispatch } = member
     return {
-      detector: {
-        receive: (mail) => detector.receive(mail),
-        listen: (ip, port) => detector.listen(ip, port),
-        begin: async (self) => {
-          await detector.begin(self)
-          await this.#listen(self)
-        },
-        command: (command) => detector.command(command),
+      ...member,
+      ask: (command) => this.#ask(OWN, command),
+      begin: async (actor, self, restored) => {
+        await member.begin(actor, self, restored)
+        if (actor === 'detector') await this.#listen(self)
       },
-      gossip: {
-        receive: (mail) => gossip.receive(mail),
-        listen: (ip, port) => gossip.listen(ip, port),
-        unlisten: () => gossip.unlisten(),
-        begin: (self, restored) => gossip.begin(self, restored),
-        command: (command) => this.#gossip(OWN, command),
-      },
-      dispatch: {
-        receive: (mail) => dispatch.receive(mail),
-        command: (command) => this.#dispatch(OWN, command),
-      },
+      handOver: () => this.#handOver(),
+      close: () => this.#close(member),
     }
   }
 
@@ -144,7 +130,7 @@ export class Host {
    * one is asked: in a rolling restart the others end soon too. If the last ones leave meanwhile,
    * so does the member, and this waits for it.
    */
-  async handOver(): Promise<boolean> {
+  async #handOver(): Promise<boolean> {
     this.#processes.leave(OWN)
     for (;;) {
       const next = this.#attached.get(this.#processes.staying.at(-1) ?? OWN)
@@ -170,8 +156,8 @@ export class Host {
     })
   }
 
-  /** Ends the member by `closeMember`, and then all connections. */
-  async close(closeMember: () => Promise<void>): Promise<void> {
+  /** Ends the member, and then all connections. */
+  async #close(member: Placement): Promise<void> {
     this.#isEnding = true
     clearInterval(this.#timer)
     clearTimeout(this.#settling)
@@ -180,7 +166,7 @@ export class Host {
       if (this.#server === undefined) resolve()
       else this.#server.close(() => resolve())
     })
-    await closeMember()
+    await member.close()
     for (const { frames } of this.#attached.values()) {
       frames.send({ type: 'closed', memory: this.#memory.slice() })
       frames.socket.end()
@@ -250,7 +236,7 @@ export class Host {
     this.#processes.add(id, hello.tags)
     frames.send({ type: 'begin', self, memory: this.#memory.slice() })
     const { position } = hello
-    this.#member?.dispatch.receive({ type: 'attach', facade: id, ...(position && { position }) })
+    this.#member?.tell({ type: 'attach', facade: id, ...(position && { position }) })
     void this.#updateTags()
     return attached
   }
@@ -286,10 +272,10 @@ export class Host {
     const { id, queries, readers } = attached
     this.#attached.delete(id)
     this.#processes.remove(id)
-    this.#member?.dispatch.receive({ type: 'detach', facade: id })
+    this.#member?.tell({ type: 'detach', facade: id })
     if (this.#isEnding) return
-    for (const query of queries) void this.#member?.dispatch.command({ type: 'query-close', query })
-    for (const reader of readers) void this.#member?.detector.command({ type: 'end-pings', reader })
+    for (const query of queries) void this.#member?.ask({ type: 'query-close', query })
+    for (const reader of readers) void this.#member?.ask({ type: 'end-pings', reader })
     void this.#updateTags()
   }
 
@@ -297,12 +283,12 @@ export class Host {
     const { id, frames } = attached
     switch (mail.type) {
       case 'command':
-        void this.#run(attached, mail).then((reply) =>
+        void this.#ask(id, renumbered(attached, mail.command)).then((reply) =>
           frames.send({ type: 'reply', number: mail.number, reply }),
         )
         break
       case 'control':
-        this.#member?.dispatch.receive({ ...mail.mail, facade: id })
+        this.#member?.tell({ ...mail.mail, facade: id })
         break
       case 'beat':
         frames.send({ type: 'beat' })
@@ -315,42 +301,8 @@ export class Host {
     }
   }
 
-  #run({ id, queries, readers }: Attached, { actor, command }: ActorCommand): Promise<Reply<unknown>> {
-    const own = (number: number) => id * RANGE + (number % RANGE)
-    if (actor === 'gossip') {
-      const hasTicket = 'ticket' in command && command.ticket !== undefined
-      return this.#gossip(id, hasTicket ? { ...command, ticket: own(command.ticket ?? 0) } : command)
-    }
-    if (actor === 'detector') {
-      if (!('reader' in command)) return this.#detector(command)
-      const reader = own(command.reader)
-      if (command.type === 'next-pings') readers.add(reader)
-      else readers.delete(reader)
-      return this.#detector({ ...command, reader })
-    }
-    if (!('query' in command)) return this.#dispatch(id, command)
-    const query = own(command.query)
-    if (command.type === 'query') queries.add(query)
-    else queries.delete(query)
-    return this.#dispatch(id, { ...command, query })
-  }
-
-  async #detector(command: DetectorCommand): Promise<Reply<unknown>> {
-    return (await this.#member?.detector.command(command)) ?? NOTHING
-  }
-
-  async #dispatch(id: number, command: DispatchCommand): Promise<Reply<unknown>> {
-    let own = command
-    if (command.type === 'respond') own = { ...command, facade: id }
-    else if (command.type === 'keep-tags')
-      own = {
-        ...command,
-        tags: this.#processes.tags({ id, tags: this.#processes.ownTags(id, command.tags) }),
-      }
-    return (await this.#member?.dispatch.command(own)) ?? NOTHING
-  }
-
-  async #gossip(id: number, command: GossipCommand): Promise<Reply<unknown>> {
+  /** Runs a command of the process with this id. */
+  async #ask(id: number, command: Command): Promise<Reply<unknown>> {
     if (command.type === 'leave') {
       // The member may end before the process has its last events, so the answer waits for none.
       if (this.#processes.leave(id)) {
@@ -361,11 +313,18 @@ export class Host {
       return NOBODY_TOLD
     }
     if (command.type === 'set-tags') return this.#setTags(id, command.tags)
-    return (await this.#member?.gossip.command(command)) ?? NOTHING
+    let own = command
+    if (command.type === 'respond') own = { ...command, facade: id }
+    else if (command.type === 'keep-tags')
+      own = {
+        ...command,
+        tags: this.#processes.tags({ id, tags: this.#processes.ownTags(id, command.tags) }),
+      }
+    return (await this.#member?.ask(own)) ?? NOTHING
   }
 
   #leave(): Promise<Reply<unknown>> {
-    this.#lastLeave ??= this.#member?.gossip.command({ type: 'leave' }) ?? Promise.resolve(NOBODY_TOLD)
+    this.#lastLeave ??= this.#member?.ask({ type: 'leave' }) ?? Promise.resolve(NOBODY_TOLD)
     this.#onNext('gone')
     return this.#lastLeave
   }
@@ -403,7 +362,7 @@ export class Host {
 
   async #publish(tags: Record<string, string>): Promise<Reply<unknown>> {
     this.#published = textOf(tags)
-    const reply = this.#member?.gossip.command({ type: 'set-tags', tags })
+    const reply = this.#member?.ask({ type: 'set-tags', tags })
     // They are in force, and this process may be killed before the next look.
     this.#tellMemory()
     return (await reply) ?? NOTHING
@@ -419,6 +378,19 @@ export class Host {
     for (const { frames } of this.#attached.values())
       if (frames.backlog === 0) frames.send({ type: 'memory', memory: this.#sentMemory })
   }
+}
+
+/** Moves the number in a command to the range of its process, and notes what that has open. */
+function renumbered({ id, queries, readers }: Attached, command: Command): Command {
+  const own = (number: number, open?: Set<number>) => {
+    const moved = id * RANGE + (number % RANGE)
+    if (command.type === 'query' || command.type === 'next-pings') open?.add(moved)
+    else open?.delete(moved)
+    return moved
+  }
+  if ('reader' in command) return { ...command, reader: own(command.reader, readers) }
+  if ('query' in command) return { ...command, query: own(command.query, queries) }
+  return 'ticket' in command ? { ...command, ticket: own(command.ticket) } : command
 }
 
 function textOf(tags: Tags): string {

@@ -1,7 +1,7 @@
 /** The actors of a member that another process of this host runs. */
 import { connect } from 'node:net'
 import type { Reply } from '../../src/actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../../src/actors/commands.ts'
+import type { Command } from '../../src/actors/commands.ts'
 import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
 import type { Connection } from '../../src/actors/notices.ts'
 import type { Actors } from '../../src/cluster/environment.ts'
@@ -9,7 +9,7 @@ import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { CrashMemory, type Recollection } from '../../src/gossip/local/crash-memory.ts'
-import type { ActorCommand, Hello, ToAttached, ToHost, Welcome } from '../../src/share/mail.ts'
+import type { Hello, ToAttached, ToHost, Welcome } from '../../src/share/mail.ts'
 import { ReceivedEvents } from '../../src/share/received-events.ts'
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
@@ -113,18 +113,15 @@ export class Link implements Actors {
     })
   }
 
-  gossip(command: GossipCommand): Promise<Reply<unknown>> {
-    return this.#command({ actor: 'gossip', command })
-  }
-
-  detector(command: DetectorCommand): Promise<Reply<unknown>> {
-    return this.#command({ actor: 'detector', command })
-  }
-
-  dispatch(command: DispatchCommand): Promise<Reply<unknown>> {
+  ask(command: Command): Promise<Reply<unknown>> {
     if (command.type === 'query') this.#queries.add(command.query)
     if (command.type === 'query-close') this.#queries.delete(command.query)
-    return this.#command({ actor: 'dispatch', command })
+    if (this.#isSilent) return Promise.reject(this.#silence())
+    return new Promise((resolve, reject) => {
+      this.#lastNumber += 1
+      this.#waiting.set(this.#lastNumber, { resolve, reject })
+      this.#frames.send({ type: 'command', number: this.#lastNumber, command })
+    })
   }
 
   credit(mail: DeliveryControl): void {
@@ -155,15 +152,6 @@ export class Link implements Actors {
     const closed = new Promise((resolve) => this.#frames.socket.once('close', resolve))
     this.#frames.socket.destroy()
     await closed
-  }
-
-  #command(command: ActorCommand): Promise<Reply<unknown>> {
-    if (this.#isSilent) return Promise.reject(this.#silence())
-    return new Promise((resolve, reject) => {
-      this.#lastNumber += 1
-      this.#waiting.set(this.#lastNumber, { resolve, reject })
-      this.#frames.send({ type: 'command', number: this.#lastNumber, ...command })
-    })
   }
 
   #receive(mail: Exclude<ToAttached, { type: 'begin' }>): void {

@@ -9,7 +9,7 @@
  * the actors: see `continuation.ts`.
  */
 import type { Reply } from '../../src/actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../../src/actors/commands.ts'
+import type { Command } from '../../src/actors/commands.ts'
 import type { DeliveryControl, Self } from '../../src/actors/mail.ts'
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { ActorExited, BindFailed } from '../../src/errors/errors.ts'
@@ -91,25 +91,17 @@ export class SharedActors implements Actors {
     return shared
   }
 
-  async gossip(command: GossipCommand): Promise<Reply<unknown>> {
-    const reply = await this.#whenFound((actors) => actors.gossip(command))
+  async ask(command: Command): Promise<Reply<unknown>> {
+    // The process that runs the member writes its files when it ends, which may be now.
+    if (command.type === 'sync' && this.#hasLeft && this.#actors instanceof Link)
+      return { ok: true, value: null, after: 0 }
+    const reply = await this.#whenFound(command)
     if (command.type === 'leave') this.#hasLeft = true
     if (!reply.ok || !isTagsSet(reply.value)) return reply
     const { own, error } = reply.value
     // The next process that runs the member must learn them too.
     this.#settings.share.tags = own
     return error === undefined ? { ...reply, value: null } : { ok: false, error }
-  }
-
-  detector(command: DetectorCommand): Promise<Reply<unknown>> {
-    return this.#whenFound((actors) => actors.detector(command))
-  }
-
-  async dispatch(command: DispatchCommand): Promise<Reply<unknown>> {
-    // The process that runs the member writes its files when it ends, which may be now.
-    if (command.type === 'sync' && this.#hasLeft && this.#actors instanceof Link)
-      return { ok: true, value: null, after: 0 }
-    return this.#whenFound((actors) => actors.dispatch(command))
   }
 
   credit(mail: DeliveryControl): void {
@@ -135,12 +127,12 @@ export class SharedActors implements Actors {
     await this.#place.release()
   }
 
-  async #whenFound(send: (actors: Actors) => Promise<Reply<unknown>>): Promise<Reply<unknown>> {
+  async #whenFound(command: Command): Promise<Reply<unknown>> {
     for (;;) {
       while (this.#changing !== undefined) await this.#changing
       if (this.#actors === undefined) throw new ActorExited('gossip')
       try {
-        return await send(this.#actors)
+        return await this.#actors.ask(command)
       } catch (error) {
         if (!(error instanceof Moved)) throw error
         if (this.#changing === undefined) throw new ActorExited('gossip')
@@ -211,7 +203,7 @@ export class SharedActors implements Actors {
     ended.catch(() => undefined)
     const before: Previous['before'] = async (actors) => {
       // The first answer shows that the thread runs.
-      await actors.dispatch.command({ type: 'metrics' })
+      await actors.ask({ type: 'metrics', of: 'dispatch' })
       link.warm()
       const last = await ended
       // On Windows there is one claim, which the other process has just given up.

@@ -3,7 +3,7 @@
  * between threads. The main thread can be stopped while the actors continue.
  */
 import type { Reply } from '../../actors/actor.ts'
-import type { DetectorCommand, DispatchCommand, GossipCommand } from '../../actors/commands.ts'
+import { type Command, isFor } from '../../actors/commands.ts'
 import type { DeliveryControl } from '../../actors/mail.ts'
 import type { Actors } from '../../cluster/environment.ts'
 import type { Random } from '../../util/random.ts'
@@ -74,17 +74,20 @@ export class SimulatedActors implements Actors {
     this.#random = random
   }
 
-  gossip(command: GossipCommand): Promise<Reply<unknown>> {
+  ask(command: Command): Promise<Reply<unknown>> {
     if (command.type === 'leave') this.#node.mayLeave = true
-    return this.#command((id) => this.#node.mailboxes.gossip?.send({ type: 'command', id, command }))
-  }
-
-  detector(command: DetectorCommand): Promise<Reply<unknown>> {
-    return this.#command((id) => this.#node.mailboxes.detector?.send({ type: 'command', id, command }))
-  }
-
-  dispatch(command: DispatchCommand): Promise<Reply<unknown>> {
-    return this.#command((id) => this.#node.mailboxes.dispatch?.send({ type: 'command', id, command }))
+    const { detector, gossip, dispatch } = this.#node.mailboxes
+    return new Promise((resolve) => {
+      const id = this.#node.expectReply((reply) => {
+        const copy = structuredClone(reply)
+        // Replies arrive in order, as through a port.
+        this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * LONGEST_HOP)
+        this.#schedule.at(this.#lastAt, () => this.#thread.run(() => resolve(copy)))
+      })
+      if (isFor('detector', command)) detector?.send({ type: 'command', id, command })
+      else if (isFor('gossip', command)) gossip?.send({ type: 'command', id, command })
+      else if (isFor('dispatch', command)) dispatch?.send({ type: 'command', id, command })
+    })
   }
 
   credit(mail: DeliveryControl): void {
@@ -93,22 +96,10 @@ export class SimulatedActors implements Actors {
 
   /** Writes the files, then ends the process. It may have been killed in between. */
   shutdown(isRestart = false): Promise<void> {
-    this.#shutdown ??= this.dispatch({ type: 'sync' }).then(() => {
+    this.#shutdown ??= this.ask({ type: 'sync' }).then(() => {
       if (isRestart) this.#node.announceRestart()
       this.#node.kill()
     })
     return this.#shutdown
-  }
-
-  #command(send: (id: number) => void): Promise<Reply<unknown>> {
-    return new Promise((resolve) => {
-      const onReply = (envelope: Reply<unknown>) => {
-        const copy = structuredClone(envelope)
-        // Replies arrive in order, as through a port.
-        this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * LONGEST_HOP)
-        this.#schedule.at(this.#lastAt, () => this.#thread.run(() => resolve(copy)))
-      }
-      send(this.#node.expectReply(onReply))
-    })
   }
 }

@@ -40,7 +40,7 @@ class Members {
     return new Keys({
       members: () => [...this.statuses].map(([name, status]) => member(name, status)),
       mainThread: { sleep: async () => undefined, randomKey: () => NEW },
-      actors: { dispatch: () => Promise.reject(new Error('no member of its own')) },
+      ask: () => Promise.reject(new Error('no member of its own')),
       query: (request) => this.#query(request),
     })
   }

@@ -4,9 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { CompletedPingBatch, DetectorCommand } from '../../../../src/actors/commands.ts'
-import type { ActorCommands } from '../../../../src/cluster/actor-client.ts'
-import { isPings } from '../../../../src/cluster/actor-client.ts'
+import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/actors/commands.ts'
+import { type Ask, answerTo } from '../../../../src/cluster/actor-client.ts'
 import { completedPings } from '../../../../src/cluster/network.ts'
 import { ActorExited, ClusterClosed } from '../../../../src/errors/errors.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
@@ -18,8 +17,7 @@ const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
 function told(lone: LoneDetector): CompletedPingBatch | undefined {
   const answer = lone.answers.shift()
   if (answer === undefined) return undefined
-  assert.ok(answer.ok && isPings(answer.value))
-  return answer.value
+  return answerTo('next-pings', answer)
 }
 
 function ask(lone: LoneDetector, command: DetectorCommand): void {
@@ -107,19 +105,17 @@ test('allows 64 readers at a time', () => {
 
 /** A detector that gives these answers, one after the other. */
 function answering(answers: (CompletedPingBatch | Error)[]): {
-  ask: ActorCommands
-  commands: DetectorCommand[]
+  ask: Ask
+  commands: Command[]
 } {
-  const commands: DetectorCommand[] = []
-  const never = () => Promise.reject(new Error('not asked'))
-  const detector: ActorCommands['detector'] = async (_call, command, isValue) => {
+  const commands: Command[] = []
+  const ask: Ask = async (_call, command) => {
     commands.push(command)
-    const answer = command.type === 'end-pings' ? null : answers.shift()
-    if (answer instanceof Error) throw answer
-    assert.ok(isValue(answer))
-    return answer
+    const value = command.type === 'end-pings' ? null : answers.shift()
+    if (value instanceof Error) throw value
+    return answerTo<(typeof command)['type']>(command.type, { ok: true, value, after: 0 })
   }
-  return { ask: { detector, gossip: never, dispatch: never }, commands }
+  return { ask, commands }
 }
 
 const ping = (name: string) => ({ name: new TextEncoder().encode(name), rtt: 1, payload: null })

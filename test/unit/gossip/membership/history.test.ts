@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isHistory } from '../../../../src/cluster/actor-client.ts'
+import { answerTo } from '../../../../src/cluster/actor-client.ts'
 import type { HistoryEntry } from '../../../../src/gossip/membership/history.ts'
 import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
 
@@ -17,8 +17,8 @@ function pool(): LoneGossip {
 
 function historyOf(lone: LoneGossip, name = ''): HistoryEntry[] {
   const envelope = lone.replies.get(lone.command({ type: 'history', name }))
-  if (!envelope?.ok || !isHistory(envelope.value)) throw new Error('no history')
-  return envelope.value
+  if (envelope === undefined) throw new Error('no history')
+  return answerTo('history', envelope)
 }
 
 const lines = (entries: readonly HistoryEntry[]): string[] =>

@@ -158,11 +158,7 @@ test('rejects all calls of a thread that has died with ERR_ACTOR_EXITED', async 
     "const { workerData } = require('node:worker_threads'); workerData.on('message', () => { throw new Error('bug') })"
   const worker = new Worker(code, { eval: true, workerData: workerPort, transferList: [workerPort] })
   const deaths: ActorExited[] = []
-  interface Api {
-    ask(): Promise<number>
-    close(): Promise<void>
-  }
-  const thread = new Thread<Api>('gossip', worker, port, (error) => deaths.push(error))
+  const thread = new Thread('gossip', worker, port, (error) => deaths.push(error))
   const event = { type: 'user-event', name: 'a', payload: null, coalesce: false } as const
   const isDeath = (error: unknown) => {
     assert.ok(error instanceof ActorExited)
@@ -171,16 +167,16 @@ test('rejects all calls of a thread that has died with ERR_ACTOR_EXITED', async 
     assert.match(error.message, /bug/)
     return true
   }
-  const mailed = assert.rejects(thread.mail(event), isDeath)
+  const mailed = assert.rejects(thread.ask(event), isDeath)
   await assert.rejects(
-    thread.call<number>((api) => api.ask()),
+    thread.call((api) => api.unlisten()),
     isDeath,
   )
   await mailed
   assert.equal(deaths.length, 1)
-  await assert.rejects(thread.mail(event), isDeath)
+  await assert.rejects(thread.ask(event), isDeath)
   await assert.rejects(
-    thread.call<number>((api) => api.ask()),
+    thread.call((api) => api.unlisten()),
     ActorExited,
   )
   await thread.close()

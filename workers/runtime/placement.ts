@@ -1,0 +1,51 @@
+/** The actors of a member as the main thread calls them, wherever they run. */
+import type { Reply } from '../../src/actors/actor.ts'
+import { type Command, isFor, type RestoredState } from '../../src/actors/commands.ts'
+import type { Self, ToDispatch } from '../../src/actors/mail.ts'
+import type { Bound } from './actor-runtime.ts'
+import type { DetectorRuntime } from './detector-runtime.ts'
+import type { DispatchRuntime } from './dispatch-runtime.ts'
+import type { GossipRuntime } from './gossip-runtime.ts'
+
+/** Calls reject with ActorExited when the thread of an actor has ended. */
+export interface Placement {
+  ask(command: Command): Promise<Reply<unknown>>
+  /** Mail to dispatch, which gets no answer. */
+  tell(mail: ToDispatch): void
+  listen(actor: 'gossip' | 'detector', ip: string, port: number): Promise<Bound>
+  /** Closes the TCP listener, so that another port can be tried. */
+  unlisten(): Promise<void>
+  begin(actor: 'gossip' | 'detector', self: Self, restored?: RestoredState): Promise<void>
+  /** Gets another process of this host ready to continue the member. Returns whether one is. */
+  handOver(): Promise<boolean>
+  /** Ends the actors and their threads. */
+  close(): Promise<void>
+}
+
+/** The actors of one thread. */
+export interface Runtimes {
+  readonly detector?: DetectorRuntime
+  readonly gossip?: GossipRuntime
+  readonly dispatch?: DispatchRuntime
+  close(): Promise<void>
+}
+
+export function placementOf(runtimes: Runtimes): Placement {
+  const here = <Name extends keyof Runtimes>(actor: Name) => {
+    const runtime = runtimes[actor]
+    if (runtime === undefined) throw new Error(`${actor} does not run in this thread`)
+    return runtime
+  }
+  return {
+    ask: (command) => {
+      if (isFor('detector', command)) return here('detector').command(command)
+      return isFor('gossip', command) ? here('gossip').command(command) : here('dispatch').command(command)
+    },
+    tell: (mail) => here('dispatch').receive(mail),
+    listen: (actor, ip, port) => here(actor).listen(ip, port),
+    unlisten: () => here('gossip').unlisten(),
+    begin: (actor, self, restored) => here(actor).begin(self, restored),
+    handOver: async () => false,
+    close: () => runtimes.close(),
+  }
+}
