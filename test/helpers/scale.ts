@@ -1,0 +1,24 @@
+/** The variables that make a test larger, or give it other random inputs. */
+
+/** True in `npm run test:release`, which runs the full matrices. */
+export const IS_RELEASE: boolean = process.env.RELEASE === 'true'
+
+/** True in `.ci/run`, where a missing program fails a test instead of skipping it. */
+export const IS_CI: boolean = process.env.CI === 'true'
+
+/** The seed of all random inputs. It is fixed, so that each run tests the same cases. */
+export const SEED: number = numberFrom('SEED', 1)
+
+/** Multiplies the counts and durations of the tests that can run longer. */
+export const SCALE: number = numberFrom('SCALE', 1)
+
+export function scaled(count: number): number {
+  return Math.max(1, Math.round(count * SCALE))
+}
+
+function numberFrom(variable: string, fallback: number): number {
+  const text = process.env[variable] ?? ''
+  const value = text === '' ? fallback : Number(text)
+  if (!Number.isFinite(value)) throw new Error(`${variable} must be a number, not "${text}"`)
+  return value
+}
