@@ -3,6 +3,8 @@
  * optimized, printed as JSON. `counts.ts` runs this program with flags that make most numbers equal
  * in every run. None changes by more than a tenth.
  */
+
+import { aliveMessage, eventMessage } from '../harness/messages.ts'
 import type { Mailbox } from '../src/actors/actor.ts'
 import type { ToDetector, ToGossip } from '../src/actors/mail.ts'
 import { Detector } from '../src/detector/detector.ts'
@@ -13,7 +15,6 @@ import { fillFrom, SeededRandom } from '../src/util/random.ts'
 import { makeCompound, PacketReader } from '../src/wire/framing/packet.ts'
 import { Claim, readAlive } from '../src/wire/messages/claim.ts'
 import { readPing, writeAck, writePing } from '../src/wire/messages/pings.ts'
-import { aliveMessage, eventMessage } from './load/messages.ts'
 
 /** The number of calls until V8 has optimized the code. */
 const WARM = 8_000

@@ -7,6 +7,8 @@
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { aliveMessage, eventMessage, stateOf } from '../harness/messages.ts'
+import { median } from '../harness/report/statistics.ts'
 import { EVENT, STATUS, writeMemberRecord } from '../src/actors/event-records.ts'
 import { MemberTable } from '../src/gossip/membership/member-table.ts'
 import { World } from '../src/simulator/index.ts'
@@ -19,8 +21,6 @@ import { writeSuspect } from '../src/wire/messages/claim.ts'
 import { writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../src/wire/tags.ts'
-import { aliveMessage, eventMessage, stateOf } from './load/messages.ts'
-import { median } from './report/statistics.ts'
 
 export type Counts = Record<string, number>
 

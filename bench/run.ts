@@ -15,11 +15,17 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { compare } from './report/compare.ts'
-import { machine, serfVersion } from './report/machine.ts'
-import { page, show, showTable } from './report/markdown.ts'
-import { type Context, type Report, type Result, type Section, unmeasuredAim } from './report/report.ts'
-import { svg } from './report/svg.ts'
+import { compare } from '../harness/report/compare.ts'
+import { machine, serfVersion } from '../harness/report/machine.ts'
+import { page, show, showTable } from '../harness/report/markdown.ts'
+import {
+  type Context,
+  type Report,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../harness/report/report.ts'
+import { svg } from '../harness/report/svg.ts'
 import { eventIntake } from './sections/event-intake.ts'
 import { growth } from './sections/growth.ts'
 import { httpLatency } from './sections/http-latency.ts'

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { killAtExit } from '../../test/helpers/processes/child-process.ts'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 
 export interface SendOrder {
   type: 'send'

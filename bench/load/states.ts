@@ -5,6 +5,7 @@
  */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
+import { stateWith } from '../../harness/messages.ts'
 import { Counters } from '../../src/util/counters.ts'
 import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { StreamReader } from '../../src/wire/framing/stream-reader.ts'
@@ -12,7 +13,6 @@ import { MESSAGE } from '../../src/wire/message-types.ts'
 import { Claim, readPushPullNode } from '../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../src/wire/messages/pings.ts'
 import { Reader } from '../../src/wire/msgpack/reader.ts'
-import { stateWith } from './messages.ts'
 import type { ServeReport } from './process.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }

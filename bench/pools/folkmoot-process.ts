@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 import type { ClusterOptions } from 'folkmoot'
-import { killAtExit } from '../../test/helpers/processes/child-process.ts'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 import type { EmbeddedMember } from './measured-member.ts'
 
 export type MemberOrder =

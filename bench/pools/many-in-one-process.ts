@@ -6,8 +6,8 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Cluster } from 'folkmoot'
-import { runInOwnNetwork, trafficSoFar } from '../../test/helpers/processes/network-namespaces.ts'
-import { memoryOf } from '../../test/helpers/processes/process-cost.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../harness/processes/own-network.ts'
+import { memoryOf } from '../../harness/processes/process-cost.ts'
 import { PackedCluster } from './packed.ts'
 
 export interface ManyMembers {

@@ -5,9 +5,9 @@
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { runInOwnNetwork, trafficSoFar } from '../../test/helpers/processes/network-namespaces.ts'
-import { cpuOf, memoryOf } from '../../test/helpers/processes/process-cost.ts'
-import { median } from '../report/statistics.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../harness/processes/own-network.ts'
+import { cpuOf, memoryOf } from '../../harness/processes/process-cost.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
 
 export interface TrialOrder {

@@ -2,11 +2,7 @@
  * Received and sent user events: the processor time of a receiving member at rising rates, lost
  * events, and the processor time of a sending member. Folkmoot and Serf take turns.
  */
-import { cpuOf } from '../../test/helpers/processes/process-cost.ts'
-import { Peer } from '../load/process.ts'
-import { FolkmootProcess } from '../pools/folkmoot-process.ts'
-import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../pools/measured-member.ts'
-import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../pools/serf-library-process.ts'
+import { cpuOf } from '../../harness/processes/process-cost.ts'
 import {
   type Aim,
   aim,
@@ -16,7 +12,7 @@ import {
   type Section,
   type Table,
   unmeasuredAim,
-} from '../report/report.ts'
+} from '../../harness/report/report.ts'
 import {
   formatNumber,
   median,
@@ -25,7 +21,11 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../report/statistics.ts'
+} from '../../harness/report/statistics.ts'
+import { Peer } from '../load/process.ts'
+import { FolkmootProcess } from '../pools/folkmoot-process.ts'
+import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../pools/measured-member.ts'
+import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../pools/serf-library-process.ts'
 
 /** Events per second, and the aimed multiple of Serf's events per CPU second. */
 const RATES = new Map([

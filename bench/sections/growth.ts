@@ -2,9 +2,10 @@
  * How the time of an operation grows when the cluster or the input gets ten times as large. Each
  * trial has a process of its own.
  */
+
+import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
+import { formatNumber, median, spreadOf } from '../../harness/report/statistics.ts'
 import { costOf, type Operation } from '../pools/growth-program.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../report/report.ts'
-import { formatNumber, median, spreadOf } from '../report/statistics.ts'
 
 interface Row {
   operation: Operation

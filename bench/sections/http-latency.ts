@@ -6,11 +6,18 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { killAtExit } from '../../test/helpers/processes/child-process.ts'
+import { killAtExit } from '../../harness/processes/child-process.ts'
+import {
+  type Aim,
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../../harness/report/report.ts'
+import { formatNumber, medianWithin, quantile, ratios, spreadOf } from '../../harness/report/statistics.ts'
 import type { Beside, Listening } from '../load/http-server.ts'
 import { Peer } from '../load/process.ts'
-import { type Aim, aim, type Context, type Result, type Section, unmeasuredAim } from '../report/report.ts'
-import { formatNumber, medianWithin, quantile, ratios, spreadOf } from '../report/statistics.ts'
 
 const POOL = 1_000
 const QUIET = 100

@@ -1,8 +1,8 @@
 /** Many members in one process and thread, as in a test with hundreds of members. */
 
-import { hasNamespaces } from '../../test/helpers/processes/network-namespaces.ts'
+import { hasNamespaces } from '../../harness/processes/own-network.ts'
+import type { Context, Result, Section } from '../../harness/report/report.ts'
 import { type ManyMembers, measureMany } from '../pools/many-in-one-process.ts'
-import type { Context, Result, Section } from '../report/report.ts'
 
 const SIZES = [100, 200]
 const QUICK_SIZES = [20]

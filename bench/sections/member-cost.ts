@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
+import { formatNumber, median, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
 import type { Held, ProcessCost } from '../pools/cost-program.ts'
-import { aim, type Context, type Result, type Section } from '../report/report.ts'
-import { formatNumber, median, spreadOf, valuesOf } from '../report/statistics.ts'
 
 const PROGRAM = fileURLToPath(new URL('../pools/cost-program.js', import.meta.url))
 const HELD: readonly Held[] = ['nothing', 'workers', 'per-actor', 'one', 'none']

@@ -4,6 +4,7 @@
  */
 import { randomFillSync } from 'node:crypto'
 import { Bench } from 'tinybench'
+import type { Context, Result, Section } from '../../harness/report/report.ts'
 import { type Broadcast, BroadcastQueue } from '../../src/gossip/broadcast/broadcast-queue.ts'
 import { MemberTable } from '../../src/gossip/membership/member-table.ts'
 import { Counters } from '../../src/util/counters.ts'
@@ -11,7 +12,6 @@ import { SeededRandom } from '../../src/util/random.ts'
 import type { Framing } from '../../src/wire/framing/framing.ts'
 import { Keyring } from '../../src/wire/framing/keyring.ts'
 import { PacketReader, writePacket } from '../../src/wire/framing/packet.ts'
-import type { Context, Result, Section } from '../report/report.ts'
 import { claims, compression, probes, serf } from './micro-codec.ts'
 import { buffers, listeners, mail, mirrors } from './micro-members.ts'
 

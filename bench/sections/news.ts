@@ -5,11 +5,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasNamespaces } from '../../test/helpers/processes/network-namespaces.ts'
-import { type Known, type News, type NewsOrder, news } from '../pools/news.ts'
-import type { MemberKind } from '../pools/pool.ts'
-import { hasSerfLibrary } from '../pools/serf-library-process.ts'
-import { serfVersion } from '../report/machine.ts'
+import { hasNamespaces } from '../../harness/processes/own-network.ts'
+import { serfVersion } from '../../harness/report/machine.ts'
 import {
   type Aim,
   aim,
@@ -18,8 +15,11 @@ import {
   type Section,
   type Table,
   unmeasuredAim,
-} from '../report/report.ts'
-import { formatNumber, median, quantile } from '../report/statistics.ts'
+} from '../../harness/report/report.ts'
+import { formatNumber, median, quantile } from '../../harness/report/statistics.ts'
+import { type Known, type News, type NewsOrder, news } from '../pools/news.ts'
+import type { MemberKind } from '../pools/pool.ts'
+import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 
 /** Within `settle` each member has probed all others, and push/pulls have begun. */
 const FULL = { count: 30, small: 10, tries: 30, deaths: 5, agents: 3, settle: 40_000, load: 20_000 }

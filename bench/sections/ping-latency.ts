@@ -4,14 +4,14 @@
  * answered pings per second, and the processor time of each.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf } from '../../test/helpers/processes/process-cost.ts'
+import { cpuOf } from '../../harness/processes/process-cost.ts'
+import { serfVersion } from '../../harness/report/machine.ts'
+import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
+import { formatNumber, median, quantile, spreadOf } from '../../harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import type { MeasuredMember } from '../pools/measured-member.ts'
 import { SerfAgentProcess } from '../pools/serf-agent-process.ts'
-import { serfVersion } from '../report/machine.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../report/report.ts'
-import { formatNumber, median, quantile, spreadOf } from '../report/statistics.ts'
 
 const POOL = 10_000
 const RATE = 1_000

@@ -5,8 +5,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Context, Plot, Result, Section, Table } from '../report/report.ts'
-import { formatNumber, slopeOf } from '../report/statistics.ts'
+import type { Context, Plot, Result, Section, Table } from '../../harness/report/report.ts'
+import { formatNumber, slopeOf } from '../../harness/report/statistics.ts'
 import type { Scale, ScaleOrder } from '../simulated/pool-size.ts'
 
 const SEED = 7

@@ -4,12 +4,19 @@
  * known. Each cluster has its own network namespace.
  */
 import { cpus } from 'node:os'
-import { hasNamespaces } from '../../test/helpers/processes/network-namespaces.ts'
+import { hasNamespaces } from '../../harness/processes/own-network.ts'
+import { serfVersion } from '../../harness/report/machine.ts'
+import {
+  type Aim,
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../../harness/report/report.ts'
+import { formatNumber, median, spreadOf } from '../../harness/report/statistics.ts'
 import type { MemberKind, Times } from '../pools/pool.ts'
 import { type Trial, type TrialOrder, trial } from '../pools/trial.ts'
-import { serfVersion } from '../report/machine.ts'
-import { type Aim, aim, type Context, type Result, type Section, unmeasuredAim } from '../report/report.ts'
-import { formatNumber, median, spreadOf } from '../report/statistics.ts'
 
 const FULL = { count: 30, settle: 5_000, rest: 30_000, events: 10, kills: 4 }
 const QUICK = { count: 5, settle: 1_000, rest: 2_000, events: 1, kills: 1 }

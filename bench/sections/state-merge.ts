@@ -4,11 +4,7 @@
  * per member until the application lists all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf, memoryOf, resetPeak } from '../../test/helpers/processes/process-cost.ts'
-import { Peer } from '../load/process.ts'
-import { FolkmootProcess } from '../pools/folkmoot-process.ts'
-import type { MeasuredMember } from '../pools/measured-member.ts'
-import { hasSerfLibrary, startSerf } from '../pools/serf-library-process.ts'
+import { cpuOf, memoryOf, resetPeak } from '../../harness/processes/process-cost.ts'
 import {
   type Aim,
   aim,
@@ -17,7 +13,7 @@ import {
   type Result,
   type Section,
   unmeasuredAim,
-} from '../report/report.ts'
+} from '../../harness/report/report.ts'
 import {
   formatNumber,
   median,
@@ -26,7 +22,11 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../report/statistics.ts'
+} from '../../harness/report/statistics.ts'
+import { Peer } from '../load/process.ts'
+import { FolkmootProcess } from '../pools/folkmoot-process.ts'
+import type { MeasuredMember } from '../pools/measured-member.ts'
+import { hasSerfLibrary, startSerf } from '../pools/serf-library-process.ts'
 
 const SIZES = [1_000, 10_000, 100_000]
 const QUICK_SIZES = [10_000]

@@ -6,9 +6,10 @@
  * Two versions are compared by the same seeds. The last rule allows for some, since a quarter of
  * all datagrams can be lost in a scenario.
  */
+
+import { showTable } from '../../harness/report/markdown.ts'
+import { formatNumber, quantile } from '../../harness/report/statistics.ts'
 import { campaign } from '../../test/simulator/campaigns.ts'
-import { showTable } from '../report/markdown.ts'
-import { formatNumber, quantile } from '../report/statistics.ts'
 
 /** The share of the clusters that can have more than ten members. */
 const LARGE = 0.06

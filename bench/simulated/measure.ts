@@ -21,12 +21,12 @@
  * `--compare` measures once more with some settings changed, and prints both.
  */
 import { writeFileSync } from 'node:fs'
+import { showTable } from '../../harness/report/markdown.ts'
+import type { Table } from '../../harness/report/report.ts'
+import { quantile } from '../../harness/report/statistics.ts'
+import { svg } from '../../harness/report/svg.ts'
 import type { Profile } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { showTable } from '../report/markdown.ts'
-import type { Table } from '../report/report.ts'
-import { quantile } from '../report/statistics.ts'
-import { svg } from '../report/svg.ts'
 import { detection } from './detection.ts'
 import { deathsKnown, eventsArrived, joinKnown, queryAnswered, type Tries, tagsKnown } from './known.ts'
 import { interval } from './lifeguard.ts'

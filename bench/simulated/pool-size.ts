@@ -3,8 +3,8 @@
  * memory and processor time of a member. Each size has its own process, so that its memory can be
  * measured: `node --expose-gc pool-size.js ORDER`.
  */
-import { heldBytes } from '../../test/helpers/processes/process-cost.ts'
-import { quantile } from '../report/statistics.ts'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
+import { quantile } from '../../harness/report/statistics.ts'
 import { isFailure, Meter, type Pool, restingPool } from './pool.ts'
 
 export interface ScaleOrder {

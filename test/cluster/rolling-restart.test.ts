@@ -3,11 +3,11 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 import { Cluster } from '../../src/index.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { assertNoneLost, Gateway } from '../helpers/gateway.ts'
 import { addressOf } from '../helpers/local.ts'
-import { killAtExit } from '../helpers/processes/child-process.ts'
 
 const SERVICES = 6
 const PER_SECOND = 200

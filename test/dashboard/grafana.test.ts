@@ -8,9 +8,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { kill, killAtExit } from '../helpers/processes/child-process.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 interface Panel {

@@ -6,9 +6,9 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { killAtExit } from '../helpers/processes/child-process.ts'
 import { consumer, withoutRegistry } from '../packaging/workshop.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')

@@ -10,7 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import ts from 'typescript'
-import { killGroup } from '../helpers/processes/child-process.ts'
+import { killGroup } from '../../harness/processes/child-process.ts'
 import { type Block, blocksOf, pages, root } from './pages.ts'
 
 const blocks = pages.filter((page) => page !== 'README.ko.md').flatMap(blocksOf)

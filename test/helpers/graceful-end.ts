@@ -12,10 +12,10 @@ import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, type Member } from 'folkmoot'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from './eventually.ts'
 import { assertNoneLost, Gateway } from './gateway.ts'
 import { addressOf } from './local.ts'
-import { killAtExit } from './processes/child-process.ts'
 
 /**
  * The program of the service. It takes a name, in which `PID` stands for the number of its

@@ -9,11 +9,11 @@
 import assert from 'node:assert/strict'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { growthOf } from '../../bench/report/statistics.ts'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
+import { growthOf } from '../../harness/report/statistics.ts'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
 import { writeKeyRequest } from '../../src/wire/messages/internal-queries.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { heldBytes } from '../helpers/processes/process-cost.ts'
 import type { MemorySample } from '../stress/record.ts'
 
 const MINUTE = 60_000

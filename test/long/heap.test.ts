@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { killAtExit } from '../helpers/processes/child-process.ts'
 
 const MINUTES = 30
 /** In MiB, in the last ten minutes. */

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
 import { detection } from '../../bench/simulated/detection.ts'
 import { spread } from '../../bench/simulated/spread.ts'
+import { runInOwnNetwork } from '../../harness/processes/own-network.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { runInOwnNetwork } from '../helpers/processes/network-namespaces.ts'
 import type { Order, Times } from '../helpers/programs/timed-agents.ts'
 
 const MEMBERS = 16

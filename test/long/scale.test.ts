@@ -12,9 +12,9 @@
 import assert from 'node:assert/strict'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
 import { World } from '../../src/simulator/index.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { heldBytes } from '../helpers/processes/process-cost.ts'
 
 /** The numbers of members, and the virtual seconds that are measured. */
 const SIZES = [

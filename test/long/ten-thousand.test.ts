@@ -13,9 +13,9 @@ import assert from 'node:assert/strict'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { assertWithinFormulas, spreadOf } from '../../bench/simulated/spread.ts'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { heldBytes } from '../helpers/processes/process-cost.ts'
 
 const MEMBERS = 10_000
 const REST_SECONDS = 20

@@ -1,5 +1,5 @@
 /** Median, 99th percentile and maximum of measured times, for the figures of long runs. */
-import { quantile } from '../../bench/report/statistics.ts'
+import { quantile } from '../../harness/report/statistics.ts'
 
 export function quantiles(times: readonly number[]): Record<string, number> {
   const at = (q: number) => Math.round(quantile(times, q))

@@ -5,10 +5,10 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { memoryOf } from '../../harness/processes/process-cost.ts'
 import type { SeededRandom } from '../../src/util/random.ts'
 import { eventually } from '../helpers/eventually.ts'
 import type { Place } from '../helpers/networks/virtual-network.ts'
-import { memoryOf } from '../helpers/processes/process-cost.ts'
 import { heldBy } from '../helpers/processes/thread-memory.ts'
 import type { Places } from './places.ts'
 import {

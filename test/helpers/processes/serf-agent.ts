@@ -6,10 +6,10 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../eventually.ts'
 import { freePort, freshIp } from '../networks/addresses.ts'
 import { inNamespace, type Scope } from '../networks/virtual-network.ts'
-import { isRunning, kill, killAtExit } from './child-process.ts'
 import { namesWith, type TestMember } from './test-member.ts'
 
 const isInstalled = spawnSync('serf', ['version']).error === undefined

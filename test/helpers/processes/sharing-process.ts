@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
+import { Calls, freeze, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { folderOf } from '../local.ts'
 import type { SharingFunctions } from '../programs/shared-member.ts'
-import { Calls, freeze, kill, killAtExit } from './child-process.ts'
 
 const PROGRAM = join(import.meta.dirname, '../programs/shared-member.js')
 

@@ -5,8 +5,8 @@
  */
 import { getHeapCodeStatistics } from 'node:v8'
 import { isMainThread, threadId } from 'node:worker_threads'
+import { heldBytes } from '../../../harness/processes/process-cost.ts'
 import { loadInThreads } from './in-threads.ts'
-import { heldBytes } from './process-cost.ts'
 import { writeHeld } from './thread-memory.ts'
 
 const channel = new BroadcastChannel('folkmoot-stress-collect')

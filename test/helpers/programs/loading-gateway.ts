@@ -4,7 +4,7 @@
  */
 import { Agent, get } from 'node:http'
 import { Cluster } from 'folkmoot'
-import { serveCalls } from '../processes/child-process.ts'
+import { serveCalls } from '../../../harness/processes/child-process.ts'
 
 const PER_SECOND = 500
 

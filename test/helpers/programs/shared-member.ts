@@ -3,7 +3,7 @@
  * calls its functions.
  */
 import { Cluster, type ClusterOptions, type Connection, type Drained } from 'folkmoot'
-import { serveCalls } from '../processes/child-process.ts'
+import { serveCalls } from '../../../harness/processes/child-process.ts'
 
 const TYPES = [
   'member-join',

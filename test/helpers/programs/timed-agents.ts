@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type PoolMember, ProcessPool } from '../../../bench/pools/pool.ts'
-import { quantile } from '../../../bench/report/statistics.ts'
+import { quantile } from '../../../harness/report/statistics.ts'
 import { SerfAgent } from '../processes/serf-agent.ts'
 
 /** The order for this program, as JSON in its last argument. */

@@ -7,7 +7,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isRunning, kill, killAtExit } from '../processes/child-process.ts'
+import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 
 const folder = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'folkmoot', 'servers')
 const script = join(

@@ -11,7 +11,7 @@ import {
   consulPool,
 } from 'folkmoot/consul'
 import { type Etcd, type EtcdOptions, etcd, TermOver } from 'folkmoot/etcd'
-import { serveCalls, wallClock } from '../processes/child-process.ts'
+import { serveCalls, wallClock } from '../../../harness/processes/child-process.ts'
 
 /** A term as its work saw it. Times are of `wallClock()`. */
 export interface SeenTerm {

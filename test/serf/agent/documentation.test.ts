@@ -10,9 +10,9 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
-import { killAtExit } from '../../helpers/processes/child-process.ts'
 import { FOLKMOOT_CLI, type Program, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 
 const AGENTS = [

@@ -20,10 +20,10 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
-import { killAtExit } from '../../helpers/processes/child-process.ts'
 import { FOLKMOOT_CLI, run, SerfAgent } from '../../helpers/processes/serf-agent.ts'
 
 const WAIT = { within: 40_000, every: 100 }

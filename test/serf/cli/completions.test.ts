@@ -5,8 +5,8 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { killAtExit } from '../../helpers/processes/child-process.ts'
 import { run } from '../../helpers/processes/serf-agent.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-completions-'))

@@ -7,13 +7,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import {
   inNamespace,
   type NetworkNamespace,
   VirtualNetwork,
   withoutNamespaces,
 } from '../../helpers/networks/virtual-network.ts'
-import { kill, killAtExit } from '../../helpers/processes/child-process.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { listsExactly } from '../../helpers/processes/test-member.ts'

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { aliveMessage } from '../../../bench/load/messages.ts'
+import { aliveMessage } from '../../../harness/messages.ts'
 import { addBroadcast } from '../../../src/actors/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'

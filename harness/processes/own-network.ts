@@ -6,8 +6,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { hasNamespaces, inNamespace, NetworkNamespace } from '../networks/virtual-network.ts'
 import { killAtExit } from './child-process.ts'
+import { hasNamespaces, inNamespace, NetworkNamespace } from './namespaces.ts'
 
 export { hasNamespaces }
 

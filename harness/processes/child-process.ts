@@ -2,7 +2,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
-import { eventually } from '../eventually.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+const FREEZE_TIMEOUT_MS = 20_000
 
 const running = new Set<ChildProcess>()
 
@@ -51,7 +53,11 @@ export async function freeze(child: ChildProcess): Promise<void> {
   const tasks = `/proc/${child.pid}/task`
   // The state follows the name, which is in brackets.
   const isStopped = (task: string) => /\) T [^)]*$/.test(readFileSync(`${tasks}/${task}/stat`, 'utf8'))
-  await eventually('the process stands still', () => readdirSync(tasks).every(isStopped), { every: 5 })
+  const endsAt = performance.now() + FREEZE_TIMEOUT_MS
+  while (!readdirSync(tasks).every(isStopped)) {
+    if (performance.now() > endsAt) throw new Error(`process ${child.pid} did not stop`)
+    await sleep(5)
+  }
 }
 
 /** The time in milliseconds on a clock that all processes of this machine share. */
