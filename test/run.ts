@@ -1,121 +1,158 @@
 /**
- * Runs the compiled tests:
- * `node dist/test/run.js [--fast | --simulated | --long] [part of a file name]...`.
+ * Runs one stage of the tests (stages.ts), or the files that have one of the parts in their paths:
+ * `node dist/test/run.js [--stage NAME] [PART...]`. `node test/run.ts [PART...]` runs the unit tests
+ * from source.
  *
- * `--fast` runs only the unit tests. `--simulated` runs the simulator and the fuzz tests, which
- * take minutes. `--long` runs only the files in `long/`, one after another, each for minutes to
- * hours. Files named `*.slow.test.ts` run with `CI=true`, or when they are named.
- *
- * Node 22.18 and newer runs the unit tests from source, without a build:
- * `node test/run.ts [part of a file name]...`.
- *
- * Each file runs in its own process, three at a time, since most of them wait for timers. The few
- * that measure response times run alone afterwards. The last line is `N passed, N failed`.
- *
- * Tests with real processes and timers can fail on a busy machine. Such a file runs once more,
- * alone, and its second result counts. The first failure stays in the output, and the file is named
- * above the last line. If more than `MOST_AGAIN` files fail, none runs again.
+ * No file runs twice. If `TEST_RESULTS` names a file, the results are added to it, and the summary
+ * covers all runs that have written there.
  */
-import { readdirSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { availableParallelism, cpus, tmpdir } from 'node:os'
+import { join, sep } from 'node:path'
 import { run } from 'node:test'
 import { spec } from 'node:test/reporters'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
+import { IS_RELEASE, SCALE } from './helpers/scale.ts'
+import { isForRelease, isLongRunning, isStage, STAGES, stageOf } from './stages.ts'
 
-/**
- * These measure whether a busy process still answers in time, so no other test may run beside them.
- */
-const ALONE = ['serf/isolation.test.js', 'cluster/many-members.test.js']
+const FILE_TIMEOUT_MS = (IS_RELEASE ? 3_600_000 : 240_000) * Math.max(1, SCALE)
+const MAX_CONCURRENT_FILES = Math.max(8, availableParallelism())
+/** A further file starts while this share of the CPU time is idle: many tests wait for timers. */
+const MIN_IDLE_SHARE = 0.35
+const LOAD_SAMPLE_MS = 500
 
-/**
- * Package managers, browsers, other servers and long runs take minutes each, so they run
- * only in CI.
- */
-const SLOW = /\.slow\.test\.[jt]s$/
-
-const UNIT = ['unit/']
-const SIMULATED = ['simulator/', 'fuzz/']
-
-/** At most this many failed files run again. */
-const MOST_AGAIN = 5
-
-/** A file that takes longer than this hangs, even on a busy machine. */
-const FILE_TIMEOUT = 900_000
+interface Result {
+  name: string
+  seconds: number
+  passed: number
+  failures: string[]
+  /** The reason for each skipped test or suite. */
+  skips: string[]
+}
 
 const here = import.meta.dirname
 const isSource = import.meta.filename.endsWith('.ts')
-const wanted = process.argv.slice(2).filter((word) => !word.startsWith('--'))
-const isFast = isSource || process.argv.includes('--fast')
-const isSimulated = process.argv.includes('--simulated')
-const isLong = process.argv.includes('--long')
-const isIn = (file: string, folders: readonly string[]) => folders.some((folder) => file.startsWith(folder))
+const { values, positionals: parts } = parseArgs({
+  options: { stage: { type: 'string' } },
+  allowPositionals: true,
+})
+const stage = values.stage ?? (parts.length === 0 ? 'quick' : undefined)
+if (stage !== undefined && !isStage(stage))
+  throw new Error(`the stages are ${Object.keys(STAGES).join(', ')}`)
 
-if (!isSource) await import('./compiled-package.ts')
-
-const files = readdirSync(here, { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith(isSource ? '.test.ts' : '.test.js') && file.startsWith('long/') === isLong)
-  .filter((file) => !isFast || isIn(file, UNIT))
-  .filter((file) => !isSimulated || isIn(file, SIMULATED))
-  .filter((file) => process.env.CI === 'true' || !SLOW.test(file) || wanted.length > 0)
-  .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
-  .sort()
-
-interface Count {
-  passed: number
-  failed: number
-  skipped: number
+function selectedFiles(): string[] {
+  return readdirSync(here, { recursive: true, encoding: 'utf8' })
+    .map((file) => file.replaceAll(sep, '/'))
+    .filter((file) => (isSource ? /^unit\/.*\.test\.ts$/ : /\.test\.js$/).test(file))
+    .filter((file) => !file.startsWith('long/'))
+    .filter((file) => stage === undefined || stageOf(file) === stage)
+    .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
+    .filter((file) => IS_RELEASE || !isForRelease(file) || parts.some((part) => part.includes('.release')))
+    .sort((a, b) => Number(isLongRunning(b)) - Number(isLongRunning(a)) || a.localeCompare(b))
 }
 
-/** The result of the last run of each file. */
-const counts = new Map<string, Count>()
-/** The reasons for skipped tests, each once. */
-const reasons = new Set<string>()
-
-function countOf(file = ''): Count {
-  const known = counts.get(file)
-  if (known !== undefined) return known
-  const fresh = { passed: 0, failed: 0, skipped: 0 }
-  counts.set(file, fresh)
-  return fresh
+/**
+ * The module that each process runs, by its name in the report. The unit tests of a directory share
+ * a process, because loading the source costs more than most of them.
+ */
+function modulesOf(files: readonly string[], scratch: string): Map<string, string> {
+  const modules = new Map<string, string>()
+  for (const file of files) {
+    const name = /^unit\/[^/]+\//.exec(file)?.[0] ?? file
+    const module = name === file ? join(here, file) : join(scratch, `${name.split('/')[1]}.mjs`)
+    if (name !== file) appendFileSync(module, `import ${JSON.stringify(pathToFileURL(join(here, file)))}\n`)
+    modules.set(name, module)
+  }
+  return modules
 }
 
-async function runFiles(names: readonly string[], concurrency: number): Promise<void> {
-  if (names.length === 0) return
-  const paths = names.map((name) => join(here, name))
-  for (const path of paths) counts.delete(path)
-  const timeout = isLong ? Number.POSITIVE_INFINITY : FILE_TIMEOUT
-  const events = run({ files: paths, concurrency, timeout })
-  events.on('test:pass', ({ details, skip, file }) => {
-    if (typeof skip === 'string') reasons.add(skip)
-    if (details.type === 'suite') return
-    if (skip === undefined || skip === false) countOf(file).passed++
-    else countOf(file).skipped++
+async function runModule(name: string, module: string): Promise<Result> {
+  const result: Result = { name, seconds: 0, passed: 0, failures: [], skips: [] }
+  const startedAt = performance.now()
+  // The option `timeout` limits files on Node.js 20, but only single tests on later versions.
+  const timeout = new AbortController()
+  const timer = setTimeout(
+    () => timeout.abort(new Error(`timeout of ${FILE_TIMEOUT_MS} ms`)),
+    FILE_TIMEOUT_MS,
+  )
+  const events = run({ files: [module], signal: timeout.signal })
+  events.on('test:pass', ({ details, skip }) => {
+    if (skip) result.skips.push(skip === true ? `no reason given in ${name}` : skip)
+    else if (details.type !== 'suite') result.passed++
   })
-  events.on('test:fail', ({ details, file }) => {
-    if (details.type !== 'suite') countOf(file).failed++
+  events.on('test:fail', ({ details, name: title }) => {
+    // A suite can also fail by itself, in a hook or while it defines its tests.
+    if (Reflect.get(details.error, 'failureType') !== 'subtestsFailed') result.failures.push(title)
   })
-  for await (const text of events.compose(new spec())) process.stdout.write(text)
+  let output = ''
+  for await (const text of events.compose(new spec())) output += text
+  clearTimeout(timer)
+  result.seconds = (performance.now() - startedAt) / 1000
+  const hasFailed = result.failures.length > 0
+  if (hasFailed || parts.length > 0) process.stdout.write(output)
+  console.log(`${hasFailed ? '✖' : '✔'} ${name}: ${result.passed} passed in ${result.seconds.toFixed(1)} s`)
+  return result
 }
 
-await runFiles(
-  files.filter((file) => !ALONE.includes(file)),
-  isLong ? 1 : isFast ? Math.max(3, availableParallelism()) : 3,
-)
-await runFiles(
-  files.filter((file) => ALONE.includes(file)),
-  1,
-)
-const again = files.filter((file) => countOf(join(here, file)).failed > 0)
-const isWorthIt =
-  !isLong && again.length <= MOST_AGAIN && !again.some((file) => isIn(file, [...UNIT, ...SIMULATED]))
-if (isWorthIt) await runFiles(again, 1)
+/** Resolves to whether the machine had CPU time to spare during the next moment. */
+async function hasIdleCpu(): Promise<boolean> {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
+  const before = idleMs()
+  await sleep(LOAD_SAMPLE_MS)
+  return idleMs() - before > MIN_IDLE_SHARE * LOAD_SAMPLE_MS * cpus().length
+}
 
-for (const reason of reasons) console.log(`\n*** ${reason} ***`)
-const total = (of: (count: Count) => number) => [...counts.values()].reduce((sum, one) => sum + of(one), 0)
-const failed = total((count) => count.failed)
-const passed = total((count) => count.passed)
-const skipped = total((count) => count.skipped)
-if (isWorthIt && again.length > 0)
-  console.log(`\n*** failed beside others, and ran once more alone: ${again.join(', ')} ***`)
-console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
-process.exitCode = failed > 0 || passed === 0 ? 1 : 0
+async function runAll(modules: Map<string, string>): Promise<Result[]> {
+  const all: Promise<Result>[] = []
+  const running = new Set<Promise<unknown>>()
+  for (const [name, module] of modules) {
+    while (running.size >= availableParallelism()) {
+      const isIdle = await Promise.race([hasIdleCpu(), ...running])
+      if (isIdle === true && running.size < MAX_CONCURRENT_FILES) break
+    }
+    const result = runModule(name, module)
+    const finished: Promise<unknown> = result.then(() => void running.delete(finished))
+    running.add(finished)
+    all.push(result)
+  }
+  return await Promise.all(all)
+}
+
+function withEarlierRuns(results: Result[], file: string | undefined): Result[] {
+  if (file === undefined) return results
+  appendFileSync(file, results.map((result) => `${JSON.stringify(result)}\n`).join(''))
+  return readFileSync(file, 'utf8')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line))
+}
+
+function printSummary(results: readonly Result[]): void {
+  console.log('\nSlowest files:')
+  for (const { name, seconds } of results.toSorted((a, b) => b.seconds - a.seconds).slice(0, 10))
+    console.log(`${seconds.toFixed(1).padStart(8)} s  ${name}`)
+  const skips = results.flatMap((result) => result.skips)
+  for (const reason of new Set(skips)) console.log(`Skipped: ${reason}`)
+  const failures = results.flatMap(({ name, failures }) => failures.map((title) => `${name}: ${title}`))
+  for (const failure of failures) console.log(`Failed: ${failure}`)
+  const passed = results.reduce((sum, result) => sum + result.passed, 0)
+  console.log(
+    `${passed} passed, ${failures.length} failed${skips.length > 0 ? `, ${skips.length} skipped` : ''}`,
+  )
+}
+
+// Each `run()` listens for signals and uncaught errors of this process.
+process.setMaxListeners(0)
+// Tests that start the runner themselves must not add to the results.
+const resultsFile = process.env.TEST_RESULTS
+delete process.env.TEST_RESULTS
+const scratch = mkdtempSync(join(tmpdir(), 'folkmoot-tests-'))
+const results = await runAll(modulesOf(selectedFiles(), scratch))
+rmSync(scratch, { recursive: true })
+printSummary(withEarlierRuns(results, resultsFile))
+const isGreen =
+  results.some(({ passed }) => passed > 0) && results.every(({ failures }) => failures.length === 0)
+// A file that has ignored its timeout would keep this process alive.
+process.stdout.write('', () => process.exit(isGreen ? 0 : 1))

@@ -1,0 +1,54 @@
+/** The stages of the test suite. A file belongs to the first stage that names the start of its path. */
+
+export const STAGES = {
+  /** `npm test`: needs Node.js alone. */
+  quick: [
+    'unit/',
+    'cluster/drain-and-signals.test',
+    'cluster/killed-process.test',
+    'cluster/query.test',
+    'cluster/start-and-stop.test',
+    'dashboard/http-interface.test',
+    'docs/cluster.test',
+    'docs/examples.test',
+    'docs/links.test',
+    'docs/tables.test',
+    'docs/ways.test',
+    'share/attach.test',
+    'simulator/api.test',
+    'simulator/go-tests/',
+    'simulator/known-failures.test',
+    'simulator/protocol.test',
+  ],
+  /** Virtual time: bound by CPU, and independent of the load. */
+  simulator: ['simulator/', 'fuzz/', 'bench/', 'mutations/'],
+  /** The packed package: needs the npm registry. */
+  package: ['packaging/'],
+  /** Real processes and timers: needs Serf, Consul, etcd, Chromium and root. */
+  processes: [''],
+} as const satisfies Record<string, readonly string[]>
+
+export type Stage = keyof typeof STAGES
+
+/** These files mostly wait for timers, so they start before the others of their stage. */
+const LONG_RUNNING = ['packaging/checkout', 'consul/', 'etcd/', 'serf/networks/', 'serf/brief-absences']
+
+export function isStage(name: string): name is Stage {
+  return Object.hasOwn(STAGES, name)
+}
+
+/** `file` is relative to `test/`, with forward slashes. */
+export function stageOf(file: string): Stage | undefined {
+  return Object.keys(STAGES)
+    .filter(isStage)
+    .find((stage) => STAGES[stage].some((start) => file.startsWith(start)))
+}
+
+export function isLongRunning(file: string): boolean {
+  return LONG_RUNNING.some((start) => file.startsWith(start))
+}
+
+/** Only `npm run test:release` runs these files. */
+export function isForRelease(file: string): boolean {
+  return file.includes('.release.test.')
+}
