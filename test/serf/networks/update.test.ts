@@ -84,7 +84,7 @@ test('replaces released members with default settings', {
     return agent
   }
   const pool = [await start(programOf('first'), 0)]
-  for (const number of [1, 2]) pool.push(await start(programOf('last'), number, places[0]))
+  for (const number of [1, 2]) pool.push(await start(programOf('second'), number, places[0]))
   await allAlive(pool)
   for (const number of [0, 1, 2]) {
     await pool[number].interrupt()
@@ -104,8 +104,8 @@ test('lets all versions and Serf hear the same', {
   const programs: Program[] = [
     'serf',
     programOf('first'),
-    programOf('last'),
-    programOf('last'),
+    programOf('second'),
+    programOf('second'),
     'folkmoot',
     'folkmoot',
     'folkmoot',
@@ -150,7 +150,7 @@ test('gives released members an ack over TCP that they accept', { skip }, async 
   const start = (name: string, program: Program, { ip, namespace }: Place, ...flags: string[]) =>
     SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
   await start('new', 'folkmoot', seed)
-  for (const [i, release] of (['first', 'last'] as const).entries()) {
+  for (const [i, release] of (['first', 'second'] as const).entries()) {
     const agent = await start(release, programOf(release), places[i], `-retry-join=${seed.ip}`)
     await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
   }
