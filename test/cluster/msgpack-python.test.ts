@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { msgpack } from 'folkmoot/msgpack'
 import { codecChange } from '../../src/cluster/typed/codec-changes.ts'
+import fc from '../helpers/fast-check.ts'
 
 /**
  * Reads a value from each line, writes it again, and prints how Python sees it, so that a

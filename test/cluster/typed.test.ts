@@ -6,7 +6,6 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { type } from 'arktype'
-import fc from 'fast-check'
 import * as v from 'valibot'
 import { z } from 'zod'
 import { withMethods } from '../../src/cluster/events/payload.ts'
@@ -21,6 +20,7 @@ import {
   type TypedEvent,
   typed,
 } from '../../src/index.ts'
+import fc from '../helpers/fast-check.ts'
 
 /** Compiles only for equal types. */
 type Same<One, Other> =

@@ -5,7 +5,6 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type DeliveredState, deliveredStateOf, isLegal, stateAfter } from '../../src/actors/event-folding.ts'
 import {
   EVENT,
@@ -25,6 +24,7 @@ import { type CoalesceRules, Coalescing } from '../../src/dispatch/delivery/coal
 import { SubscriptionOverflow } from '../../src/errors/errors.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { userEvent } from '../helpers/actors/user-event.ts'
+import fc from '../helpers/fast-check.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const OFF = { coalescePeriod: 0, quiescentPeriod: 0, userCoalescePeriod: 0, userQuiescentPeriod: 0 }

@@ -1,7 +1,6 @@
 /** Serf's tests of clocks, tags and intents, line by line, and intents in any order. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EventReader } from '../../../src/actors/event-records.ts'
 import { memberOf } from '../../../src/actors/member.ts'
 import { RecentIntents } from '../../../src/gossip/serf/intents.ts'
@@ -17,6 +16,7 @@ import {
   userEvent,
   utf8,
 } from '../../helpers/actors/gossip-alone.ts'
+import fc from '../../helpers/fast-check.ts'
 
 /** The last state of a member that the application knows. */
 function lastState(lone: LoneGossip, name: string) {

@@ -1,9 +1,9 @@
 /** Folding for a slow application: the table, and any possible history. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type DeliveredState, foldEvents, isLegal, stateAfter } from '../../../src/actors/event-folding.ts'
 import { EVENT } from '../../../src/actors/event-records.ts'
+import fc from '../../helpers/fast-check.ts'
 
 const {
   memberJoin: join,

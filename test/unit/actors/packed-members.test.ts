@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EVENT, EventReader, writeMemberRecord } from '../../../src/actors/event-records.ts'
 import { type MemberRecords, PackedMembers } from '../../../src/actors/packed-members.ts'
 import { SharedMembers, SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
+import fc from '../../helpers/fast-check.ts'
 
 function add(pack: ByteBuffer, row: number, incarnation: number, name = `member-${row}`): void {
   writeMemberRecord(pack, EVENT.memberJoin, {

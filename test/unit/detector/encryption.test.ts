@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { addBroadcast, addOutgoing, addPeerUpdate } from '../../../src/actors/message-batches.ts'
 import { framingOf } from '../../../src/options/encryption.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
@@ -17,6 +16,7 @@ import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writePing } from '../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import fc from '../../helpers/fast-check.ts'
 import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
 
 const keyOf = (number: number) => new Uint8Array(32).fill(number)

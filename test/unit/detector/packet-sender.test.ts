@@ -1,7 +1,6 @@
 /** Broadcasts that pings and acks carry: how many fit, in which order, and how often. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { addBroadcast } from '../../../src/actors/message-batches.ts'
 import { Piggyback } from '../../../src/detector/packet-sender.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -10,6 +9,7 @@ import { compoundRoom } from '../../../src/wire/framing/framing.ts'
 import { PacketReader, writePacket } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'
+import fc from '../../helpers/fast-check.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 const ACK = writeAck(1, null)

@@ -3,7 +3,6 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { addBroadcast, addOutgoing } from '../../../src/actors/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
@@ -12,6 +11,7 @@ import { makeCompound, PacketReader } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import fc from '../../helpers/fast-check.ts'
 
 const FULL = 1_400
 const SAFE = 1_000

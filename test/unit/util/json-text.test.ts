@@ -1,8 +1,8 @@
 /** Text and JSON files in the encodings of common editors. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { decodeText, parseJson } from '../../../src/util/json-text.ts'
+import fc from '../../helpers/fast-check.ts'
 
 const TEXT = '{\r\n  "city": "Zürich",\r\n  "sign": "🦉"\r\n}\r\n'
 

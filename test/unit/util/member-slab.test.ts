@@ -1,10 +1,10 @@
 /** Names, addresses and metadata of members in one buffer. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { NumberColumn } from '../../../src/util/columns.ts'
 import { MemberSlab } from '../../../src/util/member-slab.ts'
+import fc from '../../helpers/fast-check.ts'
 
 const NOTHING = new Uint8Array(0)
 

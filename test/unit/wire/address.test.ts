@@ -1,7 +1,6 @@
 /** The parser for places, and networks in CIDR notation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   formatIp,
   formatPlace,
@@ -11,6 +10,7 @@ import {
   parsePlace,
 } from '../../../src/wire/address.ts'
 import { isCovered, parseCidr } from '../../../src/wire/networks.ts'
+import fc from '../../helpers/fast-check.ts'
 
 /** A text with its node name, host, IP address and port. Without them, the text is invalid. */
 const TABLE: readonly (readonly [text: string, name?: string, host?: string, ip?: string, port?: number])[] =

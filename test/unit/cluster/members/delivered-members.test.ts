@@ -1,10 +1,10 @@
 /** `RowOverlay`, compared with a map after random steps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EVENT, EventReader, writeMemberRecord } from '../../../../src/actors/event-records.ts'
 import { RowOverlay } from '../../../../src/cluster/members/delivered-members.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 function record(row: number, incarnation: number, memory: 'plain' | 'shared'): EventReader {
   const pack = new ByteBuffer()

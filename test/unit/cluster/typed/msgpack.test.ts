@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { z } from 'zod'
 import { codecChange } from '../../../../src/cluster/typed/codec-changes.ts'
 import { msgpack } from '../../../../src/cluster/typed/msgpack.ts'
 import { Cluster, type Invalid, InvalidPayload, typed } from '../../../../src/index.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const RECORD = {
   version: '1.2.3',

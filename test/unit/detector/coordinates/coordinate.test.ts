@@ -7,7 +7,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   applyForce,
   areCompatible,
@@ -27,6 +26,7 @@ import {
 import { Vivaldi } from '../../../../src/detector/coordinates/vivaldi.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
 import { checkout } from '../../../helpers/checkout.ts'
+import fc from '../../../helpers/fast-check.ts'
 import { fromHex, serfVectors, toHex } from '../../../helpers/vectors.ts'
 
 const SECOND = 1_000_000_000

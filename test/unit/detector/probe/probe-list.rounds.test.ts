@@ -1,10 +1,10 @@
 /** Rounds of the probe list, while peers come and go. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import type { PeerState } from '../../../../src/actors/message-batches.ts'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const ADDRESS = Uint8Array.of(10, 0, 0, 1)
 

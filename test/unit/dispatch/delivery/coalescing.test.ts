@@ -1,7 +1,6 @@
 /** Coalescing: which events are held, for how long, and what is delivered then. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type DeliveredState, isLegal, stateAfter } from '../../../../src/actors/event-folding.ts'
 import {
   EVENT,
@@ -20,6 +19,7 @@ import { checkOptions } from '../../../../src/options/options.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
 import { userEvent } from '../../../helpers/actors/user-event.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const KINDS: Record<string, MemberEventKind> = {

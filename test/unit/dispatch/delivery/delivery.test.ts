@@ -6,7 +6,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
 import { type DeliveredState, isLegal, stateAfter } from '../../../../src/actors/event-folding.ts'
 import {
   EVENT,
@@ -19,6 +18,7 @@ import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts
 import { Delivery } from '../../../../src/dispatch/delivery/delivery.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { userEvent } from '../../../helpers/actors/user-event.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 

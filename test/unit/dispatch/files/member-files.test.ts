@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { readKeyring, writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { readTags, writeTags } from '../../../../src/dispatch/files/tags-file.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes)

@@ -1,7 +1,6 @@
 /** The lines of a snapshot: files of Serf, and damaged files. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import {
   aliveLine,
   failedLines,
@@ -9,6 +8,7 @@ import {
   SnapshotContent,
 } from '../../../../src/dispatch/files/snapshot-format.ts'
 import { fromLatin } from '../../../../src/util/bytes.ts'
+import fc from '../../../helpers/fast-check.ts'
 import { serfVectors } from '../../../helpers/vectors.ts'
 
 const bytesOf = (text: string) => new TextEncoder().encode(text)

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EVENT } from '../../../../src/actors/event-records.ts'
 import { LoneSnapshot, memberEvents, PATH, userEvents, utf8 } from '../../../helpers/actors/snapshot-alone.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const places = (map: ReadonlyMap<string, string>) => Object.fromEntries(map)
 

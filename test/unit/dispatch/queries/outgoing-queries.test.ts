@@ -1,10 +1,10 @@
 /** Queries of this node: which answers count, and when a query ends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { EVENT, STATUS } from '../../../../src/actors/event-records.ts'
 import { DEFAULT_REQUEST } from '../../../../src/simulator/node/queries.ts'
 import { answersOf, LoneDispatch, text, utf8 } from '../../../helpers/actors/dispatch-alone.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const pool = (lone: LoneDispatch, ...names: string[]) => lone.members(...names.map((name) => ({ name })))
 const heard = (lone: LoneDispatch) =>

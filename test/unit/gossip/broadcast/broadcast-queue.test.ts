@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type Broadcast, BroadcastQueue } from '../../../../src/gossip/broadcast/broadcast-queue.ts'
 import { ByteArena } from '../../../../src/util/bytes.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const text = (message: Uint8Array): string => new TextDecoder().decode(message)

@@ -1,11 +1,11 @@
 /** The member table: compared with a plain map, and its counts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { MemberTable } from '../../../../src/gossip/membership/member-table.ts'
 import { chooseRows, NodeList } from '../../../../src/gossip/membership/node-list.ts'
 import { NODE_STATE } from '../../../../src/gossip/membership/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 type State = 'unknown' | 'alive' | 'suspect' | 'dead' | 'left'
 

@@ -1,8 +1,8 @@
 /** The buffer of seen events: which events are new, seen or too old, and its bounds in a flood. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { type SeenEvent, SeenEvents } from '../../../../src/gossip/serf/event-buffer.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 function event(name: string, payload: string | null): SeenEvent {
   const bytes = new TextEncoder().encode(name + (payload ?? ''))

@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import type { NewQuery } from '../../../../src/actors/mail.ts'
 import { eachOutgoing } from '../../../../src/actors/message-batches.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
@@ -13,6 +12,7 @@ import { encodeNameFilter } from '../../../../src/wire/messages/query-filters.ts
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
 import { alive, LoneGossip, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 const QUESTION: NewQuery = {
   name: 'uptime',

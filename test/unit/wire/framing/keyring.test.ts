@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { createCipheriv, randomFillSync } from 'node:crypto'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import fc from 'fast-check'
 import {
   KEY_REFUSALS,
   Keyring,
@@ -13,6 +12,7 @@ import {
   type SealVersion,
   sealedLength,
 } from '../../../../src/wire/framing/keyring.ts'
+import fc from '../../../helpers/fast-check.ts'
 import { fromHex, toHex } from '../../../helpers/vectors.ts'
 
 const NOTHING = new Uint8Array(0)

@@ -1,8 +1,8 @@
 /** LZW compression as Go has it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
 import { Compressor, compress, Decompressor, expand } from '../../../../src/wire/framing/lzw.ts'
+import fc from '../../../helpers/fast-check.ts'
 import { fromHex, toHex } from '../../../helpers/vectors.ts'
 
 const TABLE: [plain: string, compressed: string][] = [
