@@ -1,0 +1,34 @@
+/**
+ * Stands in for the part of `node:test` that unit tests use. It collects the tests, so that each can
+ * run many times in one thread: a process for each mutant would cost a hundred times as much.
+ */
+import { mock } from 'node:test'
+
+type Body = (context: object) => unknown
+
+export { mock }
+
+export const collected: { name: string; body: Body }[] = []
+
+export function test(name: string, ...rest: [Body] | [{ skip?: unknown }, Body]): void {
+  if (rest.length === 1) collected.push({ name, body: rest[0] })
+  else if (!rest[0].skip) collected.push({ name, body: rest[1] })
+}
+
+export function describe(_name: string, ...rest: [() => void] | [{ skip?: unknown }, () => void]): void {
+  if (rest.length === 1) rest[0]()
+  else if (!rest[0].skip) rest[1]()
+}
+
+export async function runBody(body: Body): Promise<void> {
+  const cleanups: (() => unknown)[] = []
+  try {
+    await body({ mock, after: (cleanup: () => unknown) => cleanups.push(cleanup), diagnostic: () => {} })
+  } finally {
+    try {
+      for (const cleanup of cleanups) await cleanup()
+    } finally {
+      mock.reset()
+    }
+  }
+}
