@@ -9,7 +9,7 @@
 
 import { showTable } from '../../harness/report/markdown.ts'
 import { formatNumber, quantile } from '../../harness/report/statistics.ts'
-import { campaign } from '../../test/simulator/campaigns.ts'
+import { campaign } from '../../harness/simulated/campaigns.ts'
 
 /** The share of the clusters that can have more than ten members. */
 const LARGE = 0.06

@@ -25,13 +25,20 @@ import { showTable } from '../../harness/report/markdown.ts'
 import type { Table } from '../../harness/report/report.ts'
 import { quantile } from '../../harness/report/statistics.ts'
 import { svg } from '../../harness/report/svg.ts'
+import { detection } from '../../harness/simulated/detection.ts'
+import {
+  deathsKnown,
+  eventsArrived,
+  joinKnown,
+  queryAnswered,
+  type Tries,
+  tagsKnown,
+} from '../../harness/simulated/known.ts'
+import { interval } from '../../harness/simulated/lifeguard.ts'
+import type { Step } from '../../harness/simulated/pool.ts'
+import { spread } from '../../harness/simulated/spread.ts'
 import type { Profile } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { detection } from './detection.ts'
-import { deathsKnown, eventsArrived, joinKnown, queryAnswered, type Tries, tagsKnown } from './known.ts'
-import { interval } from './lifeguard.ts'
-import type { Step } from './pool.ts'
-import { spread } from './spread.ts'
 
 export interface PoolFlags {
   nodes: string

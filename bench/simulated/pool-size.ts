@@ -5,7 +5,7 @@
  */
 import { heldBytes } from '../../harness/processes/process-cost.ts'
 import { quantile } from '../../harness/report/statistics.ts'
-import { isFailure, Meter, type Pool, restingPool } from './pool.ts'
+import { isFailure, Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 
 export interface ScaleOrder {
   members: number

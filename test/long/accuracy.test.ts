@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import { Meter, restingPool } from '../../bench/simulated/pool.ts'
+import { Meter, restingPool } from '../../harness/simulated/pool.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
 import { longTest } from '../helpers/long-test.ts'
 

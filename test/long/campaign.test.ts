@@ -5,9 +5,9 @@
  */
 
 import { availableParallelism } from 'node:os'
+import { campaign, RARE, summed } from '../../harness/simulated/campaigns.ts'
 import { FAULTS } from '../../src/simulator/index.ts'
 import { longTest } from '../helpers/long-test.ts'
-import { campaign, RARE, summed } from '../simulator/campaigns.ts'
 
 const SEEDS = 4_096
 /** One cluster in eight may be large. The others find as much in a tenth of the time. */

@@ -6,8 +6,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { CONFIGURATIONS, type Latencies, threshold } from '../../bench/simulated/lifeguard.ts'
 import { quantile } from '../../harness/report/statistics.ts'
+import { CONFIGURATIONS, type Latencies, threshold } from '../../harness/simulated/lifeguard.ts'
 import { longTest } from '../helpers/long-test.ts'
 
 const MEMBERS = 128

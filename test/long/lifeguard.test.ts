@@ -5,13 +5,13 @@
  */
 
 import assert from 'node:assert/strict'
-import { type Detection, detection } from '../../bench/simulated/detection.ts'
+import { type Detection, detection } from '../../harness/simulated/detection.ts'
 import {
   CONFIGURATIONS,
   type Configuration,
   type FalsePositives,
   interval,
-} from '../../bench/simulated/lifeguard.ts'
+} from '../../harness/simulated/lifeguard.ts'
 import { longTest } from '../helpers/long-test.ts'
 
 const MEMBERS = 128

@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
-import { detection } from '../../bench/simulated/detection.ts'
-import { spread } from '../../bench/simulated/spread.ts'
 import { runInOwnNetwork } from '../../harness/processes/own-network.ts'
+import { detection } from '../../harness/simulated/detection.ts'
+import { spread } from '../../harness/simulated/spread.ts'
 import { longTest } from '../helpers/long-test.ts'
 import type { Order, Times } from '../helpers/programs/timed-agents.ts'
 

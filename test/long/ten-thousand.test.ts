@@ -12,8 +12,8 @@
 import assert from 'node:assert/strict'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { assertWithinFormulas, spreadOf } from '../../bench/simulated/spread.ts'
 import { heldBytes } from '../../harness/processes/process-cost.ts'
+import { assertWithinFormulas, spreadOf } from '../../harness/simulated/spread.ts'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
 import { longTest } from '../helpers/long-test.ts'
 

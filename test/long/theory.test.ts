@@ -5,9 +5,9 @@
  */
 
 import assert from 'node:assert/strict'
-import { detection } from '../../bench/simulated/detection.ts'
-import { Meter, restingPool } from '../../bench/simulated/pool.ts'
-import { assertWithinFormulas, type Spread, spread } from '../../bench/simulated/spread.ts'
+import { detection } from '../../harness/simulated/detection.ts'
+import { Meter, restingPool } from '../../harness/simulated/pool.ts'
+import { assertWithinFormulas, type Spread, spread } from '../../harness/simulated/spread.ts'
 import { longTest } from '../helpers/long-test.ts'
 
 const LOSSES = [0, 0.1, 0.25]

@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { deathsKnown, eventsArrived } from '../../bench/simulated/known.ts'
-import { Meter, type Pool, restingPool } from '../../bench/simulated/pool.ts'
 import { quantile } from '../../harness/report/statistics.ts'
+import { deathsKnown, eventsArrived } from '../../harness/simulated/known.ts'
+import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 import { CALM, type SimulatedNode } from '../../src/simulator/index.ts'
 
 const BEFORE = { extraGossipRounds: 0 }

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { heldCampaign, RARE, summed } from '../../harness/simulated/campaigns.ts'
 import { chaos, FAULTS } from '../../src/simulator/index.ts'
-import { heldCampaign, RARE, summed } from './campaigns.ts'
 
 const SEEDS = 120
 

@@ -3,7 +3,7 @@
  * fails, or too many healthy members do, and prints the seed and the rule.
  */
 import { register } from 'node:module'
-import { MOST_FALSE } from './campaigns.ts'
+import { MOST_FALSE } from '../../harness/simulated/campaigns.ts'
 import { BUGS } from './planted.ts'
 
 const [bug, most] = process.argv.slice(2)

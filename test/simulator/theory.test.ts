@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { detection } from '../../bench/simulated/detection.ts'
-import { CONFIGURATIONS, type Configuration, interval } from '../../bench/simulated/lifeguard.ts'
-import { Meter, restingPool } from '../../bench/simulated/pool.ts'
-import { assertWithinFormulas, spread } from '../../bench/simulated/spread.ts'
+import { detection } from '../../harness/simulated/detection.ts'
+import { CONFIGURATIONS, type Configuration, interval } from '../../harness/simulated/lifeguard.ts'
+import { Meter, restingPool } from '../../harness/simulated/pool.ts'
+import { assertWithinFormulas, spread } from '../../harness/simulated/spread.ts'
 
 for (const [members, loss] of [
   [10, 0],

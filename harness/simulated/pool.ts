@@ -1,9 +1,9 @@
 /** Simulated clusters for measurements: formed, at rest, and with their traffic counted. */
 
-import { quantile } from '../../harness/report/statistics.ts'
 import { retransmitLimit } from '../../src/gossip/membership/protocol-rules.ts'
 import type { Numbers } from '../../src/options/defaults.ts'
 import { type SimulatedNode, type Transition, World, type WorldOptions } from '../../src/simulator/index.ts'
+import { quantile } from '../report/statistics.ts'
 
 export interface Pool {
   world: World

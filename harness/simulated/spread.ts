@@ -5,10 +5,10 @@
  * for the last member. Three more rounds allow for ticks at different times.
  */
 import assert from 'node:assert/strict'
-import { quantile } from '../../harness/report/statistics.ts'
 import { retransmitLimit } from '../../src/gossip/membership/protocol-rules.ts'
 import type { Numbers } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
+import { quantile } from '../report/statistics.ts'
 import { curve, Meter, type Pool, restingPool, type Step } from './pool.ts'
 
 export interface Spread {
