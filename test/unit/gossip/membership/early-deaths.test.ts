@@ -25,11 +25,11 @@ function cluster(options: ClusterOptions = {}, others = ['a', 'b', 'c']): LoneGo
 }
 
 /** The process of `peer` holds a connection to this node. */
-function hold(lone: LoneGossip, stream = 1): void {
+function hold(lone: LoneGossip, stream = 1, ip = '10.0.0.1'): void {
   const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('peer'), watch: true }
   const ping = writePing({ seqNo: 1, node: utf8('self'), ...source })
   const bytes = writeStream(ping, { compression: false, label: new Uint8Array(0) })
-  lone.gossip.receive({ type: 'stream-accepted', stream, ip: '10.0.0.1', port: 40_000 }, lone.now)
+  lone.gossip.receive({ type: 'stream-accepted', stream, ip, port: 40_000 }, lone.now)
   lone.gossip.receive({ type: 'stream-data', stream, bytes }, lone.now)
 }
 
@@ -231,5 +231,33 @@ test('declares no member dead early whose name another process has too', () => {
   end(lone)
   watcherSays(lone, 'a')
   answerFor(lone, 3_500, 'refused')
+  assert.ok(!hasFailed(lone))
+})
+
+test('ignores the end of a connection from another address', () => {
+  const lone = cluster()
+  hold(lone, 1, '10.0.0.99')
+  end(lone)
+  answerFor(lone, 230, 'refused')
+  watcherSays(lone, 'a')
+  assert.ok(!hasFailed(lone))
+})
+
+test('drops the evidence when the member refutes', () => {
+  const lone = cluster()
+  hold(lone)
+  end(lone)
+  lone.receive(alive({ incarnation: 6, name: 'peer', address: [10, 0, 0, 1] }))
+  const checked = { type: 'checked', row: ROW, instance: 1, incarnation: 6, took: 200 } as const
+  lone.gossip.receive({ ...checked, result: 'silent', isWatched: true }, lone.now)
+  assert.equal(lone.stats().suspicions, 0)
+})
+
+test('requires a refusal if only one watcher is left', () => {
+  const lone = cluster()
+  hold(lone)
+  end(lone)
+  lone.receive(suspect('peer', 5, 'a'))
+  answerFor(lone, 2_500, 'silent')
   assert.ok(!hasFailed(lone))
 })
