@@ -15,7 +15,7 @@ const STOPPED_FOR = 30_000
 const WITHIN = 30_000
 
 longTest('is alive everywhere again after it was stopped for 30 s', async (_seed, t) => {
-  const agents = await twoAgents(t)
+  const agents = await twoAgents(t, 'local')
   const host = await MemberProcess.start(t, {
     nodeName: 'stopped',
     bind: `${freshIp()}:0`,

@@ -18,7 +18,7 @@ const TESTS = 'cluster/start-and-stop'
  * What the compiler has made here. Only the clone on the newest Node compiles, and only what
  * differs, which saves minutes.
  */
-const COMPILED = ['.tsbuildinfo', 'package.json', 'bench', 'src', 'test', 'workers']
+const COMPILED = ['.tsbuildinfo', 'package.json', 'bench', 'harness', 'src', 'test', 'workers']
 
 describe('a fresh clone', { concurrency: 2, skip: skip !== false }, () => {
   for (const version of ['20.19.3', '22.12.0', '22', '24', '26']) {

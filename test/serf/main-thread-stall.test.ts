@@ -28,7 +28,7 @@ function tagOf(agent: SerfAgent, name: string): Promise<string | undefined> {
 
 describe('a host that hangs', { skip: withoutSerf }, () => {
   test('shows a tag while the main thread hangs with hostStall tag', async (t) => {
-    const [agent] = await twoAgents(t)
+    const [agent] = await twoAgents(t, 'local')
     const host = await MemberProcess.start(t, {
       nodeName: 'hangs-tagged',
       bind: `${freshIp()}:0`,
@@ -45,7 +45,7 @@ describe('a host that hangs', { skip: withoutSerf }, () => {
   })
 
   test('appears as failed while the main thread hangs with hostStall fail', async (t) => {
-    const [agent, other] = await twoAgents(t)
+    const [agent, other] = await twoAgents(t, 'local')
     const host = await MemberProcess.start(t, {
       nodeName: 'hangs-failed',
       bind: `${freshIp()}:0`,
@@ -64,7 +64,7 @@ describe('a host that hangs', { skip: withoutSerf }, () => {
 
 describe('a process that is stopped', { skip: withoutSerf }, () => {
   test('suspects no member after it was stopped', async (t) => {
-    const agents = await twoAgents(t)
+    const agents = await twoAgents(t, 'local')
     const host = await MemberProcess.start(t, {
       nodeName: 'stopped',
       bind: `${freshIp()}:0`,
@@ -87,7 +87,7 @@ describe('a process that is stopped', { skip: withoutSerf }, () => {
 
 describe('round trips', { skip: withoutSerf }, () => {
   test('estimates round-trip times as Serf agents do', async (t) => {
-    const [agent, other] = await twoAgents(t)
+    const [agent, other] = await twoAgents(t, 'local')
     const member = await startMember(t, { nodeName: 'placed' })
     await member.join([agent.address])
     const ours = await eventually('we know the round trip', () => member.rtt('agent-one'), { within: 30_000 })

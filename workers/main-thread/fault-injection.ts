@@ -81,6 +81,7 @@ export function suffer({ actor, fault }: PlantedFault, actors: FaultyActors): vo
   else if (fault === 'exit') process.exit(3)
   else {
     const allocated: unknown[] = []
-    for (;;) allocated.push(new Array(1_000).fill(allocated.length))
+    // A thread of Node.js 24 ignores its heap limit while it allocates only small arrays.
+    for (;;) allocated.push(new Array(131_072).fill(allocated.length))
   }
 }

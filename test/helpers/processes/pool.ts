@@ -16,10 +16,7 @@ export const PROTOCOL = { min: 2, max: 5, version: 5 }
 type Scope = Pick<TestContext, 'after'>
 
 /** Two agents in one cluster. `one` compresses, which is Serf's default, and `two` does not. */
-export async function twoAgents(
-  t: Scope,
-  profile: 'local' | 'lan' = 'local',
-): Promise<[SerfAgent, SerfAgent]> {
+export async function twoAgents(t: Scope, profile: 'local' | 'lan' = 'lan'): Promise<[SerfAgent, SerfAgent]> {
   const [one, two] = await Promise.all([
     SerfAgent.start(t, { name: 'agent-one', profile, tags: { role: 'judge', zone: 'north' } }),
     SerfAgent.start(t, { name: 'agent-two', profile, compression: 'off', tags: { role: 'judge' } }),
@@ -29,12 +26,9 @@ export async function twoAgents(
   return [one, two]
 }
 
-/**
- * A member in this process, with its own address and Serf's `local` timings. It is shut
- * down after the test.
- */
+/** A member in this process, with its own address. It is shut down after the test. */
 export async function startMember(t: Scope, options: ClusterOptions): Promise<Cluster> {
-  const member = await Cluster.create({ profile: 'local', bind: `${freshIp()}:0`, ...options })
+  const member = await Cluster.create({ bind: `${freshIp()}:0`, ...options })
   t.after(() => member.shutdown())
   return member
 }

@@ -7,9 +7,11 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { checkout } from '../checkout.ts'
 import { eventually } from '../eventually.ts'
 import { freePort, freshIp } from '../networks/addresses.ts'
 import { inNamespace, type Scope } from '../networks/virtual-network.ts'
+import { IS_CI } from '../scale.ts'
 import { namesWith, type TestMember } from './test-member.ts'
 
 const isInstalled = spawnSync('serf', ['version']).error === undefined
@@ -17,20 +19,17 @@ const MISSING = 'no `serf` on this machine'
 
 /** For the option `skip` of a test. In CI nothing is skipped, so that the test fails there. */
 export const withoutSerf: string | false =
-  isInstalled || process.env.CI !== undefined
-    ? false
-    : `${MISSING}: the tests against real agents were SKIPPED`
+  isInstalled || IS_CI ? false : `${MISSING}: the tests against real agents were SKIPPED`
 
 // Programs
-
-const checkout = join(import.meta.dirname, '..', '..', '..', '..')
 
 /** The command line of a built checkout of Folkmoot. */
 export function cliOf(folder: string): string {
   return join(folder, 'dist', 'workers', 'cli', 'main.js')
 }
 
-export const FOLKMOOT_CLI = cliOf(checkout)
+/** CI runs the bundle that users get, which also starts faster. Elsewhere it may be stale. */
+export const FOLKMOOT_CLI = IS_CI ? join(checkout, 'lib', 'folkmoot.js') : cliOf(checkout)
 
 /** The command line of Serf, of this checkout, or at a path. */
 export type Program = 'serf' | 'folkmoot' | { path: string }
@@ -150,7 +149,7 @@ export interface AgentOptions extends RunOptions {
 export interface SerfOptions {
   name: string
   tags?: Record<string, string>
-  /** Default `local`, the fastest. */
+  /** Default `lan`, whose timeouts a busy machine meets. */
   profile?: 'lan' | 'wan' | 'local'
   /** Default on, as the agent has it. */
   compression?: 'on' | 'off'
@@ -344,7 +343,7 @@ export class SerfAgent extends Running implements TestMember {
 }
 
 function flagsOf(options: Omit<SerfOptions, 'name' | 'bind'>): string[] {
-  const { tags = {}, profile = 'local', compression = 'on', eventHandlers = [], ...values } = options
+  const { tags = {}, profile = 'lan', compression = 'on', eventHandlers = [], ...values } = options
   const { advertise, encrypt, snapshot, keyringFile } = values
   return [
     `-profile=${profile}`,
