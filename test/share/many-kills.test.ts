@@ -5,9 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
-import { SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { hostAmong, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 
-const KILLS = 50
+const KILLS = IS_RELEASE ? 50 : 10
 const PROCESSES = 4
 
 test(`one member survives ${KILLS} kills`, async (t) => {
@@ -22,8 +23,7 @@ test(`one member survives ${KILLS} kills`, async (t) => {
   let processes = await Promise.all(Array.from({ length: PROCESSES }, start))
   const address = await processes[0].call('address')
   for (let kill = 1; kill <= KILLS; kill++) {
-    const killed = processes.find(({ runsMember }) => runsMember)
-    assert.ok(killed, `kill ${kill}: a process runs the member`)
+    const killed = await hostAmong(processes)
     // Sometimes new processes come in the very moment.
     const next = kill % 2 === 0 ? start() : undefined
     const isAsked = other.call('query', 'who')
@@ -37,7 +37,7 @@ test(`one member survives ${KILLS} kills`, async (t) => {
         (await other.call('heard')).includes(`user-event ${name}`),
       )
     }
-    assert.equal(processes.filter(({ runsMember }) => runsMember).length, 1, `kill ${kill}`)
+    await hostAmong(processes)
     for (const one of [other, ...processes]) {
       await eventually(`kill ${kill}: both are alive`, async () => {
         const members = await one.call('members')

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
-import { type Scope, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { hostAmong, type Scope, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
 
 /** Three processes with one member, and two other members. */
 async function threeProcesses(t: Scope) {
@@ -89,7 +89,7 @@ test('a graceful end is seen by nobody, and loses no call', async (t) => {
     assert.deepEqual(await one.call('members'), ['other alive', 'third alive', 'web alive'])
   }
   assert.equal(await attached[0].call('address'), address)
-  assert.equal(attached.filter(({ runsMember }) => runsMember).length, 1)
+  await hostAmong(attached)
 })
 
 test('after a crash another process continues with tags, keys, address and events', async (t) => {
@@ -112,7 +112,7 @@ test('after a crash another process continues with tags, keys, address and event
     )
     assert.equal(await one.call('address'), address)
   }
-  assert.equal(attached.filter(({ runsMember }) => runsMember).length, 1)
+  await hostAmong(attached)
   for (const one of others) {
     await eventually('it is alive', async () => (await one.call('members')).includes('web alive'))
     assert.deepEqual(await one.call('members'), ['other alive', 'third alive', 'web alive'])

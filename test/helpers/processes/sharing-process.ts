@@ -2,10 +2,10 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
 import { Calls, freeze, kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { eventually } from '../eventually.ts'
 import { folderOf } from '../local.ts'
 import type { SharingFunctions } from '../programs/shared-member.ts'
 
@@ -47,12 +47,6 @@ export class SharingProcess {
     return started
   }
 
-  /** Whether the member runs in this process. An attached one has no threads of the package. */
-  get runsMember(): boolean {
-    const tasks = readFileSync(`/proc/${this.child.pid}/status`, 'utf8')
-    return Number(/Threads:\s+(\d+)/.exec(tasks)?.[1]) > THREADS_OF_NODE
-  }
-
   kill(): Promise<void> {
     return kill(this.child)
   }
@@ -71,8 +65,16 @@ export class SharingProcess {
   }
 }
 
-/**
- * The main thread, four of V8's and libuv's pool and inspector. A worker has one more, and those of
- * V8 are shared.
- */
-const THREADS_OF_NODE = 11
+/** The processes that run a member. */
+async function hostsAmong(processes: readonly SharingProcess[]): Promise<SharingProcess[]> {
+  const runsMember = await Promise.all(processes.map((one) => one.call('runsMember')))
+  return processes.filter((_, i) => runsMember[i])
+}
+
+/** Waits until exactly one of the processes runs a member. */
+export function hostAmong(processes: readonly SharingProcess[]): Promise<SharingProcess> {
+  return eventually('exactly one host process', async () => {
+    const hosts = await hostsAmong(processes)
+    return hosts.length === 1 && hosts[0]
+  })
+}

@@ -23,6 +23,14 @@ let answer = ''
 const heard: string[] = []
 const log: string[] = []
 
+let threads = 0
+process.on('worker', (worker) => {
+  threads += 1
+  worker.once('exit', () => {
+    threads -= 1
+  })
+})
+
 function own(): Cluster {
   if (cluster === undefined) throw new Error('there is no member here')
   return cluster
@@ -50,6 +58,8 @@ const functions = {
   /** The events so far, as type and name. */
   heard: () => heard,
   log: () => log,
+  /** An attached process has no worker thread. */
+  runsMember: () => threads > 0,
   forget: () => void heard.splice(0),
   answerWith(text: string): void {
     answer = text
