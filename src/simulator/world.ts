@@ -25,8 +25,8 @@ export interface WorldOptions {
   options?: ClusterOptions
   weather?: Weather
   /**
-   * How mail is passed on. `clone` proves that actors share no memory. `share` is faster, and
-   * member tables are not checked. Default `clone`.
+   * How mail is passed on. `clone` proves that actors share no memory. `pass` does not clone. With
+   * `share`, nodes also share their records, and member tables are not checked. Default `clone`.
    */
   handling?: Handling
   /** `light` applications keep no members, and their events are not checked. Default `full`. */

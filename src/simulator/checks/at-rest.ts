@@ -22,7 +22,7 @@ export const REST_RULES: Readonly<Record<string, (world: World, node: SimulatedN
     world.checks.eventOrder.broken(node),
 }
 
-/** Limits that hold at any time. They are checked after each fault. */
+/** Limits that hold at any time. They are checked during the faults. */
 export const BOUND_RULES: Readonly<Record<string, (world: World, node: SimulatedNode) => string>> = {
   'queues stay within their bounds': (world, node) => {
     const stats = node.stats()
@@ -47,8 +47,9 @@ const MOST_WAITING = 65_536 + 2 * 1_024
 export function firstBroken(
   rules: typeof REST_RULES,
   world: World,
+  nodes = world.nodes,
 ): { rule: string; what: string } | undefined {
-  for (const node of world.nodes) {
+  for (const node of nodes) {
     if (!node.isUp) continue
     for (const [rule, check] of Object.entries(rules)) {
       const what = check(world, node)

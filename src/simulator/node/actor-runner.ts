@@ -17,7 +17,7 @@ export interface AnyMail {
 /** The longest delay of mail between two actors in milliseconds, as on a busy machine. */
 const LONGEST_HOP = 0.3
 
-export type Handling = 'clone' | 'share'
+export type Handling = 'clone' | 'pass' | 'share'
 
 export class ActorRunner<Mail extends AnyMail> {
   readonly #schedule: Schedule

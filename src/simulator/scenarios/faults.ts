@@ -30,9 +30,10 @@ const LONGEST_DISPUTE = 120_000
 const BLACKOUT = { least: 50, most: 500 }
 
 /** The options of all members of a scenario. */
-export function optionsOf({ profile, features }: Scenario): ClusterOptions {
+export function optionsOf({ profile, features, isLean }: Scenario): ClusterOptions {
   return {
     profile,
+    compression: !isLean,
     // All members have two keys from the start. So a member that was away during a change of the
     // primary key can still decrypt messages.
     ...(features.includes('keys') && { encryptionKeys: KEYS.slice(0, 2) }),

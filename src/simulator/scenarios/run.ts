@@ -83,6 +83,7 @@ const MARGIN = 10_000
 const RECONNECT = 30_000
 /** Milliseconds without any change in calm. */
 const QUIET = 20_000
+const REST_CHECK_MS = 500
 
 class Run {
   readonly #scenario: Scenario
@@ -97,6 +98,7 @@ class Run {
     const world: World = new World({
       seed: scenario.seed,
       options,
+      handling: scenario.isLean ? 'pass' : 'clone',
       keep: (transition) => {
         this.#falseFailures.see(transition, world.nodes)
         return true
@@ -119,9 +121,11 @@ class Run {
       if (fault.at > chaos) break
       world.run(from + fault.at - world.now)
       this.#faults.apply(fault)
-      this.#check(BOUND_RULES)
+      // Reading the metrics of all nodes after each fault would take a tenth of the run.
+      this.#check(BOUND_RULES, [this.#nodes[fault.node % this.#nodes.length]])
     }
     world.run(Math.max(0, from + chaos - world.now))
+    this.#check(BOUND_RULES)
     this.#faults.undo()
     const healedIn = this.#awaitAgreement()
     this.#checkAtRest()
@@ -130,8 +134,8 @@ class Run {
     return this.#report(healedIn, this.#checkDetection())
   }
 
-  #check(rules: typeof REST_RULES): void {
-    const found = firstBroken(rules, this.#world)
+  #check(rules: typeof REST_RULES, nodes = this.#world.nodes): void {
+    const found = firstBroken(rules, this.#world, nodes)
     if (found !== undefined) throw new InvariantBroken(found.rule, found.what)
   }
 
@@ -190,9 +194,15 @@ class Run {
     const orders = this.#orders()
     world.run(QUIET)
     if (!this.#isOneView) throw new InvariantBroken('the view that had healed stays', 'it fell apart')
-    const took = world.runUntil(() => firstBroken(REST_RULES, world) === undefined, this.#bound)
-    if (took === Number.POSITIVE_INFINITY) this.#check(REST_RULES)
+    this.#awaitRest()
     this.#checkShuffled(orders)
+  }
+
+  #awaitRest(): void {
+    const world = this.#world
+    const isAtRest = () => firstBroken(REST_RULES, world) === undefined
+    if (world.runUntilEvery(REST_CHECK_MS, isAtRest, this.#bound) === Number.POSITIVE_INFINITY)
+      this.#check(REST_RULES)
   }
 
   #orders(): string[] {
@@ -209,9 +219,9 @@ class Run {
     const world = this.#world
     const peers = this.#nodes.length
     if (peers < 6 || peers > 16) return
-    world.run(2 * peers * this.#nodes[0].settings.probeInterval)
-    const isSame = this.#orders().every((order, i) => order === before[i])
-    if (isSame) throw new InvariantBroken('rings are shuffled when they wrap around', before[0])
+    const isShuffled = () => this.#orders().some((order, i) => order !== before[i])
+    world.runUntilEvery(REST_CHECK_MS, isShuffled, 2 * peers * this.#nodes[0].settings.probeInterval)
+    if (!isShuffled()) throw new InvariantBroken('rings are shuffled when they wrap around', before[0])
   }
 
   /**
@@ -279,8 +289,7 @@ class Run {
       const what = `${unaware.join()} after ${probing + suspicionMaxTimeoutMult * shortest} ms`
       throw new InvariantBroken('who is dead is known by all within a round and the longest suspicion', what)
     }
-    const isAtRest = () => firstBroken(REST_RULES, world) === undefined
-    if (world.runUntil(isAtRest, this.#bound) === Number.POSITIVE_INFINITY) this.#check(REST_RULES)
+    this.#awaitRest()
     return first + last
   }
 

@@ -61,6 +61,11 @@ export interface Scenario {
   /** Milliseconds during which faults occur. */
   chaos: number
   faults: Fault[]
+  /**
+   * Whether packets are not compressed and mail is not cloned. Both cost CPU time, and do not
+   * change what members do. Default false.
+   */
+  isLean?: boolean
 }
 
 const FAULT_EVERY = 3_000
@@ -71,6 +76,9 @@ const LATER_EVERY = 6_000
  * most in small ones.
  */
 const SMALL = 10
+
+/** One seed in so many compresses packets and clones mail. */
+const FULL_EVERY = 8
 
 /** Sizes of clusters. */
 export interface Bounds {
@@ -111,7 +119,7 @@ export function scenarioOf(seed: number, { least, most, large = 0.5 }: Bounds): 
     faults.push({ at: Math.round(at), what, node: random.below(nodes), other: random.below(nodes) })
   }
   faults.sort((a, b) => a.at - b.at)
-  return { seed, nodes, profile, features, weather, chaos, faults }
+  return { seed, nodes, profile, features, weather, chaos, faults, isLean: seed % FULL_EVERY !== 0 }
 }
 
 /** The scenario as one line. */
