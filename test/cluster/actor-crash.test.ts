@@ -9,6 +9,7 @@ import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import { type Fault, type Faults, plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
 
 let last = 0
 
@@ -22,7 +23,7 @@ async function member(t: TestContext, options: ClusterOptions = {}): Promise<Sub
   last += 1
   const nodeName = options.nodeName ?? `crash-${process.pid}-${last}`
   const faults = plant(nodeName)
-  const cluster = await Cluster.create({ profile: 'local', bind: '127.0.0.1:0', ...options, nodeName })
+  const cluster = await Cluster.create({ ...LOAD_TOLERANT, bind: '127.0.0.1:0', ...options, nodeName })
   t.after(() => cluster.shutdown())
   const events: ClusterEvent[] = []
   const reading = (async () => {
@@ -65,7 +66,7 @@ for (const threads of ['per-actor', 'none'] as const)
   test(`is created although an actor crashes at the start (threads: ${threads})`, async (t) => {
     const nodeName = `start-${threads}`
     const crashing = crashAtStart(plant(nodeName))
-    const cluster = await Cluster.create({ nodeName, threads, bind: '127.0.0.1:0', profile: 'local' })
+    const cluster = await Cluster.create({ nodeName, threads, bind: '127.0.0.1:0', ...LOAD_TOLERANT })
     t.after(() => cluster.shutdown())
     await crashing
     assert.equal(cluster.localMember().name, nodeName)
@@ -84,7 +85,7 @@ const CASES: { threads: 'per-actor' | 'one' | 'none'; actor: ActorName; fault: F
   { threads: 'none', actor: 'dispatch', fault: 'throw' },
 ]
 
-describe('after a crash', { concurrency: 3 }, () => {
+describe('after a crash', { concurrency: 2 }, () => {
   for (const { threads, actor, fault } of CASES) {
     test(`keeps its membership after ${fault} in ${actor} (threads: ${threads})`, async (t) => {
       const peer = await member(t, { threads: 'one', tags: { role: 'peer' } })
@@ -136,7 +137,7 @@ describe('after a crash', { concurrency: 3 }, () => {
         ['joined', 1],
         'the cluster was left for no moment',
       )
-      const answers = cluster.query('_serf_ping', undefined, { timeout: 5_000, requestAck: true })
+      const answers = cluster.query('_serf_ping', undefined, { timeout: 60_000, requestAck: true })
       assert.ok((await answers.finished).acks.length >= 1)
     })
   }
@@ -158,7 +159,7 @@ describe('after a crash', { concurrency: 3 }, () => {
 
   test('delays calls while the actors restart, but not shutdown()', async (t) => {
     const { cluster, faults, events } = await member(t, { threads: 'one' })
-    const exited = assert.rejects(cluster.query('q', 'x', { timeout: 60_000 }).finished)
+    const exited = assert.rejects(cluster.query('q', 'x', { timeout: 60_000 }).finished, ActorExited)
     faults.inject('dispatch', 'throw')
     await exited
     const stats = await cluster.stats()

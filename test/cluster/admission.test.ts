@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster } from 'folkmoot'
+import { eventually } from '../helpers/eventually.ts'
 
 async function writeModule(text: string): Promise<string> {
   const file = join(await mkdtemp(join(tmpdir(), 'folkmoot-')), 'rules.mjs')
@@ -39,18 +40,15 @@ for (const threads of ['per-actor', 'none'] as const) {
       strict.members().map(({ name }) => name),
       ['strict'],
     )
-    const refused = new Promise((resolve) => strict.once('member-refused', resolve))
+    const refused: string[] = []
+    strict.on('member-refused', ({ name }) => refused.push(name))
     const own = strict.localMember()
     await assert.rejects(banned.join([`${own.address}:${own.port}`]), {
       code: 'ERR_JOIN_REFUSED',
       reason: 'rule',
     })
-    const notice: unknown = await Promise.race([
-      refused,
-      new Promise((resolve) => setTimeout(resolve, 20_000, undefined).unref()),
-    ])
-    // A refused push/pull refuses its members as a whole. Through gossip a member is refused alone.
-    if (notice !== undefined) assert.equal(Reflect.get(Object(notice), 'name'), 'banned')
+    await eventually('the notice', () => refused.length > 0)
+    assert.deepEqual(new Set(refused), new Set(['banned']))
     assert.equal(strict.memberCount, 1)
   })
 }

@@ -8,13 +8,16 @@ import { createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, type ClusterOptions, type Threads } from 'folkmoot'
+import { eventually } from '../helpers/eventually.ts'
+import { DETECTING } from '../helpers/local.ts'
+import { THREADS } from '../helpers/scale.ts'
 
 const PLACEMENTS: Threads[] = ['none', 'one', 'per-actor']
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
   const cluster = await Cluster.create({
     bind: '127.0.0.1:0',
-    profile: 'local',
+    ...DETECTING,
     nodeName: 'alone',
     ...options,
   })
@@ -39,11 +42,8 @@ for (const threads of PLACEMENTS) {
   test(`rejects a join that a shutdown interrupts (threads: ${threads})`, async (t) => {
     const cluster = await start(t, { threads })
     const joined = cluster.join([await startSilentServer(t)])
-    const outcome = assert.rejects(
-      Promise.race([joined, sleep(8_000).then(() => assert.fail('the join hangs'))]),
-      { code: 'ERR_CLUSTER_CLOSED' },
-    )
-    await sleep(50)
+    const outcome = assert.rejects(joined, { code: 'ERR_CLUSTER_CLOSED' })
+    await eventually('it has dialled', async () => (await cluster.stats()).gossip.streams > 0)
     await cluster.shutdown()
     await outcome
   })
@@ -68,7 +68,7 @@ test('calls other listeners after one has thrown', async (t) => {
   cluster.on('user-event', ({ name }) => received.push(name))
   await cluster.userEvent('first')
   await cluster.userEvent('second')
-  for (let i = 0; i < 200 && received.length < 3; i++) await sleep(20)
+  await eventually('three calls', () => received.length === 3 && uncaught.length === 2)
   assert.deepEqual(received, ['once first', 'first', 'second'])
   assert.deepEqual(uncaught, ['no first', 'no second'])
 })
@@ -84,9 +84,9 @@ test('finds members by name, status and tags', async (t) => {
   assert.ok(Object.isFrozen(cluster.members({ status: 'alive' })))
 })
 
-for (const threads of PLACEMENTS) {
+for (const threads of THREADS) {
   test(`ends an iteration of pings() with its signal (threads: ${threads})`, async (t) => {
-    const one = await start(t, { threads, nodeName: 'one', probeInterval: 300 })
+    const one = await start(t, { threads, nodeName: 'one', probeInterval: 300, probeTimeout: 200 })
     const two = await start(t, { threads, nodeName: 'two' })
     await two.join([`127.0.0.1:${one.localMember().port}`])
     let count = 0
@@ -95,9 +95,10 @@ for (const threads of PLACEMENTS) {
       count += 1
       if (count === 2) break
     }
-    const signal = AbortSignal.timeout(50)
     await two.shutdown()
-    for await (const _ of one.pings({ signal })) assert.fail('nobody is there to be pinged')
+    await one.waitFor({ name: 'two', status: 'failed' }, 1)
+    for await (const _ of one.pings({ signal: AbortSignal.timeout(50) }))
+      assert.fail('nobody is there to be pinged')
     const reading = one.pings().next()
     await sleep(20)
     await one.shutdown()

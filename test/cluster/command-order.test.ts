@@ -8,6 +8,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { Cluster, type ClusterOptions, type QueryEvent } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 import { plant } from '../../workers/main-thread/fault-injection.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
 
 let last = 0
 
@@ -16,7 +17,7 @@ async function lone(t: TestContext, threads: 'per-actor' | 'one' | 'none', optio
   const nodeName = `commands-${process.pid}-${last}`
   const faults = plant(nodeName)
   const cluster = await Cluster.create({
-    profile: 'local',
+    ...LOAD_TOLERANT,
     bind: '127.0.0.1:0',
     threads,
     ...options,
@@ -51,7 +52,7 @@ async function answerBadly(query: QueryEvent, codes: string[]): Promise<void> {
   await query.respond('again').catch(refused)
 }
 
-describe('commands', { concurrency: 3 }, () => {
+describe('commands', { concurrency: 2 }, () => {
   for (const threads of ['per-actor', 'one', 'none'] as const) {
     test(`carries out commands in the order of the calls (threads: ${threads})`, async (t) => {
       const { cluster } = await lone(t, threads)

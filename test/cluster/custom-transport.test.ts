@@ -6,12 +6,14 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, type Fate, MemoryNetwork, type Transport } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
+import { DETECTING, LOAD_TOLERANT } from '../helpers/local.ts'
 import { listed } from '../helpers/processes/pool.ts'
+import { THREADS } from '../helpers/scale.ts'
 
 const INVERTING = new URL('../helpers/programs/inverting-transport.js', import.meta.url).href
 
 async function member(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ profile: 'local', ...options })
+  const cluster = await Cluster.create({ ...LOAD_TOLERANT, ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }
@@ -19,15 +21,14 @@ async function member(t: TestContext, options: ClusterOptions): Promise<Cluster>
 /**
  * Five members that know each other, over a network in memory. `fate` loses or delays each packet.
  */
-async function pool(t: TestContext, fate: (from: string, to: string) => Fate = () => 0) {
+async function pool(t: TestContext, fate: (from: string, to: string) => Fate, timing: ClusterOptions = {}) {
   const network = new MemoryNetwork({ fate: ({ from, to }) => fate(from, to) })
   const members: Cluster[] = []
   for (let i = 1; i <= 5; i++) {
     const transport = network.transport(`10.0.0.${i}`)
     const rejoin = { seeds: ['10.0.0.1'], minInterval: 100 }
-    // With the two sends of the local profile one member in twenty misses a query, as in
-    // any network.
-    const options = { nodeName: `m${i}`, transport, rejoin, retransmitMult: 12 }
+    // So many retransmissions that no member misses a query.
+    const options = { nodeName: `m${i}`, transport, rejoin, retransmitMult: 12, ...timing }
     members.push(await member(t, { threads: 'none', ...options }))
   }
   for (const one of members) {
@@ -51,7 +52,11 @@ test('joins two members in memory', async (t) => {
 test('runs a cluster of five in memory, without a socket', async (t) => {
   const before = sockets()
   let cut = ''
-  const members = await pool(t, (from, to) => (from !== to && (from === cut || to === cut) ? 'lost' : 0))
+  const members = await pool(
+    t,
+    (from, to) => (from !== to && (from === cut || to === cut) ? 'lost' : 0),
+    DETECTING,
+  )
   assert.equal(sockets(), before)
   assert.deepEqual(
     members[4].members().map(({ address, port }) => `${address}:${port}`),
@@ -100,7 +105,7 @@ test('keeps five members alive when a third of all packets is lost', async (t) =
   assert.deepEqual(failed, [])
 })
 
-for (const threads of ['per-actor', 'one', 'none'] as const) {
+for (const threads of THREADS) {
   test(`joins members over the transport of a module (threads: ${threads})`, async (t) => {
     const options = { bind: '127.0.0.1:0', threads, transport: { module: INVERTING } }
     const one = await member(t, { nodeName: 'one', ...options })

@@ -18,7 +18,7 @@ import {
   type QueryEvent,
 } from '../../src/index.ts'
 import { HttpListener } from '../../workers/agent/http-server.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 
@@ -26,7 +26,7 @@ async function start(t: TestContext, nodeName: string, options: ClusterOptions =
   const cluster = await Cluster.create({
     nodeName,
     bind: '127.0.0.1:0',
-    profile: 'local',
+    ...LOAD_TOLERANT,
     threads: 'none',
     ...options,
   })
@@ -360,7 +360,7 @@ for (const [how, signal] of [
   ['300', 'SIGINT'],
 ] as const) {
   test(`${how === 'leave' ? 'leaves' : 'drains and leaves'} on ${signal} with handleSignals()`, {
-    skip: process.platform === 'win32',
+    skip: process.platform === 'win32' && 'the signals of Unix',
   }, async (t) => {
     const seed = await start(t, 'seed')
     const { child, output } = await signalled(t, seed, how)
@@ -374,7 +374,7 @@ for (const [how, signal] of [
 }
 
 test('ends the process at a second signal', {
-  skip: process.platform === 'win32',
+  skip: process.platform === 'win32' && 'the signals of Unix',
 }, async (t) => {
   const seed = await start(t, 'seed')
   const { child } = await signalled(t, seed, '60000')

@@ -5,11 +5,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type Threads } from '../../src/index.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 async function pair(t: TestContext, threads: Threads): Promise<[Cluster, Cluster]> {
   const create = (nodeName: string) =>
-    Cluster.create({ nodeName, bind: '127.0.0.1:0', profile: 'local', threads })
+    Cluster.create({ nodeName, bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads })
   const members: [Cluster, Cluster] = [await create('one'), await create('two')]
   t.after(() => Promise.all(members.map((member) => member.shutdown())))
   return members

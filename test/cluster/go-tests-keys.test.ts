@@ -8,12 +8,12 @@ import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster, type ClusterOptions, KeyOperationFailed } from '../../src/index.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 const [OLD, NEW, EXTRA] = [1, 2, 3].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ profile: 'local', threads: 'none', bind: '127.0.0.1:0', ...options })
+  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }

@@ -12,7 +12,7 @@ import { eventually } from '../helpers/eventually.ts'
 import { assertEndsGracefully, SERVICE, startGroup } from '../helpers/graceful-end.ts'
 import { folderOf } from '../helpers/local.ts'
 
-const skip = process.platform === 'win32'
+const skip = process.platform === 'win32' && 'the signals of Unix'
 
 const gone = async (child: ReturnType<typeof startGroup>['child']) => (await once(child, 'exit'))[1]
 
@@ -23,17 +23,20 @@ test('ends as docker stop does it', { skip }, (t) =>
   }),
 )
 
-test('ends under npm start, where Ctrl-C comes twice', { skip: skip || !existsSync('/bin/bash') }, (t) =>
-  assertEndsGracefully(t, (seed) => {
-    const folder = folderOf(t)
-    const scripts = { start: `"${process.execPath}" "${SERVICE}" web ${seed}` }
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ private: true, scripts }))
-    // Where sh is bash, as on Fedora and macOS, the program takes the place of the shell.
-    const env = { npm_config_script_shell: '/bin/bash', npm_config_update_notifier: 'false' }
-    const { child } = startGroup(t, 'npm', ['start', '--prefix', folder], env)
-    // A terminal sends its signal to the whole group.
-    return { end: () => process.kill(-(child.pid ?? 0), 'SIGINT'), ended: gone(child) }
-  }),
+test(
+  'ends under npm start, where Ctrl-C comes twice',
+  { skip: skip || (!existsSync('/bin/bash') && 'no bash') },
+  (t) =>
+    assertEndsGracefully(t, (seed) => {
+      const folder = folderOf(t)
+      const scripts = { start: `"${process.execPath}" "${SERVICE}" web ${seed}` }
+      writeFileSync(join(folder, 'package.json'), JSON.stringify({ private: true, scripts }))
+      // Where sh is bash, as on Fedora and macOS, the program takes the place of the shell.
+      const env = { npm_config_script_shell: '/bin/bash', npm_config_update_notifier: 'false' }
+      const { child } = startGroup(t, 'npm', ['start', '--prefix', folder], env)
+      // A terminal sends its signal to the whole group.
+      return { end: () => process.kill(-(child.pid ?? 0), 'SIGINT'), ended: gone(child) }
+    }),
 )
 
 const PRIMARY = join(import.meta.dirname, '..', 'helpers', 'programs', 'cluster-primary.js')

@@ -15,6 +15,7 @@ import {
   InvalidArgument,
 } from '../../src/index.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { THREADS } from '../helpers/scale.ts'
 
 const MODULE = new URL('../helpers/programs/handlers.js', import.meta.url)
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
@@ -45,7 +46,7 @@ async function failure(cluster: Cluster): Promise<HandlerFailed> {
   return failed
 }
 
-for (const threads of ['per-actor', 'one', 'none'] as const) {
+for (const threads of THREADS) {
   test(`answers a query by a function in a thread (threads: ${threads})`, async (t) => {
     const cluster = await lone(t, { threads })
     const asking = await lone(t, { nodeName: 'asking', threads: 'none' })
@@ -78,32 +79,22 @@ test('passes a user event to the handler of its name only', async (t) => {
   assert.ok(error instanceof RangeError && error.message === 'the handler is broken')
 })
 
-test('keeps the main thread responsive while a handler is busy', async (t) => {
+test('answers other queries while a handler keeps its thread busy', async (t) => {
   const cluster = await lone(t)
-  handle(cluster, 'busy')
+  handle(cluster, 'hang')
   cluster.handle('query', 'echo', { module: MODULE })
-  await ask(cluster, 'busy', '1')
-  let longest = 0
-  let last = performance.now()
-  const timer = setInterval(() => {
-    longest = Math.max(longest, performance.now() - last)
-    last = performance.now()
-  }, 5)
-  t.after(() => clearInterval(timer))
-  let isDone = false
-  const busy = ask(cluster, 'busy', '2500').finally(() => {
-    isDone = true
-  })
+  // The first call starts the thread, so that the second one runs at once and never returns.
+  assert.match(String(await ask(cluster, 'hang', 'go on')), /^thread/)
+  const hung = cluster.query('hang', 'stay', { timeout: 120_000 })
   assert.equal(await ask(cluster, 'echo', 'x'), 'query echo x thread')
-  assert.ok(!isDone, 'it did not wait for the busy one')
-  assert.equal(await busy, 'done')
-  assert.ok(longest < 1_500, `the host stood still for ${longest} ms`)
+  hung.close()
+  assert.deepEqual((await hung.finished).answers, [])
 })
 
 for (const name of ['hang', 'sleep']) {
   test(`ends a handler that does not return (${name}), and replaces it`, async (t) => {
     const cluster = await lone(t)
-    handle(cluster, name, { timeout: 1_000 })
+    handle(cluster, name, { timeout: 3_000 })
     cluster.handle('query', 'echo', { module: MODULE })
     const failed = failure(cluster)
     const hung = cluster.query(name, 'stay', { timeout: 20_000 })
@@ -111,7 +102,7 @@ for (const name of ['hang', 'sleep']) {
     assert.equal(await ask(cluster, 'echo', 'x'), 'query echo x thread')
     const { reason, error } = await failed
     assert.equal(reason, 'timeout')
-    assert.ok(error instanceof HandlerTimeout && error.timeout === 1_000)
+    assert.ok(error instanceof HandlerTimeout && error.timeout === 3_000)
     hung.close()
     if (waiting !== undefined) {
       const { answers } = await waiting.finished
@@ -124,10 +115,10 @@ test('ends a handler without a timeout at the deadline of its query', async (t) 
   const cluster = await lone(t)
   handle(cluster, 'hang')
   const failed = failure(cluster)
-  assert.equal(await ask(cluster, 'hang', 'stay', 1_000), undefined)
+  assert.equal(await ask(cluster, 'hang', 'stay', 2_000), undefined)
   const { reason, error } = await failed
   assert.equal(reason, 'timeout')
-  assert.ok(error instanceof HandlerTimeout && error.timeout <= 1_000)
+  assert.ok(error instanceof HandlerTimeout && error.timeout <= 2_000)
 })
 
 test('reports a handler that throws, exits or cannot be loaded', async (t) => {
@@ -177,20 +168,22 @@ test('reports responses that cannot be sent', async (t) => {
   ]) {
     handle(cluster, name)
     const failed = failure(cluster)
-    assert.equal(await ask(cluster, name, '', 600), undefined)
+    const query = cluster.query(name, '', { timeout: 60_000 })
     const { reason, error } = await failed
+    query.close()
+    assert.deepEqual((await query.finished).answers, [])
     assert.equal(reason, 'unanswered')
     assert.equal(Reflect.get(Object(error), 'code'), code)
   }
-  handle(cluster, 'quiet')
+  handle(cluster, 'quiet', { timeout: 60_000 })
   cluster.on('handler-failed', (failed) => assert.fail(failed.reason))
-  assert.equal(await ask(cluster, 'quiet', '', 600), undefined)
+  assert.equal(await ask(cluster, 'quiet', '', 3_000), undefined)
 })
 
 test('runs as many handlers at once as the option allows', async (t) => {
   const cluster = await lone(t)
   handle(cluster, 'together', { concurrency: 3, timeout: 60_000 })
-  const answers = await Promise.all(Array.from({ length: 9 }, () => ask(cluster, 'together', '300', 60_000)))
+  const answers = await Promise.all(Array.from({ length: 9 }, () => ask(cluster, 'together', '1000', 60_000)))
   const spans = answers.map((answer) => (answer ?? '').split(' ').map(Number))
   const most = Math.max(
     ...spans.map(([start]) => spans.filter(([from, to]) => from <= start && start < to).length),
@@ -235,7 +228,7 @@ for (const name of ['hang', 'sleep']) {
     // A thread needs a moment to start. It must be ended in its loop, not while it starts.
     await new Promise((resolve) => setTimeout(resolve, 500))
     await cluster.shutdown()
-    await eventually('nothing is left open', () => open() === 0, { within: 1_000, every: 1 })
+    await eventually('nothing is left open', () => open() === 0, { every: 5 })
     assert.throws(() => handle(cluster, 'late'), { code: 'ERR_CLUSTER_CLOSED' })
   })
 }

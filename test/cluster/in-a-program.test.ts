@@ -13,10 +13,10 @@ import { createOn } from '../../src/cluster/cluster.ts'
 import { Cluster, type ClusterOptions, InvalidArgument, typed } from '../../src/index.ts'
 import { mainThread } from '../../workers/main-thread/main-thread.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ profile: 'local', threads: 'none', bind: '127.0.0.1:0', ...options })
+  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }
@@ -154,7 +154,7 @@ test('says without a logger that no seed answers, and that it was refused', asyn
     sleep: (milliseconds: number, signal?: AbortSignal) => mainThread.sleep(milliseconds / 20, signal),
     showWarning: (message: string) => warnings.push(message),
   }
-  const common: ClusterOptions = { bind: '127.0.0.1:0', profile: 'local', threads: 'none' }
+  const common: ClusterOptions = { bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none' }
   const create = async (options: ClusterOptions) => {
     const cluster = await createOn(hasty, { ...common, ...options })
     t.after(() => cluster.shutdown())

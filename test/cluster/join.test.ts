@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, JoinFailed } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { FakeDns } from '../helpers/fake-dns.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, DETECTING } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 
 async function member(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
@@ -98,7 +98,7 @@ test('rejects a join with more than 1,024 seeds', async (t) => {
 
 for (const threads of ['none', 'per-actor'] as const) {
   test(`reports whether a member is in a cluster (threads: ${threads})`, async (t) => {
-    const one = await member(t, { nodeName: 'one', threads, profile: 'local' })
+    const one = await member(t, { nodeName: 'one', threads, ...DETECTING })
     assert.equal(one.connection, 'isolated')
     const received: string[] = []
     one.on('connection', ({ previous, connection }) => received.push(`${previous} ${connection}`))
@@ -122,16 +122,16 @@ test('resolves its advertised name again while alone', async (t) => {
   const named = await member(t, {
     ...{ nodeName: 'named', bind: '0.0.0.0:0', advertise: 'me.example.org', dnsServers: [dns.address] },
     rejoin: { minInterval: 200, maxInterval: 500 },
-    profile: 'local',
+    ...DETECTING,
   })
-  const seed = await member(t, { nodeName: 'seed', profile: 'local' })
+  const seed = await member(t, { nodeName: 'seed', ...DETECTING })
   const place = addressOf(seed)
   await named.join([place])
   await eventually('the seed has it', () => seed.member('named')?.address === before)
   dns.records = { ips: { 'me.example.org': [after] } }
   await seed.shutdown()
   await eventually('it is alone and has moved', () => named.localMember().address === after)
-  const again = await member(t, { nodeName: 'again', bind: place, profile: 'local' })
+  const again = await member(t, { nodeName: 'again', bind: place, ...DETECTING })
   await eventually('it is found there', () => again.member('named')?.address === after)
   await eventually('and acks', async () => (await again.paths())[0]?.direct > 0)
 })

@@ -9,21 +9,23 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, type ClusterOptions, type LocalKeys, type Threads } from 'folkmoot'
 import { plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 
 const key = () => randomBytes(32).toString('base64')
 const THREADS: Threads[] = ['none', 'one', 'per-actor', 'none', 'one']
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: `${freshIp()}:0`, profile: 'local', ...options })
+  const cluster = await Cluster.create({ bind: `${freshIp()}:0`, ...LOAD_TOLERANT, ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }
 
+let ticks = 0
+
 /** Every member sends an event to all others at once. */
 async function traffic(pool: readonly Cluster[]): Promise<void> {
-  await Promise.all(pool.map((cluster) => cluster.userEvent('tick', String(Math.random()))))
+  await Promise.all(pool.map((cluster) => cluster.userEvent('tick', String(++ticks))))
   await sleep(50)
 }
 
@@ -31,7 +33,7 @@ test('switches five members to encryption and back without a failure', async (t)
   const pool: Cluster[] = []
   const failures: string[] = []
   for (const [i, threads] of THREADS.entries()) {
-    const cluster = await start(t, { nodeName: `m${i}`, threads, probeInterval: 300 })
+    const cluster = await start(t, { nodeName: `m${i}`, threads, probeInterval: 300, probeTimeout: 200 })
     cluster.on('member-failed', ({ members }) => failures.push(...members.map(({ name }) => name)))
     if (i > 0) await cluster.join([addressOf(pool[0])])
     pool.push(cluster)

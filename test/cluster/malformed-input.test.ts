@@ -4,22 +4,14 @@
  */
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
-import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { test } from 'node:test'
 import { Cluster, type Threads } from 'folkmoot'
-import { ask, listener } from '../helpers/malformed-input.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { ask, assertAnswersPing, listener, until } from '../helpers/malformed-input.ts'
 import { fromHex, inputVectors } from '../helpers/vectors.ts'
 
-/** How long a stream may stay open. */
-const LONGEST_STREAM = 1_000
-
-/** Sends the first recorded input, which is an ordinary ping. */
-async function assertAnswersPing(t: TestContext, address: string, port: number): Promise<void> {
-  const { socket, received } = await listener(t)
-  socket.send(fromHex(inputVectors[0].hex), port, address)
-  for (let waited = 0; waited < 1_000 && received.length === 0; waited += 10) await sleep(10)
-  assert.equal(received.length, 1, 'after all of it a ping is answered')
-}
+/** Shorter than `tcpTimeout`, so a stream that waits for more input counts as open. */
+const STREAM_CLOSE_TIMEOUT_MS = 20_000
 
 for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
   test(`treats recorded malformed input as memberlist does (threads: ${threads})`, async (t) => {
@@ -28,6 +20,7 @@ for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
       bind: '127.0.0.1:0',
       threads,
       compression: false,
+      tcpTimeout: 60_000,
     })
     t.after(() => cluster.shutdown())
     const { address, port } = cluster.localMember()
@@ -39,14 +32,14 @@ for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
         // come back here.
         const isSentElsewhere = name.startsWith('ping-source')
         socket.send(fromHex(hex), port, address)
-        for (let waited = 0; waited < 250 && received.length === 0; waited += 10) {
-          await sleep(10)
-          if (expected !== 'ack' && waited >= 50) break
-        }
-        if (!isSentElsewhere) assert.equal(received.length > 0, expected === 'ack', name)
+        if (isSentElsewhere) continue
+        // Packets are read in order, so this one has been handled when a later ping is answered.
+        await assertAnswersPing(t, { address, port })
+        if (expected === 'ack') await until(() => received.length > 0, name)
+        else assert.deepEqual(received, [], name)
         continue
       }
-      const { answer, isClosed } = await ask({ address, port }, fromHex(hex), LONGEST_STREAM)
+      const { answer, isClosed } = await ask({ address, port }, fromHex(hex), STREAM_CLOSE_TIMEOUT_MS)
       assert.ok(isClosed, `${name}: the stream is left open`)
       if (expected === 'pushpull-reply') assert.equal(answer[0], 6, name)
       else if (expected === 'ack') assert.equal(answer[0], 2, name)
@@ -58,7 +51,7 @@ for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
       ['alpha'],
       'nobody was let in',
     )
-    await assertAnswersPing(t, address, port)
+    await assertAnswersPing(t, { address, port })
     const { detector, gossip } = await cluster.stats()
     for (const reason of ['compress', 'compound', 'crc', 'empty', 'ping-for-another']) {
       assert.ok(detector[`drop.${reason}`] > 0, `packets dropped for ${reason}: ${JSON.stringify(detector)}`)
@@ -70,7 +63,7 @@ for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
 }
 
 test('accepts a join beside 200 silent streams', async (t) => {
-  const options = { threads: 'none', profile: 'local', tcpTimeout: 1_500 } as const
+  const options = { threads: 'none', ...LOAD_TOLERANT, tcpTimeout: 4_000 } as const
   const cluster = await Cluster.create({ nodeName: 'alpha', bind: '127.0.0.1:0', ...options })
   const other = await Cluster.create({ nodeName: 'beta', bind: '127.0.0.1:0', ...options })
   t.after(() => Promise.all([cluster.shutdown(), other.shutdown()]))
@@ -84,11 +77,10 @@ test('accepts a join beside 200 silent streams', async (t) => {
     })
     t.after(() => socket.destroy())
   }
-  await sleep(200)
+  await until(async () => (await cluster.stats()).gossip['memberlist.tcp.accept'] === 200, 'all are accepted')
   await other.join([`${address}:${port}`])
-  assert.equal(cluster.memberCount, 2)
-  for (let waited = 0; waited < 5_000 && closed < 200; waited += 50) await sleep(50)
-  assert.equal(closed, 200)
+  await cluster.waitFor({}, 2)
+  await until(() => closed === 200, 'all are closed')
   const { gossip } = await cluster.stats()
   // All come from one address, so later streams close some of the earlier ones.
   assert.equal(gossip['drop.stream-timeout'] + gossip['drop.stream-source-full'], 200)

@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { type Body, encodeTree, type Tree } from 'folkmoot/wire'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
 import { listener, until } from '../helpers/malformed-input.ts'
 
 const NAMES = ['alpha', 'beta', 'gamma']
@@ -14,7 +15,7 @@ const NAMES = ['alpha', 'beta', 'gamma']
 async function pool(t: TestContext): Promise<Cluster[]> {
   const members = await Promise.all(
     NAMES.map((nodeName) =>
-      Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'one', profile: 'local' }),
+      Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'one', ...LOAD_TOLERANT }),
     ),
   )
   t.after(() => Promise.all(members.map((member) => member.shutdown())))

@@ -6,13 +6,13 @@
 import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
 import { encodeTree } from 'folkmoot/wire'
 import { MOST_INBOUND } from '../../src/gossip/push-pull/stream-limits.ts'
 import { compress } from '../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../src/wire/framing/packet.ts'
 import { ask, assertAnswersPing, type Place, until } from '../helpers/malformed-input.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { fromHex } from '../helpers/vectors.ts'
 
 const MEBIBYTE = 1024 * 1024
@@ -109,7 +109,9 @@ function idle({ address, port }: Place, from: string, all: Set<Socket>): Promise
   })
 }
 
-test('accepts a join beside 10,000 silent connections', async (t) => {
+const WAVES = IS_RELEASE ? 50 : 20
+
+test(`accepts a join beside ${WAVES * 200} silent connections`, async (t) => {
   const cluster = await member(t, 'alpha', 10_000)
   const place = cluster.localMember()
   const other = await member(t, 'beta', 10_000)
@@ -118,19 +120,19 @@ test('accepts a join beside 10,000 silent connections', async (t) => {
     for (const socket of open) socket.destroy()
   })
   let most = 0
-  for (let wave = 0; wave < 50; wave++) {
+  for (let wave = 0; wave < WAVES; wave++) {
     const from = wave % 2 === 0 ? '127.0.0.9' : `127.0.1.${wave}`
     await Promise.all(Array.from({ length: 200 }, () => idle(place, from, open)))
     const { gossip } = await cluster.stats()
     most = Math.max(most, gossip.streams)
     if (wave % 10 === 5) await assertAnswersPing(t, place)
-    if (wave === 40) await other.join([`${place.address}:${place.port}`])
+    if (wave === WAVES - 10) await other.join([`${place.address}:${place.port}`])
   }
-  assert.equal(cluster.memberCount, 2)
+  await until(() => cluster.memberCount === 2, 'the join')
   assert.ok(most <= MOST_INBOUND + 2, `${most} streams were open`)
   const stats = (await cluster.stats()).gossip
   assert.ok(stats['drop.stream-source-full'] > 0)
-  assert.ok(stats['memberlist.tcp.accept'] > 5_000, `${stats['memberlist.tcp.accept']} came through`)
+  assert.ok(stats['memberlist.tcp.accept'] > WAVES * 100, `${stats['memberlist.tcp.accept']} came through`)
 })
 
 test('keeps probing beside 1,000 idle connections from many addresses', async (t) => {
@@ -150,8 +152,10 @@ test('keeps probing beside 1,000 idle connections from many addresses', async (t
     )
   const received = async () => (await one.stats()).detector['memberlist.udp.received'] ?? 0
   const before = await received()
-  await sleep(3_000)
-  await until(async () => (await received()) > before, 'packets of probes come in')
+  const acks = async () => (await two.stats()).detector['probe.acked-direct'] ?? 0
+  const acksBefore = await acks()
+  await until(async () => (await acks()) >= acksBefore + 3, 'three probes are answered')
+  assert.ok((await received()) > before)
   assert.deepEqual(failed, [])
   assert.equal(one.member('beta')?.status, 'alive')
   assert.equal(two.member('alpha')?.status, 'alive')

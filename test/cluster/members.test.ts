@@ -6,10 +6,10 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ profile: 'local', threads: 'none', bind: '127.0.0.1:0', ...options })
+  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }

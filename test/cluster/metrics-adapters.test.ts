@@ -20,6 +20,7 @@ import { pino } from 'pino'
 import { Counter, type OpenMetricsContentType, type PrometheusContentType, Registry } from 'prom-client'
 import { metricsOf } from '../../src/metrics/metrics.ts'
 import { Counters } from '../../src/util/counters.ts'
+import { eventually } from '../helpers/eventually.ts'
 import { checkOpenMetrics, checkPrometheusText, sampleNames, withoutPromtool } from '../helpers/promtool.ts'
 
 async function lone(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
@@ -310,7 +311,7 @@ test('accepts pino as a logger', async (t) => {
     threads: 'one',
   })
   // A member that is bound to more than loopback and has no key logs a warning.
-  while (!lines.some(({ level }) => level >= 40)) await new Promise((resolve) => setTimeout(resolve, 10))
+  await eventually('a warning', () => lines.some(({ level }) => level >= 40))
   await cluster.shutdown()
   assert.ok(lines.every(({ msg, from }) => typeof msg === 'string' && msg.length > 0 && from === 'folkmoot'))
 })
@@ -319,12 +320,11 @@ test('publishes events on diagnostics channels while they have subscribers', asy
   const cluster = await lone(t)
   const received: unknown[] = []
   const hear = (message: unknown) => received.push(message)
-  await cluster.userEvent('before', 'x')
-  await new Promise((resolve) => setTimeout(resolve, 50))
+  await Promise.all([once(cluster, 'user-event'), cluster.userEvent('before', 'x')])
   subscribe('folkmoot:user-event', hear)
   t.after(() => unsubscribe('folkmoot:user-event', hear))
   await cluster.userEvent('deploy', 'x')
-  while (received.length < 1) await new Promise((resolve) => setTimeout(resolve, 5))
+  await eventually('a message', () => received.length > 0)
   const [message] = received
   assert.equal(Reflect.get(Object(message), 'cluster'), cluster)
   const event = Reflect.get(Object(message), 'event')

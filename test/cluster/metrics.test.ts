@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, type Metric } from '../../src/index.ts'
 import { LoneGossip } from '../helpers/actors/gossip-alone.ts'
-import { folderOf } from '../helpers/local.ts'
+import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 
 /** The metrics of Serf. Its samples and timers are histograms here. */
@@ -46,7 +46,7 @@ const RARE = ['serf.coordinate.rejected', 'serf.coordinate.zero-rtt']
 test("shows exactly Serf's metrics under Serf's names", async (t) => {
   const folder = folderOf(t)
   const options = {
-    profile: 'local',
+    ...LOAD_TOLERANT,
     threads: 'none',
     probeInterval: 50,
     probeTimeout: 25,

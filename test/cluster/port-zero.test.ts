@@ -10,7 +10,8 @@ import { networkInterfaces } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { listed } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
@@ -30,16 +31,16 @@ test('gives 500 members that start at once a port each', async (t) => {
 test('joins a Serf agent over IPv6', {
   skip: withoutSerf,
 }, async (t) => {
-  const agent = await SerfAgent.start(t, { name: 'agent', bind: '[::1]:47841' })
-  const six = await Cluster.create({ nodeName: 'six', bind: '[::1]:0', profile: 'local' })
+  const agent = await SerfAgent.start(t, { name: 'agent', bind: `[::1]:${await freePort('127.0.0.1')}` })
+  const six = await Cluster.create({ nodeName: 'six', bind: '[::1]:0', ...LOAD_TOLERANT })
   t.after(() => six.shutdown())
-  const both = await Cluster.create({ nodeName: 'both', bind: '[::]:0', advertise: '::1', profile: 'local' })
+  const both = await Cluster.create({ nodeName: 'both', bind: '[::]:0', advertise: '::1', ...LOAD_TOLERANT })
   t.after(() => both.shutdown())
-  await six.join(['[::1]:47841'])
+  await six.join([agent.address])
   await both.join([`[::1]:${six.localMember().port}`])
   await Promise.all([agent.sees('six', 'alive'), agent.sees('both', 'alive'), listed(six, 'both', 'alive')])
-  // Time for several probes over IPv6.
-  await new Promise((done) => setTimeout(done, 4_000))
+  for (const member of [six, both])
+    await eventually('probes over IPv6', async () => (await member.paths()).every(({ direct }) => direct > 0))
   assert.deepEqual(
     (await agent.members()).map(({ status }) => status),
     ['alive', 'alive', 'alive'],
@@ -86,7 +87,7 @@ test('probes members at link-local addresses over UDP and TCP', {
 }, async (t) => {
   const start = async (nodeName: string, bind: string, advertise?: string) => {
     const cluster = await Cluster.create({
-      ...{ nodeName, bind, profile: 'local', threads: 'none', probeInterval: 300, probeTimeout: 100 },
+      ...{ nodeName, bind, ...LOAD_TOLERANT, threads: 'none', probeInterval: 300, probeTimeout: 100 },
       ...(advertise && { advertise }),
     })
     t.after(() => cluster.shutdown())
@@ -144,17 +145,24 @@ test('probes a member at its advertised address behind a mapped port', {
 }, async (t) => {
   let inside = { address: '', port: 0 }
   const outside = await mappedTo(t, freshIp(), () => inside)
-  const bind = `${freshIp()}:47871`
-  inside = { address: bind.split(':')[0], port: 47_871 }
+  const bind = `${freshIp()}:7946`
+  inside = { address: bind.split(':')[0], port: 7946 }
   const hidden = await Cluster.create({
-    ...{ nodeName: 'hidden', bind, advertise: outside, profile: 'local', threads: 'none' },
+    ...{ nodeName: 'hidden', bind, advertise: outside, ...LOAD_TOLERANT, threads: 'none' },
   })
   t.after(() => hidden.shutdown())
   assert.equal(`${hidden.localMember().address}:${hidden.localMember().port}`, outside)
   const agent = await SerfAgent.start(t, { name: 'agent' })
   await agent.join([outside])
   const ours = await Cluster.create({
-    ...{ nodeName: 'ours', bind: `${freshIp()}:0`, profile: 'local', threads: 'none', probeInterval: 300 },
+    ...{
+      nodeName: 'ours',
+      bind: `${freshIp()}:0`,
+      ...LOAD_TOLERANT,
+      threads: 'none',
+      probeInterval: 300,
+      probeTimeout: 200,
+    },
   })
   t.after(() => ours.shutdown())
   await ours.join([agent.address])

@@ -22,8 +22,10 @@ test('says whether a member lives, and tells the others when it is dead', async 
 
   await web.kill()
   // A first call may end before it is certain.
-  let life = await gateway.probe('web')
-  while (life === 'unknown') life = await gateway.probe('web')
+  const life = await eventually('a certain result', async () => {
+    const result = await gateway.probe('web')
+    return result !== 'unknown' && result
+  })
   assert.equal(life, 'failed')
   assert.deepEqual(
     gateway.members({ status: 'failed' }).map(({ name }) => name),

@@ -16,6 +16,9 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../src/index.ts'
+import { eventually } from '../helpers/eventually.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { THREADS } from '../helpers/scale.ts'
 
 async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const read: Item[] = []
@@ -26,7 +29,13 @@ async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 async function member(t: TestContext, nodeName: string, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', ...options })
+  const cluster = await Cluster.create({
+    nodeName,
+    bind: '127.0.0.1:0',
+    threads: 'none',
+    ...LOAD_TOLERANT,
+    ...options,
+  })
   t.after(() => cluster.shutdown())
   return cluster
 }
@@ -47,7 +56,7 @@ async function pool(
   return members
 }
 
-for (const threads of ['per-actor', 'one', 'none'] as const) {
+for (const threads of THREADS) {
   test(`ends a query as soon as all members have answered (threads: ${threads})`, async (t) => {
     const [a] = await pool(t, ['a', 'b'], { threads })
     const query = a.query('uptime', 'please', { requestAck: true, timeout: 60_000, relayFactor: 1 })
@@ -90,6 +99,7 @@ test('sends responses up to the size limit', async (t) => {
   const { answers } = await a.query('big', '', { nodes: ['b'], timeout: 30_000 }).finished
   // 30 bytes of frame, 2 of the name, 1 of flags, 1 of the time, 3 before the payload,
   // and up to 5 of the id.
+  await eventually('respond() resolves', () => taken > 0)
   assert.ok(answers[0].payload.length >= 1_024 - 42 && answers[0].payload.length === taken)
   b.removeAllListeners('query')
   const relayed: unknown[] = []
@@ -98,6 +108,7 @@ test('sends responses up to the size limit', async (t) => {
   })
   const second = await a.query('big', '', { nodes: ['b'], relayFactor: 1, timeout: 30_000 }).finished
   assert.equal(second.answers.length, 1, 'it was sent all the same')
+  await eventually('the error', () => relayed.length > 0)
   assert.ok(relayed[0] instanceof RelayTooLarge && relayed[0].bytes > relayed[0].limit)
 })
 
@@ -119,15 +130,13 @@ async function largest(query: QueryEvent): Promise<number> {
 test('ends a query at its deadline, and names the silent members', async (t) => {
   const [a, b] = await pool(t, ['a', 'b'])
   b.removeAllListeners('query')
-  let event: QueryEvent | undefined
-  b.on('query', (query) => {
-    event = query
-  })
-  const { how, silent, answers } = await a.query('slow', '', { timeout: 400 }).finished
+  const received = once(b, 'query')
+  const { how, silent, answers } = await a.query('slow', '', { timeout: 2_000 }).finished
   assert.deepEqual([how, silent, answers.map(({ from }) => from)], ['deadline', ['b'], ['a']])
+  const [event]: QueryEvent[] = await received
   // The two clocks differ by less than this.
-  while (Date.now() < (event?.deadline ?? Number.POSITIVE_INFINITY) + 5) await new Promise(setImmediate)
-  await assert.rejects(event?.respond('late') ?? Promise.resolve(), QueryExpired)
+  await eventually('the deadline of the receiver', () => Date.now() > event.deadline + 5)
+  await assert.rejects(event.respond('late'), QueryExpired)
   assert.equal((await a.stats()).dispatch.open_queries, 0)
 })
 
@@ -140,8 +149,8 @@ test('logs the late response of a listener', async (t) => {
     await query.respond('one')
     await query.respond('two')
   })
-  await alone.query('twice').finished
-  while (!warnings.some((warning) => warning.includes('sent already'))) await new Promise(setImmediate)
+  await alone.query('twice', '', { timeout: 60_000 }).finished
+  await eventually('a warning', () => warnings.some((warning) => warning.includes('sent already')))
 })
 
 test('ends a query by signal, by close() or by shutdown()', async (t) => {
@@ -158,7 +167,7 @@ test('ends a query by signal, by close() or by shutdown()', async (t) => {
   closed.close()
   closed.close()
   assert.deepEqual((await closed.finished).how, 'closed')
-  assert.throws(() => a.query('x', '', { signal: AbortSignal.abort() }))
+  assert.throws(() => a.query('x', '', { signal: AbortSignal.abort() }), { name: 'AbortError' })
   await a.shutdown()
   await assert.rejects(ended.finished, ClusterClosed)
   await assert.rejects(all(ended.responses()), ClusterClosed)
@@ -193,9 +202,9 @@ test('rejects invalid queries by name', async (t) => {
 test('delivers queries among the events', async (t) => {
   const alone = await member(t, 'alone')
   const events = alone.events({ types: ['query'] })
-  const query = alone.query('status', 'now', { timeout: 300 })
+  const query = alone.query('status', 'now', { timeout: 2_000 })
   const { value } = await events.next()
   assert.equal(value?.type === 'query' && text(value.payload), 'now')
   assert.deepEqual((await query.finished).silent, ['alone'])
-  while ((await alone.stats()).dispatch.unanswered_queries > 0) await new Promise((r) => setTimeout(r, 50))
+  await eventually('it is dropped', async () => (await alone.stats()).dispatch.unanswered_queries === 0)
 })

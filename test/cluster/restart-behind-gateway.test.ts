@@ -1,6 +1,6 @@
 /**
  * A rolling restart of HTTP services under load in one process. Separate processes are in
- * rolling-restart.test.ts.
+ * rolling-restart.release.test.ts.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -8,18 +8,19 @@ import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from '../../src/index.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { assertNoneLost, Gateway } from '../helpers/gateway.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 async function member(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', profile: 'local', threads: 'none', ...options })
+  const cluster = await Cluster.create({ bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }
 
 /** Starts a service, and returns a function that ends it as `handleSignals` does. */
 async function start(t: TestContext, nodeName: string, seed: string): Promise<() => Promise<void>> {
+  let requests = 0
   const server = createServer((_request, response) => {
-    setTimeout(() => response.end('done'), 50 * Math.random())
+    setTimeout(() => response.end('done'), (requests++ * 17) % 50)
   }).listen(0, '127.0.0.1')
   t.after(() => server.close())
   await once(server, 'listening')
@@ -40,6 +41,7 @@ test('loses no request when services drain before they stop', async (t) => {
   const ends = await Promise.all(names.map((name) => start(t, name, seed)))
   await cluster.waitFor({ ready: true, tags: { role: 'web' } }, names.length)
   const gateway = new Gateway(cluster, 200)
+  t.after(() => gateway.stop())
   await eventually('all have answered', () => gateway.answers.size === names.length)
   for (const [i, name] of names.entries()) {
     await ends[i]()
@@ -47,6 +49,7 @@ test('loses no request when services drain before they stop', async (t) => {
     await cluster.waitFor({ ready: true, name }, 1)
   }
   await eventually('the new ones have answered too', () => gateway.answers.size >= 2 * names.length)
+  await eventually('300 responses', () => gateway.answered > 300)
   await gateway.stop()
   assertNoneLost(gateway, 300, 2 * names.length)
   for (const end of ends) await end()

@@ -9,13 +9,13 @@ import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, isFolkmootError } from '../../src/index.ts'
 import { fingerprint } from '../../src/wire/framing/keyring.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, folderOf } from '../helpers/local.ts'
+import { addressOf, DETECTING, folderOf } from '../helpers/local.ts'
 
 const [OLD, NEW] = [1, 2].map((byte) => Buffer.alloc(32, byte))
 const text = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ profile: 'local', threads: 'none', bind: '127.0.0.1:0', ...options })
+  const cluster = await Cluster.create({ ...DETECTING, threads: 'none', bind: '127.0.0.1:0', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }

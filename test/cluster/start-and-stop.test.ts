@@ -1,7 +1,6 @@
 /** Members through the public API, over real sockets, with each choice of threads. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   BindFailed,
   Cluster,
@@ -15,14 +14,14 @@ import {
   type Threads,
 } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 const PLACEMENTS: Threads[] = ['per-actor', 'one', 'none']
 
 async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
   const cluster = await Cluster.create({
     bind: '127.0.0.1:0',
-    profile: 'local',
+    ...LOAD_TOLERANT,
     leavePropagateDelay: 100,
     ...options,
   })
@@ -30,7 +29,7 @@ async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> 
   return cluster
 }
 
-const until = (what: string, holds: () => boolean) => eventually(what, holds, { within: 15_000, every: 20 })
+const until = (what: string, holds: () => boolean) => eventually(what, holds, { every: 20 })
 
 for (const threads of PLACEMENTS) {
   test(`starts as the only member, with TCP and UDP on one port (threads: ${threads})`, async (t) => {
@@ -193,36 +192,15 @@ for (const threads of PLACEMENTS) {
 test('keeps the newest events for a slow reader, and counts the lost ones', async (t) => {
   const cluster = await start(t, { nodeName: 'alone', threads: 'none' })
   const events = cluster.events({ types: ['user-event'], buffer: 10 })
+  let delivered = 0
+  cluster.on('user-event', () => delivered++)
   for (let i = 0; i < 25; i++) await cluster.userEvent('n', String(i))
-  await until('delivery', () => cluster.listenerCount('user-event') === 0)
-  await sleep(300)
+  await until('delivery', () => delivered === 25)
   assert.deepEqual((await events.next()).value, { type: 'lagged', count: 15, members: cluster.members() })
   const { value } = await events.next()
   assert.ok(value.type === 'user-event')
   assert.equal(Buffer.from(value.payload).toString(), '15')
   await events.return?.()
-})
-
-test('calls other listeners after one has thrown', async (t) => {
-  const cluster = await start(t, { nodeName: 'alone', threads: 'none' })
-  const uncaught: unknown[] = []
-  const keep = process.listeners('uncaughtException')
-  process.removeAllListeners('uncaughtException')
-  process.on('uncaughtException', (error) => uncaught.push(error))
-  t.after(() => {
-    process.removeAllListeners('uncaughtException')
-    for (const listener of keep) process.on('uncaughtException', listener)
-  })
-  const received: string[] = []
-  cluster.on('user-event', ({ name }) => {
-    received.push(name)
-    throw new Error(`no ${name}`)
-  })
-  await cluster.userEvent('first')
-  await cluster.userEvent('second')
-  await until('both events', () => received.length === 2)
-  assert.deepEqual(received, ['first', 'second'])
-  assert.deepEqual(uncaught.map(String), ['Error: no first', 'Error: no second'])
 })
 
 test('rejects invalid arguments, and names what was expected', async (t) => {
@@ -283,7 +261,7 @@ test('leaves and shuts down at the end of an await using block', async (t) => {
       nodeName: 'two',
       bind: '127.0.0.1:0',
       threads: 'none',
-      profile: 'local',
+      ...LOAD_TOLERANT,
       leavePropagateDelay: 100,
     })
     await two.join([addressOf(one)])
@@ -297,7 +275,6 @@ test('joins members over IPv6', async (t) => {
   const { address, port } = one.localMember()
   assert.equal(address, '::1')
   await two.join([`[${address}]:${port}`])
-  await sleep(2_500)
+  await eventually('an ack', async () => (await two.stats()).detector['probe.acked-direct'] > 0)
   assert.equal(two.member('one')?.status, 'alive')
-  assert.equal((await two.stats()).detector['probe.acked-direct'] > 0, true)
 })

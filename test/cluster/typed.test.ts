@@ -21,6 +21,7 @@ import {
   typed,
 } from '../../src/index.ts'
 import fc from '../helpers/fast-check.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
 
 /** Compiles only for equal types. */
 type Same<One, Other> =
@@ -76,7 +77,7 @@ async function lone(t: TestContext, nodeName: string, tags: Record<string, strin
   const cluster = await Cluster.create({
     nodeName,
     bind: '127.0.0.1:0',
-    profile: 'local',
+    ...LOAD_TOLERANT,
     threads: 'none',
     tags,
   })

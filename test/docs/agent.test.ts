@@ -15,7 +15,9 @@ const root = join(import.meta.dirname, '..', '..', '..')
 const page = readFileSync(join(root, 'docs', 'reference', 'agent.md'), 'utf8')
 const CLI = join(import.meta.dirname, '..', '..', 'workers', 'cli', 'main.js')
 
-test("runs the commands of the agent's page", { skip: process.platform === 'win32' }, async (t) => {
+test("runs the commands of the agent's page", {
+  skip: process.platform === 'win32' && 'the commands need a POSIX shell',
+}, async (t) => {
   const [, script] = /```sh agent\n([\s\S]*?)```/.exec(page) ?? []
   assert.ok(script !== undefined)
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-guide-'))

@@ -38,7 +38,7 @@ test('joins a cluster with one member that leaves after the given time', async (
   t.after(() => seed.shutdown())
   const { status, output } = await demo(t, '--join', `127.0.0.1:${seed.localMember().port}`, '--for', '3')
   assert.equal(status, 0, output)
-  assert.equal(seed.member('newcomer')?.status, 'left')
+  await seed.waitFor({ name: 'newcomer', status: 'left' }, 1, { signal: AbortSignal.timeout(20_000) })
 })
 
 test('prints the usage for wrong flags, and the error of a failed join', async (t) => {

@@ -25,7 +25,7 @@ function start(t: Scope, page: string, args: readonly string[], env: Record<stri
   return program
 }
 
-describe('recipes', { concurrency: true }, () => {
+describe('recipes', { concurrency: 2 }, () => {
   test('an HTTP service is in the catalog of Consul', { skip: without('consul') }, async (t) => {
     const server = await ConsulAgent.start(t)
     const env = { CONSUL_HTTP_ADDR: `${server.ip}:8500` }

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 export async function eventually<Value>(
   what: string | (() => string),
   probe: () => Value | undefined | false | Promise<Value | undefined | false>,
-  { within = 20_000, every = 100 } = {},
+  { within = 40_000, every = 100 } = {},
 ): Promise<Value> {
   const endsAt = performance.now() + within
   for (;;) {

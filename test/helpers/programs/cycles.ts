@@ -1,7 +1,7 @@
 /**
  * Creates, optionally leaves, and shuts down one member again and again on one port. Fails if
- * memory grows or a handle stays open. The last line has the results and the time of the last
- * shutdown, after which nothing may keep the process running.
+ * memory grows or a handle stays open. It prints the growth of the heap. After the last
+ * shutdown nothing may keep the process running.
  *
  *     node --expose-gc cycles.js THREADS COUNT [leave | shutdown]
  */
@@ -49,8 +49,7 @@ if (handles.length > 0) throw new Error(`left open: ${handles}`)
 const [rss, heap] = [after.rss - before.rss, after.heap - before.heap]
 if (rss > MOST_GROWTH) throw new Error(`grew by ${rss.toFixed(1)} MiB`)
 await cycle(address)
-const found = { cycles: Number(count), threads, ending, rssGrowth: rss, heapGrowth: heap, overAt: Date.now() }
-console.log(JSON.stringify(found))
+console.log(JSON.stringify({ heapGrowth: heap }))
 setTimeout(() => {
   console.log('the process did not end by itself')
   process.exit(1)

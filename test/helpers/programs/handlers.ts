@@ -10,14 +10,6 @@ export default function echo(event: HandledEvent): string {
   return `${event.type} ${event.name} ${text(event.payload)} ${isMainThread ? 'main' : 'thread'}`
 }
 
-/** Keeps a core busy for the number of milliseconds in the payload, and returns bytes. */
-export function busy({ payload }: HandledEvent): Uint8Array {
-  const endsAt = performance.now() + Number(text(payload))
-  let rounds = 0
-  while (performance.now() < endsAt) rounds += 1
-  return new TextEncoder().encode(rounds > 0 ? 'done' : 'idle')
-}
-
 export function hang({ payload }: HandledEvent): string {
   while (text(payload) !== 'go on') {
     // Only the end of its thread ends this loop.

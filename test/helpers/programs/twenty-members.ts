@@ -4,6 +4,7 @@
  */
 import { Cluster } from 'folkmoot'
 import { eventually } from '../eventually.ts'
+import { DETECTING } from '../local.ts'
 
 const COUNT = 20
 
@@ -11,7 +12,7 @@ const until = (what: string, holds: () => boolean) => eventually(what, holds, { 
 
 const clusters = await Promise.all(
   Array.from({ length: COUNT }, (_, i) =>
-    Cluster.create({ nodeName: `m${i}`, bind: '127.0.0.1:0', threads: 'none', profile: 'local' }),
+    Cluster.create({ nodeName: `m${i}`, bind: '127.0.0.1:0', threads: 'none', ...DETECTING }),
   ),
 )
 const [first, ...rest] = clusters
@@ -24,9 +25,13 @@ console.log(`one view of ${COUNT}`)
 
 const dead = clusters.splice(5, 5)
 await Promise.all(dead.map((cluster) => cluster.shutdown()))
-await until('failures', () => clusters.every((cluster) => cluster.members({ status: 'failed' }).length === 5))
-if (clusters.some((cluster) => cluster.members({ status: 'alive' }).length !== 15))
-  throw new Error('somebody healthy failed')
+await until('failures', () =>
+  clusters.every(
+    (cluster) =>
+      cluster.members({ status: 'failed' }).length === 5 &&
+      cluster.members({ status: 'alive' }).length === 15,
+  ),
+)
 console.log('5 failed everywhere')
 
 await Promise.all(clusters.map((cluster) => cluster.shutdown()))

@@ -29,6 +29,7 @@ test('loses no request while six services restart one after the other', async (t
   const services = await Promise.all(names.map((name) => start(t, name, seed)))
   await cluster.waitFor({ ready: true, tags: { role: 'web' } }, SERVICES)
   const gateway = new Gateway(cluster, PER_SECOND)
+  t.after(() => gateway.stop())
   await eventually('all have answered', () => gateway.answers.size === SERVICES)
   const startedAt = performance.now()
   for (const [i, name] of names.entries()) {
