@@ -3,8 +3,8 @@
  * `node dist/test/run.js [--stage NAME] [PART...]`. `node test/run.ts [PART...]` runs the unit tests
  * from source.
  *
- * No file runs twice. If `TEST_RESULTS` names a file, the results are added to it, and the summary
- * covers all runs that have written there.
+ * No file runs twice. If `TEST_RESULTS` names a file, the results are appended to it, and `--summary`
+ * prints the summary of all runs that have written there.
  */
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir } from 'node:os'
@@ -35,7 +35,7 @@ interface Result {
 const here = import.meta.dirname
 const isSource = import.meta.filename.endsWith('.ts')
 const { values, positionals: parts } = parseArgs({
-  options: { stage: { type: 'string' } },
+  options: { stage: { type: 'string' }, summary: { type: 'boolean' } },
   allowPositionals: true,
 })
 const stage = values.stage ?? (parts.length === 0 ? 'quick' : undefined)
@@ -120,13 +120,22 @@ async function runAll(modules: Map<string, string>): Promise<Result[]> {
   return await Promise.all(all)
 }
 
-function withEarlierRuns(results: Result[], file: string | undefined): Result[] {
-  if (file === undefined) return results
-  appendFileSync(file, results.map((result) => `${JSON.stringify(result)}\n`).join(''))
+function readResults(file: string): Result[] {
   return readFileSync(file, 'utf8')
     .split('\n')
     .filter(Boolean)
     .map((line) => JSON.parse(line))
+}
+
+async function runSelected(resultsFile: string | undefined): Promise<Result[]> {
+  // Each `run()` listens for signals and uncaught errors of this process.
+  process.setMaxListeners(0)
+  const scratch = mkdtempSync(join(tmpdir(), 'folkmoot-tests-'))
+  const results = await runAll(modulesOf(selectedFiles(), scratch))
+  rmSync(scratch, { recursive: true })
+  if (resultsFile !== undefined)
+    appendFileSync(resultsFile, results.map((result) => `${JSON.stringify(result)}\n`).join(''))
+  return results
 }
 
 function printSummary(results: readonly Result[]): void {
@@ -143,15 +152,11 @@ function printSummary(results: readonly Result[]): void {
   )
 }
 
-// Each `run()` listens for signals and uncaught errors of this process.
-process.setMaxListeners(0)
 // Tests that start the runner themselves must not add to the results.
 const resultsFile = process.env.TEST_RESULTS
 delete process.env.TEST_RESULTS
-const scratch = mkdtempSync(join(tmpdir(), 'folkmoot-tests-'))
-const results = await runAll(modulesOf(selectedFiles(), scratch))
-rmSync(scratch, { recursive: true })
-printSummary(withEarlierRuns(results, resultsFile))
+const results = values.summary ? readResults(resultsFile ?? '') : await runSelected(resultsFile)
+printSummary(results)
 const isGreen =
   results.some(({ passed }) => passed > 0) && results.every(({ failures }) => failures.length === 0)
 // A file that has ignored its timeout would keep this process alive.

@@ -1,27 +1,22 @@
 /**
- * A fresh clone on each supported version of Node, with the README's commands: install, start,
- * test, and use the package in a folder beside it.
+ * A fresh clone with the README's commands: install, start, test, and use the package in a folder
+ * beside it. CI uses the newest Node.js, and a release every supported line.
  */
 import assert from 'node:assert/strict'
-import { cpSync, existsSync, mkdirSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { blockUnder, folderIn, hosts, root, run, shellWith, withoutRegistry } from './workshop.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
+import { blockUnder, folderIn, hosts, NODE_LINES, root, run, shellWith, withoutRegistry } from './workshop.ts'
 
 const skip = await withoutRegistry()
 
 /** Members with each choice of threads, over real sockets. */
 const TESTS = 'cluster/start-and-stop'
 
-/**
- * What the compiler has made here. Only the clone on the newest Node compiles, and only what
- * differs, which saves minutes.
- */
-const COMPILED = ['.tsbuildinfo', 'package.json', 'bench', 'harness', 'src', 'test', 'workers']
-
-describe('a fresh clone', { concurrency: 2, skip: skip !== false }, () => {
-  for (const version of ['20.19.3', '22.12.0', '22', '24', '26']) {
+describe('a fresh clone', { concurrency: 2, skip }, () => {
+  for (const version of IS_RELEASE ? NODE_LINES : NODE_LINES.slice(-1)) {
     test(`installs, starts and passes tests on Node ${version}`, async (t) => {
       const folder = folderIn(t, tmpdir())
       const checkout = join(folder, 'folkmoot')
@@ -36,11 +31,11 @@ describe('a fresh clone', { concurrency: 2, skip: skip !== false }, () => {
 
       await inCheckout('npm ci --prefer-offline')
       assert.ok(existsSync(join(checkout, 'lib', 'index.js')), 'the package is built')
-      for (const name of COMPILED)
-        cpSync(join(root, 'dist', name), join(checkout, 'dist', name), { recursive: true })
+      // The build writes the exports of entry-points.json into package.json.
+      assert.equal(await inCheckout('git status --porcelain'), '', 'the build changes no committed file')
       const [demo, tests] = await Promise.all([
-        inCheckout('npm start -- --for 20'),
-        inCheckout(`npm test ${version === '26' ? '' : '--ignore-scripts'} -- ${TESTS}`),
+        inCheckout('npm start -- --for 10'),
+        inCheckout(`npm test -- ${TESTS}`),
       ])
       assert.match(demo, /anna +member-join +bert[\s\S]*leaving/)
       // What npm 12 says stands behind the output.

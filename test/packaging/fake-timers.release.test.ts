@@ -13,7 +13,7 @@ const skip = await withoutRegistry()
 
 const MEET = `
 async function meet(Cluster, threads, install = () => undefined) {
-  const create = (nodeName) => Cluster.create({ nodeName, bind: '127.0.0.1:0', profile: 'local', threads })
+  const create = (nodeName) => Cluster.create({ nodeName, bind: '127.0.0.1:0', threads })
   const [one, two] = [await create('one'), await create('two')]
   install()
   await two.join(['127.0.0.1:' + one.localMember().port])

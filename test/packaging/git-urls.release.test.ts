@@ -72,7 +72,7 @@ const TABLE: [manager: string, node: string, program: string, settings: string |
   ['Yarn', '22', '@yarnpkg/cli-dist/bin/yarn.js', '.yarnrc.yml'],
 ]
 
-describe('installs from a git URL', { concurrency: 2, skip: skip !== false }, () => {
+describe('installs from a git URL', { concurrency: 2, skip }, () => {
   for (const [manager, version, program, settings] of TABLE) {
     test(`with ${manager}`, async (t) => {
       const served = folderIn(t, tmpdir())

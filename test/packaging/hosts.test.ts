@@ -8,12 +8,15 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { folderIn, hosts, nodeBinary, root, run, shellWith, tarball, withoutRegistry } from './workshop.ts'
 
 const skip = await withoutRegistry()
 
 const MANAGERS = ['npm', 'npm-12', 'pnpm-10', 'pnpm-11', 'pnpm-12', 'yarn', 'yarn-pnp', 'bun'] as const
 type Manager = (typeof MANAGERS)[number]
+/** CI runs these, each with its first build. A release runs the whole table. */
+const MAIN_MANAGERS: readonly Manager[] = ['npm-12', 'pnpm-12', 'yarn']
 
 type Build = [node: string, module: string, typescript: string]
 
@@ -23,12 +26,12 @@ type Build = [node: string, module: string, typescript: string]
  */
 const TABLE: Record<Manager, Build[]> = {
   npm: [
-    ['20.19.3', 'commonjs', '5.7'],
-    ['22.12.0', 'node16', '5.7'],
+    ['20', 'commonjs', '5.7'],
+    ['22', 'node16', '5.7'],
     ['24', 'bundler', '5.7'],
   ],
   'npm-12': [['26', 'nodenext', '7']],
-  'pnpm-10': [['20.19.3', 'nodenext', '5.7']],
+  'pnpm-10': [['20', 'nodenext', '5.7']],
   'pnpm-11': [
     ['24', 'commonjs', '5.9'],
     ['22', 'node16', '5.9'],
@@ -42,7 +45,7 @@ const TABLE: Record<Manager, Build[]> = {
     ['24', 'node16', '6'],
   ],
   'yarn-pnp': [
-    ['20.19.3', '', ''],
+    ['20', '', ''],
     ['24', '', ''],
   ],
   bun: [
@@ -153,13 +156,13 @@ async function compile(folder: string, module: string, typescript: string): Prom
   return join(module, 'main.js')
 }
 
-describe('installed, compiled and run', { concurrency: 2, skip: skip !== false }, () => {
-  for (const manager of MANAGERS) {
+describe('installed, compiled and run', { concurrency: 1, skip }, () => {
+  for (const manager of IS_RELEASE ? MANAGERS : MAIN_MANAGERS) {
     test(`runs with ${manager}`, async (t) => {
       const [[first]] = TABLE[manager]
       const { folder, run } = await project(t, manager, first)
       writeFileSync(join(folder, 'main.mjs'), PROGRAM.replace(': string', ''))
-      for (const [version, module, typescript] of TABLE[manager]) {
+      for (const [version, module, typescript] of TABLE[manager].slice(0, IS_RELEASE ? undefined : 1)) {
         const program = module === '' ? 'main.mjs' : await compile(folder, module, typescript)
         assert.equal(await run(version, program), outputOf(manager), `Node ${version}, module ${module}`)
       }

@@ -12,6 +12,7 @@ import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { eventually } from '../helpers/eventually.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './workshop.ts'
 
 const skip = await withoutRegistry()
@@ -96,24 +97,26 @@ test('runs in Next.js without settings', { skip }, async (t) => {
   assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
 })
 
-test("runs in Next.js with threads: 'one' and the documented setting", { skip }, async (t) => {
-  const folder = await build(t, blockUnder('Next.js', 'js bundle'), 'one')
-  assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
-})
-
-test('keeps its member in next dev when a file is saved', { skip }, async (t) => {
-  // A second member would find the port taken.
-  const bind = `127.0.0.1:${await freePort('127.0.0.1')}`
-  const route = blockUnder('Next.js', 'js').replace('127.0.0.1:0', bind)
-  const folder = await project(t, 'export default {}\n', route)
-  const saved = route.replace('.map(({ name }) => name)', '.length')
-  await serving(folder, [await next(), 'dev'], async (get) => {
-    assert.deepEqual(await get(), [HOST])
-    writeFileSync(join(folder, ROUTE), saved)
-    const answer = await eventually('an answer of the new file', async () => {
-      const found = await get()
-      return !isDeepStrictEqual(found, [HOST]) && found
-    })
-    assert.equal(answer, 1)
+if (IS_RELEASE) {
+  test("runs in Next.js with threads: 'one' and the documented setting", { skip }, async (t) => {
+    const folder = await build(t, blockUnder('Next.js', 'js bundle'), 'one')
+    assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
   })
-})
+
+  test('keeps its member in next dev when a file is saved', { skip }, async (t) => {
+    // A second member would find the port taken.
+    const bind = `127.0.0.1:${await freePort('127.0.0.1')}`
+    const route = blockUnder('Next.js', 'js').replace('127.0.0.1:0', bind)
+    const folder = await project(t, 'export default {}\n', route)
+    const saved = route.replace('.map(({ name }) => name)', '.length')
+    await serving(folder, [await next(), 'dev'], async (get) => {
+      assert.deepEqual(await get(), [HOST])
+      writeFileSync(join(folder, ROUTE), saved)
+      const answer = await eventually('an answer of the new file', async () => {
+        const found = await get()
+        return !isDeepStrictEqual(found, [HOST]) && found
+      })
+      assert.equal(answer, 1)
+    })
+  })
+}

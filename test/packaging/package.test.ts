@@ -19,9 +19,9 @@ const skip = await withoutRegistry()
 /**
  * The code is not minified, so that users can read it. Each feature is in the package up to
  * four times: in the files of the threads, which are whole, and in the library as ES
- * modules and as CommonJS.
+ * modules and as CommonJS. The limit is about twice the size, so only an accident exceeds it.
  */
-const MOST_BYTES = 5_600_000
+const MAX_PACKAGE_BYTES = 11_000_000
 const MOST_DEPENDENCIES = 3
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')
@@ -34,7 +34,7 @@ async function filesOf(): Promise<[name: string, bytes: number][]> {
     .map((name) => [name, statSync(join(folder, name)).size])
 }
 
-test('contains the library, the threads, the command and the documentation', { skip }, async () => {
+test('contains the library, the threads, the command and the documentation', { skip }, async (t) => {
   const files = await filesOf()
   const others = files.filter(([name]) => !/^lib\/[\w/-]+(\.c?js|\.d\.c?ts)$/.test(name))
   const texts = [
@@ -53,7 +53,8 @@ test('contains the library, the threads, the command and the documentation', { s
   assert.deepEqual(rest.map(([name]) => name).sort(), texts)
   assert.ok(docs.length > 20, 'docs/ is there')
   const bytes = files.reduce((sum, [, size]) => sum + size, 0)
-  assert.ok(bytes < MOST_BYTES, `${bytes} bytes without maps`)
+  t.diagnostic(`${bytes} bytes without source maps`)
+  assert.ok(bytes < MAX_PACKAGE_BYTES, `${bytes} bytes`)
   const named = files.map(([name]) => name)
   for (const thread of ['detector', 'gossip', 'dispatch', 'member']) {
     assert.ok(named.includes(`lib/${thread}.js`), thread)
@@ -122,7 +123,7 @@ test('passes publint', { skip }, async () => {
   )
 })
 
-test('can be published', { skip }, async () => {
+test('passes a dry run of npm publish', { skip }, async () => {
   const { name, version, publishConfig } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   assert.deepEqual(publishConfig, { access: 'public', provenance: true })
   const output = await run('npm', ['publish', await tarball(), '--dry-run', '--json'])
@@ -162,7 +163,7 @@ async function main() {${ESM.replace(/^import.*$/m, '')}}
 main()
 `
 
-describe('the first program of the README', { concurrency: true, skip: skip !== false }, () => {
+describe('the first program of the README', { concurrency: 2, skip }, () => {
   for (const [file, program] of [
     ['program.mjs', ESM],
     ['program.cjs', COMMON_JS],

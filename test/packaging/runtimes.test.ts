@@ -11,7 +11,8 @@ import { dirname, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, DETECTING } from '../helpers/local.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import {
   blockUnder,
   bundlers,
@@ -28,7 +29,7 @@ import {
 const skip = await withoutRegistry()
 
 const GUEST = `import { Cluster } from 'folkmoot'
-const cluster = await Cluster.create({ nodeName: 'guest', profile: 'local', bind: '127.0.0.1:0' })
+const cluster = await Cluster.create({ nodeName: 'guest', bind: '127.0.0.1:0' })
 cluster.on('member-failed', async ({ members }) => {
   console.log('failed', ...members.map(({ name }) => name))
   await cluster.leave()
@@ -40,7 +41,7 @@ console.log('joined', ...cluster.members().map(({ name }) => name).sort())
 
 /** Runs a command with the address of a member, beside which another one fails. */
 async function runBesideMembers(t: TestContext, command: string, cwd: string, env: NodeJS.ProcessEnv) {
-  const create = (nodeName: string) => Cluster.create({ nodeName, profile: 'local', bind: '127.0.0.1:0' })
+  const create = (nodeName: string) => Cluster.create({ nodeName, ...DETECTING, bind: '127.0.0.1:0' })
   const [seed, victim] = await Promise.all([create('seed'), create('victim')])
   t.after(() => Promise.all([seed.shutdown(), victim.shutdown()]))
   await victim.join([addressOf(seed)])
@@ -91,18 +92,20 @@ test('runs where Node refuses the network to the main thread', { skip }, async (
   await runBesideMembers(t, command, cwd, await shellWith('26'))
 })
 
-test('runs as a single executable', { skip }, async (t) => {
-  const folder = folderIn(t, await bundlers(), {
-    'main.js': GUEST,
-    'build.mjs': programUnder('esbuild'),
-    'sea.json': blockUnder('Single executables', 'json'),
+if (IS_RELEASE) {
+  test('runs as a single executable', { skip }, async (t) => {
+    const folder = folderIn(t, await bundlers(), {
+      'main.js': GUEST,
+      'build.mjs': programUnder('esbuild'),
+      'sea.json': blockUnder('Single executables', 'json'),
+    })
+    mkdirSync(join(folder, 'node_modules'))
+    symlinkSync(join(await consumer(), 'node_modules', 'folkmoot'), join(folder, 'node_modules', 'folkmoot'))
+    const env = await shellWith('26', dirname(await officialNode('26')))
+    await run('node', ['build.mjs'], { cwd: folder, env })
+    await run('node', ['--build-sea', 'sea.json'], { cwd: folder, env })
+    const home = join(folderIn(t, tmpdir()), 'program')
+    renameSync(join(folder, 'out'), home)
+    await runBesideMembers(t, './program', home, env)
   })
-  mkdirSync(join(folder, 'node_modules'))
-  symlinkSync(join(await consumer(), 'node_modules', 'folkmoot'), join(folder, 'node_modules', 'folkmoot'))
-  const env = await shellWith('26', dirname(await officialNode('26')))
-  await run('node', ['build.mjs'], { cwd: folder, env })
-  await run('node', ['--build-sea', 'sea.json'], { cwd: folder, env })
-  const home = join(folderIn(t, tmpdir()), 'program')
-  renameSync(join(folder, 'out'), home)
-  await runBesideMembers(t, './program', home, env)
-})
+}

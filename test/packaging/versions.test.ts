@@ -1,13 +1,12 @@
 /**
- * The packed package on other versions of Node, with the binaries of the registry: the oldest
- * supported version and the newer lines. The program uses members with each choice of threads,
+ * The packed package on each supported line of Node.js. The program uses members with each choice of threads,
  * typed events and queries, metrics, a simulation, the command line, and the codec.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { consumer, folderIn, nodeBinary, root, run, withoutRegistry } from './workshop.ts'
+import { consumer, folderIn, NODE_LINES, nodeBinary, root, run, withoutRegistry } from './workshop.ts'
 
 const skip = await withoutRegistry()
 
@@ -24,7 +23,7 @@ import { Registry } from 'prom-client'
 import { z } from 'zod'
 
 for (const threads of ['per-actor', 'one', 'none']) {
-  const create = (nodeName) => Cluster.create({ nodeName, profile: 'local', bind: '127.0.0.1:0', threads, encryptionKeys: [Buffer.alloc(32, 7)] })
+  const create = (nodeName) => Cluster.create({ nodeName, bind: '127.0.0.1:0', threads, encryptionKeys: [Buffer.alloc(32, 7)] })
   const [one, two] = await Promise.all([create('one'), create('two')])
   await two.join([\`127.0.0.1:\${one.localMember().port}\`])
   two.on('query', (query) => query.respond('here'))
@@ -69,8 +68,8 @@ const ping = { type: 'message', name: 'ping', fields: { Node: 'web-1', SeqNo: 7 
 console.log(decodePacket(encodeTree(ping)).name, process.version)
 `
 
-describe('versions of Node', { concurrency: true, skip: skip !== false }, () => {
-  for (const version of ['20.19.3', '22', '24', '26']) {
+describe('versions of Node', { concurrency: 1, skip }, () => {
+  for (const version of NODE_LINES) {
     test(`runs on Node ${version}`, async (t) => {
       const node = await nodeBinary(version)
       const folder = folderIn(t, await consumer(), { 'program.mjs': PROGRAM })

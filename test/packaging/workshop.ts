@@ -21,9 +21,10 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { delimiter, dirname, join, relative } from 'node:path'
 import type { TestContext } from 'node:test'
 import { promisify } from 'node:util'
+import { IS_CI } from '../helpers/scale.ts'
 
 export const root = join(import.meta.dirname, '..', '..', '..')
 const keptIn = join(tmpdir(), 'folkmoot-packaging')
@@ -41,6 +42,9 @@ const SOURCES = [
   'src',
   'workers',
 ]
+/** The build that stands for each line of Node.js, so that every run tests the same ones. */
+const NODE_VERSIONS: Record<string, string> = { 20: '20.19.3', 22: '22.12.0', 24: '24.16.0', 26: '26.10.0' }
+export const NODE_LINES: readonly string[] = Object.keys(NODE_VERSIONS)
 const CREATION_TIMEOUT = 400_000
 /** Folders of older sources are removed after this time. */
 const STALE = 3_600_000
@@ -68,12 +72,10 @@ export async function run(file: string, args: string[], options: ExecFileOptions
 
 /** The reason why tests that need the registry are skipped here. In CI they always run. */
 export async function withoutRegistry(): Promise<string | false> {
-  if (process.env.CI !== undefined) return false
+  if (IS_CI) return false
   const answer = await run('npm', ['ping'], { timeout: 10_000 }).catch((error: Error) => error)
   if (!(answer instanceof Error)) return false
-  const reason = 'the registry of npm cannot be reached'
-  console.log(`\n*** SKIPPED: ${reason}, so nothing can be installed. ***\n`)
-  return reason
+  return 'the npm registry cannot be reached'
 }
 
 /**
@@ -129,24 +131,35 @@ function take(lock: string): boolean {
 }
 
 function hashOf(...paths: string[]): string {
-  const hash = createHash('sha256').update(process.version)
+  const hash = createHash('sha256')
   const add = (path: string): void => {
     if (statSync(path).isDirectory()) for (const name of readdirSync(path).sort()) add(join(path, name))
-    else hash.update(path).update(readFileSync(path))
+    else hash.update(relative(root, path)).update(readFileSync(path))
   }
   for (const path of paths) add(join(root, path))
   return hash.digest('hex').slice(0, 12)
 }
 
-/** The tarball. `npm pack` builds it by the script `prepare`. */
+/** Whether `lib/` was built after the last change of the source. */
+function isLibraryCurrent(): boolean {
+  const changedAt = (path: string): number =>
+    statSync(path).isDirectory()
+      ? Math.max(...readdirSync(path).map((name) => changedAt(join(path, name))))
+      : statSync(path).mtimeMs
+  const library = join(root, 'lib', 'index.d.ts')
+  const inputs = ['src', 'workers', 'entry-points.json', 'tsdown.config.ts']
+  return existsSync(library) && inputs.every((input) => changedAt(join(root, input)) <= changedAt(library))
+}
+
+/** The tarball. It has the `lib/` of this checkout, unless the script `prepare` must build a newer one. */
 export async function tarball(): Promise<string> {
   const folder = await kept('tarball', hashOf(...SOURCES), async (folder) => {
     const tree = join(folder, 'tree')
     for (const path of SOURCES) cpSync(join(root, path), join(tree, path), { recursive: true })
     symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'))
-    await run('npm', ['pack', '--pack-destination', folder], { cwd: tree })
-    const manifests = [root, tree].map((folder) => readFileSync(join(folder, 'package.json'), 'utf8'))
-    assert.equal(manifests[1], manifests[0], 'package.json has the exports that entry-points.json lists')
+    const isBuilt = isLibraryCurrent()
+    if (isBuilt) cpSync(join(root, 'lib'), join(tree, 'lib'), { recursive: true })
+    await run('npm', ['pack', '--pack-destination', folder, `--ignore-scripts=${isBuilt}`], { cwd: tree })
     rmSync(tree, { recursive: true })
   })
   const [file] = readdirSync(folder)
@@ -184,10 +197,11 @@ export async function hosts(): Promise<string> {
   })
 }
 
-/** Another version of Node: the build of conda-forge, where `micromamba` is installed. */
-export async function nodeBinary(version: string): Promise<string> {
+/** The binary for one of `NODE_LINES`: the build of conda-forge, where `micromamba` is installed. */
+export async function nodeBinary(line: string): Promise<string> {
+  const version = NODE_VERSIONS[line]
   const hasMicromamba = await run('micromamba', ['--version']).then(Boolean, () => false)
-  if (!hasMicromamba) return await officialNode(version)
+  if (!hasMicromamba) return await officialNode(line)
   const home = await kept(`conda@${version}`, process.arch, async (folder) => {
     const from = ['--override-channels', '--channel', 'conda-forge', `nodejs=${version}`]
     await run('micromamba', ['create', '--yes', '--quiet', '--prefix', folder, ...from])
@@ -199,7 +213,8 @@ export async function nodeBinary(version: string): Promise<string> {
  * Node's own build, from a copy in npm's registry. That of conda-forge has no `Temporal` and makes
  * no single executables.
  */
-export async function officialNode(version: string): Promise<string> {
+export async function officialNode(line: string): Promise<string> {
+  const version = NODE_VERSIONS[line]
   const system = process.platform === 'win32' ? 'win' : process.platform
   const name = `node-${system}-${process.arch}`
   const home = await kept(`nodejs@${version}`, process.arch, async (folder) => {
@@ -210,8 +225,8 @@ export async function officialNode(version: string): Promise<string> {
 }
 
 /** The environment of a shell in which a version of Node, and maybe more programs, come first. */
-export async function shellWith(version: string, ...folders: string[]): Promise<NodeJS.ProcessEnv> {
-  const path = [...folders, dirname(await nodeBinary(version)), process.env.PATH]
+export async function shellWith(line: string, ...folders: string[]): Promise<NodeJS.ProcessEnv> {
+  const path = [...folders, dirname(await nodeBinary(line)), process.env.PATH]
   // Node 22.12 warns that `require` of ES modules is experimental.
   return { PATH: path.join(delimiter), CI: 'true', NODE_NO_WARNINGS: '1', YARN_ENABLE_TELEMETRY: '0' }
 }

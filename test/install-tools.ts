@@ -1,0 +1,17 @@
+/**
+ * Installs and builds what the later stages share, so that no download runs beside a test or
+ * counts toward its timeout. Prints the directory of each line of Node.js as `LINE DIRECTORY`.
+ */
+import { dirname } from 'node:path'
+import { RELEASES, type Release, releasedFolder } from './helpers/released.ts'
+import { IS_RELEASE } from './helpers/scale.ts'
+import { bundlers, consumer, hosts, NODE_LINES, nodeBinary, officialNode } from './packaging/workshop.ts'
+
+async function installNodes(): Promise<void> {
+  for (const line of NODE_LINES) console.log(line, dirname(await nodeBinary(line)))
+  await officialNode('26')
+}
+
+await Promise.all([installNodes(), hosts(), bundlers().then(consumer)])
+const releases = IS_RELEASE ? (Object.keys(RELEASES) as Release[]) : (['last'] as const)
+for (const release of releases) releasedFolder(release)
