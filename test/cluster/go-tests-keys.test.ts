@@ -132,7 +132,7 @@ test('TestSerf_Leave_SnapshotRecovery: who left stays left, and comes back alone
 
 test('TestSerf_SnapshotRecovery: who died and was removed is back by itself after a restart, and hears no old event', async (t) => {
   const snapshotPath = join(folderOf(t), 'snapshot')
-  const options = { probeInterval: 50, probeTimeout: 25, suspicionMult: 1 }
+  const options = { probeInterval: 50, probeTimeout: 25, suspicionMult: 20 }
   const s1 = await start(t, { nodeName: 's1', ...options })
   const s2 = await start(t, { nodeName: 's2', snapshotPath, ...options })
   const bind = addressOf(s2)

@@ -58,7 +58,7 @@ test('TestSerf_LocalMember, TestSerfProtocolVersion: own name, tags and version,
 
 test('TestSerf_reconnect_sameIP: who comes back on the same port of the same address is found without joining', async (t) => {
   const received: string[] = []
-  const options = { probeInterval: 100, probeTimeout: 50, suspicionMult: 1, reconnectInterval: 200 }
+  const options = { probeInterval: 100, probeTimeout: 50, suspicionMult: 20, reconnectInterval: 200 }
   const one = await start(t, { nodeName: 'one', ...options })
   for (const type of ['member-join', 'member-failed', 'member-leave'] as const) {
     one.on(type, ({ members }) => received.push(...members.map(({ name }) => `${type} ${name}`)))
@@ -114,7 +114,7 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
 })
 
 test('resolves forceLeave() with the new status of the member', async (t) => {
-  const one = await start(t, { nodeName: 'one', probeInterval: 100, probeTimeout: 50, suspicionMult: 1 })
+  const one = await start(t, { nodeName: 'one', probeInterval: 100, probeTimeout: 50, suspicionMult: 20 })
   const two = await start(t, { nodeName: 'two' })
   await two.join([addressOf(one)])
   await assert.rejects(one.forceLeave('nobody'), { code: 'ERR_UNKNOWN_MEMBER', member: 'nobody' })

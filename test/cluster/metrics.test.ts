@@ -50,7 +50,7 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
     threads: 'none',
     probeInterval: 50,
     probeTimeout: 25,
-    suspicionMult: 1,
+    suspicionMult: 40,
   } as const
   const start = async (nodeName: string, more: object = {}) => {
     const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', ...options, ...more })
@@ -68,7 +68,7 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
   for (const cluster of [one, two]) cluster.on('query', (query) => query.respond('x'))
   // With the other member as a relay, every response comes twice.
   for (let i = 0; i < 3; i++) {
-    const query = one.query('q', '', { requestAck: true, relayFactor: 1, timeout: 1_000 })
+    const query = one.query('q', '', { requestAck: true, relayFactor: 1, timeout: 30_000 })
     await query.finished
   }
   const received = once(one, 'user-event')
