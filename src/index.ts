@@ -127,3 +127,4 @@ export type { ClusterOptions, HostStallAction, Logger, Numbers, Profile, Threads
 export type { ReapRule } from './options/reap-rules.ts'
 export type { ShareOption } from './options/share.ts'
 export type { ThreadFiles, ThreadName, TransportModule, TransportOptions } from './options/threads.ts'
+export { tagValues } from './wire/tags.ts'

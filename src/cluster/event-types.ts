@@ -76,7 +76,10 @@ export interface MemberFilter {
   /** Exactly this name. */
   name?: string
   status?: MemberStatus
-  /** Tags that must have exactly these values. */
+  /**
+   * Tags that must have these values. A tag with comma-separated values, as a shared member has
+   * them, matches each of its values and the whole string.
+   */
   tags?: Record<string, string>
   /**
    * True: only members that take work, which are alive, do not drain, and are not known to be

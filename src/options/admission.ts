@@ -29,7 +29,10 @@ export interface AdmissionOptions {
 
 /** Rules for new members. What is left out does not matter. */
 export interface AdmitRules {
-  /** Tags that a member must have: this value, or one of these; an empty list for any value. */
+  /**
+   * Tags that a member must have: this value, or one of these; an empty list for any value. If a tag
+   * has comma-separated values, each of them must be in the list.
+   */
   tags?: Record<string, string | readonly string[]>
   /** A name must begin with one of these. */
   namePrefixes?: readonly string[]

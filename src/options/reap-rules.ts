@@ -3,12 +3,12 @@
  * Serf asks the application for this instead, by its `ReconnectTimeoutOverride`.
  */
 import { InvalidOption } from '../errors/errors.ts'
-import { decodeTags } from '../wire/tags.ts'
+import { decodeTags, hasTagValue } from '../wire/tags.ts'
 
 /** Members with these tags are forgotten this long after they failed or left. */
 export interface ReapRule {
   /**
-   * Tags that a member must have, with exactly these values. An empty object matches every member.
+   * Tags that a member must have, as in a `MemberFilter`. An empty object matches every member.
    */
   readonly tags: Readonly<Record<string, string>>
   /** Milliseconds, from 0. */
@@ -21,7 +21,8 @@ const LONGEST = 365 * 24 * 3_600_000
 /** The time that the first matching rule gives a member; undefined when none matches. */
 export function ruledTimeout(rules: readonly ReapRule[], meta: Uint8Array): number | undefined {
   const has = decodeTags(meta)
-  return rules.find(({ tags }) => Object.entries(tags).every(([tag, value]) => has[tag] === value))?.after
+  return rules.find(({ tags }) => Object.entries(tags).every(([tag, value]) => hasTagValue(has, tag, value)))
+    ?.after
 }
 
 export function checkReapRules(rules: unknown): ReapRule[] {

@@ -9,6 +9,28 @@ const TABLE = 255
 export const META_LIMIT = 512
 /** Before this version of Serf's protocol members have only the tag `role`. */
 export const FULL_TAGS = 3
+/** Joins the values that the processes of a shared member have for one tag. */
+export const TAG_SEPARATOR = ','
+
+/**
+ * The values of a tag. A shared member joins the different values of its processes with commas, so
+ * `'8080,8081'` returns `['8080', '8081']`. A missing tag has no values.
+ */
+export function tagValues(tag: string | undefined): string[] {
+  return tag === undefined ? [] : tag.split(TAG_SEPARATOR)
+}
+
+/** Whether a tag equals `wanted`, or has it among its joined values. `wanted` may contain commas. */
+export function hasTagValue(tags: Readonly<Record<string, string>>, name: string, wanted: string): boolean {
+  const tag = tags[name]
+  if (tag === wanted) return true
+  // A filter from JavaScript can have a number, which never equals a tag.
+  return typeof tag === 'string' && typeof wanted === 'string' && delimited(tag).includes(delimited(wanted))
+}
+
+function delimited(value: string): string {
+  return TAG_SEPARATOR + value + TAG_SEPARATOR
+}
 
 /** Encodes tags in the order of the object. */
 export function encodeTags(tags: Record<string, string>, protocolVersion: number): Uint8Array {

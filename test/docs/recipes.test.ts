@@ -6,8 +6,11 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
+import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { blocksOf, root } from './pages.ts'
 
@@ -62,6 +65,24 @@ describe('recipes', { skip: process.platform === 'win32' }, () => {
     await client.ends()
     assert.deepEqual(client.output.trim().split('\n').sort(), ['web-1', 'web-1', 'web-2', 'web-2'])
     await Promise.all([one.ends('SIGTERM'), two.ends('SIGTERM')])
+  })
+
+  test('reaches a host that lists the ports of several processes', async (t) => {
+    const ports: number[] = []
+    for (let i = 0; i < 2; i++) {
+      const server = createServer((_request, response) => response.end('host')).listen(0, '127.0.0.1')
+      t.after(() => server.close())
+      await once(server, 'listening')
+      ports.push((server.address() as AddressInfo).port)
+    }
+    const tags = { role: 'web', http: ports.join() }
+    const host = await Cluster.create({ nodeName: 'host', bind: '127.0.0.1:0', threads: 'none', tags })
+    t.after(() => host.shutdown())
+    const seed = `127.0.0.1:${host.localMember().port}`
+    await new Program(t, 'service.mjs', 'web-1', seed).address()
+    const client = new Program(t, 'client.mjs', seed)
+    await client.ends()
+    assert.deepEqual(client.output.trim().split('\n').sort(), ['host', 'host', 'web-1', 'web-1'])
   })
 
   test('moves the report to another member when its writer has left', async (t) => {

@@ -49,6 +49,7 @@ export {
   KeysUnconfirmed,
 } from '../../src/errors/agent.ts'
 export type { Logger } from '../../src/options/options.ts'
+export { tagValues } from '../../src/wire/tags.ts'
 export { Client, type QueryHandle, type QueryResult } from './client.ts'
 
 export interface ClientOptions {

@@ -2,6 +2,7 @@
 import { type Member, STATUSES } from '../../actors/member.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import { refuseUnknown } from '../../options/checks.ts'
+import { hasTagValue } from '../../wire/tags.ts'
 import type { MemberFilter } from '../event-types.ts'
 import { isReady } from './member.ts'
 
@@ -40,7 +41,7 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
       (name === undefined || member.name === name) &&
       (status === undefined || member.status === status) &&
       (ready === undefined || (isReady(member) && member.name !== draining) === ready) &&
-      wanted.every(([tag, value]) => member.tags[tag] === value)
+      wanted.every(([tag, value]) => hasTagValue(member.tags, tag, value))
     const found = Object.freeze(members.filter(isWanted))
     if (known.size >= MOST_FILTERS) known.clear()
     this.#results.set(members, known.set(key, found))

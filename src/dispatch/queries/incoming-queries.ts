@@ -142,7 +142,8 @@ export class IncomingQueries implements TimedPart {
       (filter) => filter.kind === 'tag' && !this.#patterns.isValid(filter.pattern),
     )
     if (isUnusable) this.#warnOfFilter(query)
-    return !isUnusable && fits(filters, settings.nodeName, this.#ownTags, this.#patterns)
+    const isShared = settings.share !== undefined
+    return !isUnusable && fits(filters, settings.nodeName, this.#ownTags, this.#patterns, isShared)
   }
 
   /**

@@ -251,7 +251,7 @@ export class OutgoingQueries implements TimedPart {
 
   /**
    * Finds the members that should answer. Names that this node does not know are awaited too, since
-   * other members may know them.
+   * other members may know them. Any member may be shared: its tags do not show it.
    */
   #findExpected(query: OpenQuery): void {
     const { filters } = query
@@ -268,7 +268,7 @@ export class OutgoingQueries implements TimedPart {
       expected.delete(name)
       if (!isLive(member.status)) {
         if (named.has(name)) query.gone.add(name)
-      } else if (fits(filters, name, needsTags ? decodeTags(member.meta.slice()) : {}, this.#patterns))
+      } else if (fits(filters, name, needsTags ? decodeTags(member.meta.slice()) : {}, this.#patterns, true))
         expected.add(name)
     })
     query.missing = new AwaitedNames(expected)

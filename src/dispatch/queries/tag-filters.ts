@@ -8,6 +8,7 @@
  */
 import { RE2JS } from 're2js'
 import type { Filter } from '../../wire/messages/query-filters.ts'
+import { TAG_SEPARATOR, tagValues } from '../../wire/tags.ts'
 import { withKnownNames } from './unicode-names.ts'
 
 /** Limits of a pattern: its length in UTF-16 units, and its cost by `costOf`. */
@@ -204,17 +205,20 @@ export function isAffordable(filters: readonly Filter[]): boolean {
 
 /**
  * Whether all filters fit a member (`shouldProcessQuery` in Serf). A missing tag counts
- * as an empty text.
+ * as an empty text. `isShared`: the member may be shared, so a pattern is also tried on each value
+ * of a joined tag.
  */
 export function fits(
   filters: readonly Filter[],
   name: string,
   tags: Readonly<Record<string, string>>,
   patterns: Patterns,
+  isShared = false,
 ): boolean {
-  return filters.every((filter) =>
-    filter.kind === 'names'
-      ? filter.names.includes(name)
-      : patterns.isIn(filter.pattern, tags[filter.tag] ?? ''),
-  )
+  return filters.every((filter) => {
+    if (filter.kind === 'names') return filter.names.includes(name)
+    const tag = tags[filter.tag] ?? ''
+    const matches = (value: string) => patterns.isIn(filter.pattern, value)
+    return matches(tag) || (isShared && tag.includes(TAG_SEPARATOR) && tagValues(tag).some(matches))
+  })
 }

@@ -23,7 +23,7 @@ import { BoundedMap, Throttle, TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import { Networks } from '../../wire/networks.ts'
-import { decodeTags, META_LIMIT } from '../../wire/tags.ts'
+import { decodeTags, META_LIMIT, tagValues } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { Candidate, GossipEnvironment } from '../environment.ts'
 import { addressStart } from '../membership/claim-checks.ts'
@@ -156,7 +156,8 @@ function brokenRule(rules: AdmitRules, { name, tags, protocol }: Candidate): str
     const values = typeof wanted === 'string' ? [wanted] : wanted
     const value = Object.hasOwn(tags, tag) ? tags[tag] : undefined
     if (value === undefined) return `it has no tag ${tag}`
-    if (values.length > 0 && !values.includes(value)) return `its tag ${tag} is none of ${values.join(', ')}`
+    const isAllowed = values.includes(value) || tagValues(value).every((one) => values.includes(one))
+    if (values.length > 0 && !isAllowed) return `its tag ${tag} is none of ${values.join(', ')}`
   }
   const { namePrefixes = [], nameSuffixes = [] } = rules
   if (namePrefixes.length > 0 && !namePrefixes.some((prefix) => name.startsWith(prefix)))

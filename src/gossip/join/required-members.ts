@@ -5,7 +5,7 @@
  * member after the other, until the state of one has this node or the timeout of a join is over.
  */
 import { formatIp, formatPlace } from '../../wire/address.ts'
-import { decodeTags } from '../../wire/tags.ts'
+import { decodeTags, hasTagValue } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../membership/protocol-rules.ts'
 import type { Exchange, OldEvents } from '../push-pull/exchange.ts'
@@ -122,7 +122,7 @@ export class RequiredMembers {
       if (row === self.row || !members.isUsed(row) || members.state[row] !== NODE_STATE.alive) continue
       if (name !== undefined && new TextDecoder().decode(members.name(row)) !== name) continue
       const memberTags = wanted.length === 0 ? {} : decodeTags(members.meta(row).slice())
-      if (!wanted.every(([tag, value]) => memberTags[tag] === value)) continue
+      if (!wanted.every(([tag, value]) => hasTagValue(memberTags, tag, value))) continue
       const ip = formatIp(members.address(row))
       const port = members.port[row]
       fitting.push({ name: members.name(row).slice(), ip, port, place: formatPlace(ip, port) })
