@@ -10,6 +10,7 @@ import { isTraced, trace } from './diagnostics-channels.ts'
 import { LocalDiscovery } from './discovery.ts'
 import { later, showWarning, warn } from './event-loop.ts'
 import { startHandlerThreads } from './handler-pool.ts'
+import { watchingStalls } from './stall-watch.ts'
 import { startActors } from './start.ts'
 
 const KEY_BYTES = 32
@@ -30,7 +31,7 @@ export const mainThread: MainThread = {
     const { share } = settings
     return share === undefined
       ? startActors(settings, events, transport)
-      : SharedActors.start({ ...settings, share }, events)
+      : watchingStalls(settings.hostStall, events, (own) => SharedActors.start({ ...settings, share }, own))
   },
   startHandlerThreads,
   now: () => performance.now(),
