@@ -118,7 +118,8 @@ export type GossipCommand =
   | { type: 'cancel-join'; ticket: number }
   | { type: 'leave' }
   | { type: 'force-leave'; name: string; prune: boolean }
-  | { type: 'set-tags'; tags: Record<string, string> }
+  /** `operator`: the change that led to `tags`. A shared member applies it to all its processes. */
+  | { type: 'set-tags'; tags: Record<string, string>; operator?: TagChange }
   /**
    * Sends this member's tags directly to the living peers. Answered when each has acknowledged
    * them, or after three tries.
@@ -130,6 +131,12 @@ export type GossipCommand =
   /** Checks at once whether a member lives. Answer: `MemberLife`. */
   | { type: 'probe'; name: string }
   | { type: 'metrics' }
+
+/** Tags to set and tags to remove, as an operator requests them. Other tags stay. */
+export interface TagChange {
+  set: Record<string, string>
+  remove: string[]
+}
 
 /**
  * Whether a member lives. `failed`: it has failed or left. `unknown`: it does not answer, and is

@@ -53,14 +53,15 @@ export class ClusterStats {
     return this.#ask('history', { type: 'history', name })
   }
 
-  async metrics(labels: MetricLabels): Promise<Metric[]> {
+  async metrics(labels: MetricLabels, isShared: boolean): Promise<Metric[]> {
     const { detector, gossip, dispatch } = await this.#reports('metrics')
     const reports = new Map<ActorName, Report>([
       ['detector', detector],
       ['gossip', gossip],
       ['dispatch', dispatch],
     ])
-    return metricsOf(reports, labels)
+    const metrics = metricsOf(reports, labels)
+    return isShared ? metrics.map((metric) => ({ ...metric, shared: true })) : metrics
   }
 
   async #reports(call: string): Promise<Record<ActorName, Report>> {

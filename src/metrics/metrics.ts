@@ -43,19 +43,24 @@ export interface HistogramValue {
 
 export type MetricType = 'counter' | 'gauge' | 'histogram'
 
-/** A metric with a value for each set of labels. `help` explains it in one line. */
+/**
+ * A metric with a value for each set of labels. `help` explains it in one line. `shared` is set
+ * with the option `share`: all processes of the share report the same values, so do not add them up.
+ */
 export type Metric =
   | {
       readonly name: string
       readonly type: 'counter' | 'gauge'
       readonly help: string
       readonly values: readonly MetricValue[]
+      readonly shared?: true
     }
   | {
       readonly name: string
       readonly type: 'histogram'
       readonly help: string
       readonly values: readonly HistogramValue[]
+      readonly shared?: true
     }
 
 const PUBLIC_PREFIXES = ['memberlist.', 'serf.', 'folkmoot.']

@@ -4,6 +4,7 @@
  *
  *     memberlist.udp.sent   ->   memberlist_udp_sent_total     names are made valid; those of counters end in _total
  */
+import { type Aggregator, aggregatorOf } from './aggregators.ts'
 import type { Metric } from './metrics.ts'
 import { cleanName, type Family, familyOf } from './prometheus-text.ts'
 import { Pull, type Pulled } from './pull.ts'
@@ -34,12 +35,13 @@ export interface PrometheusMetric {
 export async function registerMetrics(cluster: Pulled, registry: PrometheusRegistry): Promise<() => void> {
   const registered = new Map<string, PrometheusMetric>()
   const pull = new Pull(cluster, (metrics) => {
-    for (const { name } of metrics) if (!registered.has(name)) register(name)
+    for (const metric of metrics)
+      if (!registered.has(metric.name)) register(metric.name, aggregatorOf(metric))
   })
-  const register = (name: string) => {
+  const register = (name: string, aggregator: Aggregator) => {
     const metric = {
       name: cleanName(name),
-      get: async () => shown(name, await pull.metrics(), registry.contentType),
+      get: async () => ({ ...shown(name, await pull.metrics(), registry.contentType), aggregator }),
       reset: () => undefined,
     }
     registered.set(name, metric)
@@ -57,7 +59,7 @@ function shown(name: string, metrics: ReadonlyMap<string, Metric>, contentType: 
   const isOpenMetrics = contentType?.startsWith('application/openmetrics-text') ?? false
   const { samples, ...family } = scrapedFamily(name, metrics, isOpenMetrics)
   const values = samples.map(({ name: metricName, labels, value }) => ({ metricName, labels, value }))
-  return { ...family, aggregator: 'sum', values }
+  return { ...family, values }
 }
 
 /** A metric that the cluster no longer has is a gauge without values. */

@@ -2,17 +2,20 @@
  * `folkmoot/agent`: lets the command line, and all clients of agents, control the member
  * of a program.
  */
-import { lstatSync, unlinkSync } from 'node:fs'
-import { connect } from 'node:net'
+import { lookup } from 'node:dns/promises'
 import { resolve } from 'node:path'
 import { ProgramMember } from '../../src/agent/program-member.ts'
-import { agentPlace } from '../../src/client/address.ts'
-import { Cluster, followLog } from '../../src/cluster/cluster.ts'
+import { agentPlace, placeToDial } from '../../src/client/address.ts'
+import { Cluster, followLog, isShared, logWarning } from '../../src/cluster/cluster.ts'
 import { BindFailed, ClusterClosed, InvalidArgument, InvalidOption } from '../../src/errors/errors.ts'
 import { refuseUnknown } from '../../src/options/checks.ts'
 import { formatPlace } from '../../src/wire/address.ts'
+import { isLoopback } from '../../src/wire/networks.ts'
 import { loggerOf, openLog, processEnvironment } from '../agent/environment.ts'
-import { RpcListener, type RpcPlace } from '../agent/rpc-server.ts'
+import type { RpcPlace } from '../agent/rpc-server.ts'
+import { clearTimeout, setTimeout } from '../runtime/timers.ts'
+import { Endpoint } from './endpoint.ts'
+import { Holder } from './holder.ts'
 
 export interface ServeOptions {
   /**
@@ -49,12 +52,16 @@ const LONGEST_TOKEN = 256
  * would be cut off.
  */
 const LONGEST_PATH = 103
+const IDENTIFY_TIMEOUT_MS = 2_000
 const IS_WINDOWS = process.platform === 'win32'
 
 /**
  * Serves the protocol of agents for the member of this program. `folkmoot members` and all other
  * commands work with it, and so do Serf's command line and clients. Rejects with InvalidOption, and
  * with BindFailed if the address is taken. The member is not affected then.
+ *
+ * With `share`, every process can call it with the same address. One of them listens, and another
+ * one takes over when that process exits.
  */
 export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): Promise<ServedAgent> {
   if (!(cluster instanceof Cluster))
@@ -68,15 +75,17 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
   if (cluster.state === 'shutdown') throw new ClusterClosed('serveAgent')
 
   const agentLog = openLog('INFO')
-  const listener = new RpcListener((text) => agentLog.log('ERR', text))
+  const endpoint = new Endpoint(place, (text) => agentLog.log('ERR', text))
   try {
-    if ('path' in place) await removeDeadSocket(place.path)
-    await listener.listen(place)
+    await endpoint.listen()
   } catch (error) {
-    throw new BindFailed(address, error)
+    const isStandby =
+      isShared(cluster) && endpoint.isTaken(error) && (await mayBeOwn(cluster, address, token))
+    if (!isStandby) throw new BindFailed(address, error)
   }
-  if (token === '' && !listener.isLocal) {
-    await listener.close()
+  const { listener } = endpoint
+  if (token === '' && !(listener?.isLocal ?? (await isLocal(place)))) {
+    await endpoint.close()
     throw new InvalidOption('token', undefined, `set: whoever reaches ${address} controls this member`)
   }
   const closed = untilClosed(cluster)
@@ -86,16 +95,34 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
   const close = () => {
     unfollow()
     member.release()
-    end ??= listener.close()
+    end ??= endpoint.close()
     return end
   }
-  listener.open(member)
+  const served = 'path' in place ? place.path : formatPlace(place.host, listener?.port ?? place.port)
+  listener?.open(member)
+  if (isShared(cluster)) endpoint.keepListening(member, placeToDial(served))
   void closed.then(close)
-  return {
-    address: 'path' in place ? place.path : formatPlace(place.host, listener.port),
-    close,
-    [Symbol.asyncDispose]: close,
-  }
+  return { address: served, close, [Symbol.asyncDispose]: close }
+}
+
+/**
+ * Whether the process that has the address may belong to the same share. In doubt it does: a busy
+ * process does not respond, and rejecting would make a reload fail.
+ */
+async function mayBeOwn(cluster: Cluster, address: string, token: string): Promise<boolean> {
+  const holder = new Holder(placeToDial(address))
+  const timeout = setTimeout(() => holder.close(), IDENTIFY_TIMEOUT_MS)
+  const identity = await holder.identify(cluster.localMember().name, token)
+  clearTimeout(timeout)
+  holder.close()
+  if (identity === 'unknown')
+    logWarning(cluster, `serveAgent: an unidentified process listens at ${address}. Waiting until it is free`)
+  return identity !== 'other'
+}
+
+/** Whether only this machine can connect to an address at which this process does not listen yet. */
+async function isLocal(place: RpcPlace): Promise<boolean> {
+  return 'path' in place || isLoopback((await lookup(place.host)).address)
 }
 
 /** Resolves when the cluster was shut down, by the program or after crashes. */
@@ -117,22 +144,4 @@ function checkPlace(address: unknown): RpcPlace {
   if (!IS_WINDOWS && Buffer.byteLength(path) > LONGEST_PATH)
     throw new InvalidOption('address', address, `a path of at most ${LONGEST_PATH} bytes`)
   return { path }
-}
-
-/**
- * Removes the socket file of a process that was killed. That of a living one stays, and
- * any other file.
- */
-async function removeDeadSocket(path: string): Promise<void> {
-  const found = IS_WINDOWS ? undefined : lstatSync(path, { throwIfNoEntry: false })
-  if (found?.isSocket() !== true) return
-  const isDead = await new Promise((settle) => {
-    const socket = connect(path, () => {
-      socket.destroy()
-      settle(false)
-    })
-    socket.once('error', (error) => settle('code' in error && error.code === 'ECONNREFUSED'))
-  })
-  // Another process may have put its socket there meanwhile.
-  if (isDead && lstatSync(path, { throwIfNoEntry: false })?.ino === found.ino) unlinkSync(path)
 }

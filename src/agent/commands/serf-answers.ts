@@ -1,6 +1,5 @@
 /** Members and errors in the form of Serf's agent, which scripts compare. */
 import { addressBytes, type Member } from '../../actors/member.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { isFolkmootError } from '../../errors/errors.ts'
 import type { RpcMember } from '../rpc/records.ts'
 
@@ -31,9 +30,10 @@ export function limitOf(error: unknown): number {
   return typeof error === 'object' && error !== null && 'limit' in error ? Number(error.limit) : 0
 }
 
-export async function setTags(cluster: Cluster, tags: Record<string, string>): Promise<void> {
+/** Waits for a change of tags, and rejects with the messages of Serf's agent. */
+export async function withSerfTagErrors(change: Promise<void>): Promise<void> {
   try {
-    await cluster.setTags(tags)
+    await change
   } catch (error) {
     throw withSerfMessage(error, {
       ERR_TAGS_TOO_LARGE: `Encoded length of tags exceeds limit of ${limitOf(error)} bytes`,

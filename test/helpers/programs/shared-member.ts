@@ -90,6 +90,12 @@ const functions = {
   history: async (name: string) => (await own().history(name)).map((entry) => JSON.stringify(entry)),
   ping: async (name: string) => (await own().ping(name)).rtt,
   join: async (seed: string) => (await own().join([seed])).reached,
+  /** `platform`: the operating system that `serveAgent()` is to assume. */
+  async serveAgent(address: string, platform = process.platform): Promise<void> {
+    const { serveAgent } = await import('folkmoot/agent')
+    Object.defineProperty(process, 'platform', { value: platform })
+    await serveAgent(own(), { address })
+  },
   leave: () => own().leave(),
   drain: (): Promise<Drained> => own().drain(),
   shutdown: () => own().shutdown(),
