@@ -13,22 +13,26 @@ export interface ProgramMemberOptions {
   readonly leave: (() => unknown) | undefined
   /** Resolves when the cluster is closed. */
   readonly closed: Promise<void>
+  /** Replaces the tags of the member. With `share`, the change applies to all processes. */
+  setTags(tags: Record<string, string>): Promise<void>
 }
 
 export class ProgramMember extends ServedCluster {
   readonly #leaveProgram: (() => unknown) | undefined
   readonly #closed: Promise<void>
+  readonly #setTags: ProgramMemberOptions['setTags']
   #leaving: Promise<void> | undefined
 
   constructor(
     cluster: Cluster,
-    { token, leave, closed }: ProgramMemberOptions,
+    { token, leave, closed, setTags }: ProgramMemberOptions,
     agentLog: AgentLog,
     environment: ServedEnvironment,
   ) {
     super(cluster, { rpcAuth: token, handlers: [] }, agentLog, environment)
     this.#leaveProgram = leave
     this.#closed = closed
+    this.#setTags = setTags
   }
 
   /** Resolves when the member has left, which can take as long as the program needs to drain. */
@@ -47,6 +51,10 @@ export class ProgramMember extends ServedCluster {
   }
 
   left(): void {}
+
+  protected override setTags(tags: Record<string, string>): Promise<void> {
+    return this.#setTags(tags)
+  }
 
   async #untilLeft(leave: () => unknown): Promise<void> {
     await leave()

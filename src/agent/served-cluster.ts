@@ -65,6 +65,17 @@ export abstract class ServedCluster {
   /** The response to the command `leave` is sent. */
   abstract left(): void
 
+  /** Carries out the command `tags`. */
+  changeTags(set: Record<string, string>, remove: readonly string[]): Promise<void> {
+    const tags = { ...this.cluster.localMember().tags }
+    for (const name of remove) delete tags[name]
+    return this.setTags({ ...tags, ...set })
+  }
+
+  protected setTags(tags: Record<string, string>): Promise<void> {
+    return this.cluster.setTags(tags)
+  }
+
   log(level: Level, text: string): void {
     this.agentLog.log(level, text)
   }

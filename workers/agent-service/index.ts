@@ -6,7 +6,7 @@ import { lookup } from 'node:dns/promises'
 import { resolve } from 'node:path'
 import { ProgramMember } from '../../src/agent/program-member.ts'
 import { agentPlace, placeToDial } from '../../src/client/address.ts'
-import { Cluster, followLog, isShared, logWarning } from '../../src/cluster/cluster.ts'
+import { Cluster, followLog, isShared, logWarning, setOperatorTags } from '../../src/cluster/cluster.ts'
 import { BindFailed, ClusterClosed, InvalidArgument, InvalidOption } from '../../src/errors/errors.ts'
 import { refuseUnknown } from '../../src/options/checks.ts'
 import { formatPlace } from '../../src/wire/address.ts'
@@ -89,7 +89,8 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
     throw new InvalidOption('token', undefined, `set: whoever reaches ${address} controls this member`)
   }
   const closed = untilClosed(cluster)
-  const member = new ProgramMember(cluster, { token, leave, closed }, agentLog, processEnvironment)
+  const setTags = (tags: Record<string, string>) => setOperatorTags(cluster, tags)
+  const member = new ProgramMember(cluster, { token, leave, closed, setTags }, agentLog, processEnvironment)
   const unfollow = followLog(cluster, loggerOf(agentLog))
   let end: Promise<void> | undefined
   const close = () => {
