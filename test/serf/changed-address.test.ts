@@ -10,10 +10,10 @@ import type { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { addressOf, listed, startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { addressOf, DETECTING, lightMember, listed, WITH_SERF } from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
-const WAIT = { within: 30_000 }
+const WAIT = { within: 60_000 }
 
 /**
  * A Serf agent and a member that know each other, and the name conflicts that the member
@@ -21,7 +21,7 @@ const WAIT = { within: 30_000 }
  */
 async function pair(t: TestContext): Promise<{ agent: SerfAgent; member: Cluster; conflicts: unknown[] }> {
   const agent = await SerfAgent.start(t, { name: 'agent' })
-  const member = await startMember(t, { nodeName: 'member' })
+  const member = await lightMember(t, { nodeName: 'member', ...DETECTING })
   const conflicts: unknown[] = []
   member.on('name-conflict', (conflict) => conflicts.push(conflict))
   await member.join([agent.address])
@@ -41,12 +41,12 @@ function isAt(member: Cluster, address: string): Promise<true> {
 }
 
 async function ourPod(t: TestContext, seeds: string[]): Promise<MemberProcess> {
-  const pod = await MemberProcess.start(t, { nodeName: 'pod', profile: 'local', bind: `${freshIp()}:0` })
+  const pod = await MemberProcess.start(t, { nodeName: 'pod', threads: 'none', bind: `${freshIp()}:0` })
   await pod.join(seeds)
   return pod
 }
 
-describe('a name at a new address', { concurrency: true, skip: withoutSerf }, () => {
+describe('a name at a new address', WITH_SERF, () => {
   test('lists a member that left at its new address', async (t) => {
     const { agent, member, conflicts } = await pair(t)
     const seeds = [agent.address, addressOf(member)]
@@ -56,12 +56,7 @@ describe('a name at a new address', { concurrency: true, skip: withoutSerf }, ()
     await Promise.all([agent.sees('pod', 'left'), listed(member, 'pod', 'left')])
     const after = await ourPod(t, seeds)
     await isAt(member, after.address)
-    await eventually(
-      'the agent lists it there',
-      async () => (await agent.member('pod'))?.addr === after.address,
-      WAIT,
-    )
-    await agent.sees('pod', 'alive')
+    await agent.shows('pod', (pod) => pod?.addr === after.address && pod.status === 'alive')
     assert.deepEqual(conflicts, [])
     assert.doesNotMatch(agent.output, /[Cc]onflict/)
   })
@@ -86,12 +81,8 @@ describe('a name at a new address', { concurrency: true, skip: withoutSerf }, ()
       await isAt(member, after.address)
       // The other agent asks its peers about the name twice, logs the result, and keeps
       // the old address.
-      await eventually(
-        'the agent speaks of a conflict',
-        () => /onflicting address for pod/.test(agent.output),
-        WAIT,
-      )
-      await agent.sees('pod', 'failed', 40_000)
+      await agent.prints('onflicting address for pod')
+      await agent.sees('pod', 'failed')
       await isAt(member, after.address)
       assert.deepEqual(conflicts, [])
     })

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '../helpers/eventually.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { lightMember, PLACEMENTS, WITH_SERF } from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { TYPE, typesIn, WireTap } from '../helpers/processes/wire-tap.ts'
 
 interface Sent {
@@ -30,7 +30,7 @@ async function typesSent(
   const atAgent = await WireTap.start(t, agentBind)
   const atOurs = await WireTap.start(t, ourBind)
   const agent = await SerfAgent.start(t, { name: 'agent-one', bind: agentBind, advertise: atAgent.address })
-  const member = await startMember(t, {
+  const member = await lightMember(t, {
     nodeName: 'folk',
     bind: ourBind,
     advertise: atOurs.address,
@@ -43,12 +43,16 @@ async function typesSent(
   await member.setTags({ role: 'b'.repeat(300) })
   assert.equal((await monitor.sees('deploy')).payload, 'a'.repeat(400))
   await agent.event('reply', 'c'.repeat(300), { coalesce: false })
-  // Time for pings, acks and gossip.
-  await sleep(4_000)
+  const packetTypes = () => new Set(atAgent.packets.flatMap(typesIn))
+  const expected = options.compression ? [TYPE.compress] : [TYPE.ping, TYPE.ack, TYPE.user, TYPE.alive]
+  await eventually(
+    () => `packets of the types ${expected}, not only ${[...packetTypes()]}`,
+    () => expected.every((type) => packetTypes().has(type)),
+  )
   await member.leave()
   await agent.sees('folk', 'left')
   return {
-    packetTypes: new Set(atAgent.packets.flatMap(typesIn)),
+    packetTypes: packetTypes(),
     streamTypes: new Set(
       [...atAgent.requests, ...atOurs.replies].filter(({ length }) => length > 0).map(([type]) => type),
     ),
@@ -60,12 +64,10 @@ async function freshAddress(): Promise<string> {
   return `${ip}:${await freePort(ip)}`
 }
 
-describe('on the wire', { concurrency: true, skip: withoutSerf }, () => {
-  for (const threads of ['per-actor', 'none'] as const) {
+describe('on the wire', WITH_SERF, () => {
+  for (const threads of PLACEMENTS) {
     test(`sends no compressed frame with compression: false (threads: ${threads})`, async (t) => {
       const { packetTypes, streamTypes } = await typesSent(t, { threads, compression: false })
-      for (const type of [TYPE.ping, TYPE.ack, TYPE.user])
-        assert.ok(packetTypes.has(type), `no packet of type ${type}`)
       assert.ok(!packetTypes.has(TYPE.compress))
       // On a slow machine there may also be a ping over TCP.
       assert.ok(streamTypes.has(TYPE.pushPull))

@@ -6,26 +6,30 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtemp, readFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { ActorExited, type Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { type Fault, type Faults, plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, startMember } from '../helpers/processes/pool.ts'
+import { folderOf } from '../helpers/local.ts'
+import { addressOf, REPEATING, startMember } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 
 const ACTORS: readonly ActorName[] = ['detector', 'gossip', 'dispatch']
 /** Little memory for each thread, so that it runs out soon. */
 const MEMORY_LIMITS = { maxOldGenerationSizeMb: 40, maxYoungGenerationSizeMb: 8 }
-const CASES: { name: string; threads: 'per-actor' | 'one'; faults: readonly Fault[] }[] = [
+type Case = { name: string; threads: 'per-actor' | 'one'; faults: readonly Fault[] }
+const ALL_CASES: Case[] = [
   { name: 'throws', threads: 'per-actor', faults: ['throw', 'throw', 'throw'] },
   { name: 'ends', threads: 'per-actor', faults: ['exit', 'exit', 'exit'] },
   { name: 'runs-out-of-memory', threads: 'per-actor', faults: ['memory', 'memory', 'memory'] },
   { name: 'all-in-one', threads: 'one', faults: ['throw', 'exit', 'memory'] },
 ]
+/** cluster/actor-crash.test.ts has each fault of each actor, without agents. */
+const CASES = IS_RELEASE ? ALL_CASES : ALL_CASES.slice(-1)
 
 interface Subject {
   cluster: Cluster
@@ -36,7 +40,12 @@ interface Subject {
 
 async function start(t: TestContext, options: ClusterOptions & { nodeName: string }): Promise<Subject> {
   const faults = plant(options.nodeName, MEMORY_LIMITS)
-  const cluster = await startMember(t, options)
+  const cluster = await startMember(t, {
+    suspicionMult: 100,
+    queryTimeoutMult: 100,
+    ...REPEATING,
+    ...options,
+  })
   const restarts: Subject['restarts'] = []
   const received: string[] = []
   cluster.on('restarted', (event) => restarts.push(event))
@@ -50,6 +59,14 @@ function handles(): Record<string, number> {
   for (const kind of process.getActiveResourcesInfo())
     if (/Worker|MessagePort|UDP|TCP/.test(kind)) counts[kind] = (counts[kind] ?? 0) + 1
   return counts
+}
+
+/** Waits until no more handles of any kind are open than these. Sockets close asynchronously. */
+function closesDownTo(most: Record<string, number>): Promise<true> {
+  return eventually(
+    () => `at most ${JSON.stringify(most)} are open, not ${JSON.stringify(handles())}`,
+    () => Object.entries(handles()).every(([kind, count]) => count <= (most[kind] ?? 0)),
+  )
 }
 
 async function crash({ cluster, faults, restarts }: Subject, actor: ActorName, fault: Fault): Promise<void> {
@@ -69,23 +86,14 @@ async function crash({ cluster, faults, restarts }: Subject, actor: ActorName, f
 describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
   test('keeps its membership when an actor throws, ends or lacks memory', async (t) => {
     const [old, key] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')]
-    const one = await SerfAgent.start(t, { name: 'agent-one', encrypt: old, profile: 'lan' })
-    const two = await SerfAgent.start(t, { name: 'agent-two', encrypt: old, profile: 'lan' })
+    const one = await SerfAgent.start(t, { name: 'agent-one', encrypt: old })
+    const two = await SerfAgent.start(t, { name: 'agent-two', encrypt: old })
     await two.join([one.address])
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-crash-'))
+    const folder = folderOf(t)
     const subjects = await Promise.all(
       CASES.map(async ({ name, threads }) => {
         const snapshotPath = join(folder, `${name}.snapshot`)
-        // On a busy machine four members that restart at once need longer than the suspicion
-        // timeout of the profile `local`.
-        const options = {
-          nodeName: name,
-          threads,
-          encryptionKeys: [old],
-          snapshotPath,
-          profile: 'lan',
-        } as const
-        const subject = await start(t, options)
+        const subject = await start(t, { nodeName: name, threads, encryptionKeys: [old], snapshotPath })
         await subject.cluster.join([one.address])
         return subject
       }),
@@ -100,18 +108,21 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
     await cluster.keys.remove(old)
     await Promise.all(subjects.map((subject, i) => subject.cluster.setTags({ case: `${i}` })))
 
+    const allReceive = async (event: string) => {
+      await one.event(event, '', { coalesce: false })
+      const hasArrived = () => subjects.every(({ received }) => received.includes(event))
+      await eventually(`all receive ${event}`, hasArrived, { within: 60_000 })
+    }
+    // Without an earlier event, a restarted member takes one that precedes its rejoin for an old one.
+    await allReceive('before')
     for (const [round, actor] of ACTORS.entries()) {
       await Promise.all(subjects.map((subject, i) => crash(subject, actor, CASES[i].faults[round])))
-      await one.event(`after-${actor}`, '', { coalesce: false })
-      for (const { received } of subjects) {
-        const hears = () => received.includes(`after-${actor}`)
-        await eventually(`an event after the crash of ${actor} is heard`, hears, { within: 40_000 })
-      }
+      await allReceive(`after-${actor}`)
     }
 
     for (const [i, { name }] of CASES.entries()) {
       for (const agent of [one, two]) {
-        const seen = await agent.sees(name, 'alive')
+        const seen = await agent.shows(name, (one) => one?.status === 'alive' && 'case' in one.tags && one)
         assert.equal(seen.addr, addressOf(subjects[i].cluster))
         assert.deepEqual(seen.tags, { case: `${i}` })
         assert.ok(
@@ -130,9 +141,11 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
     })
     assert.deepEqual(Object.keys(keys), [key])
     for (const { name } of CASES) {
-      const snapshot = await readFile(join(folder, `${name}.snapshot`), 'utf8')
-      for (const agent of [one, two]) assert.match(snapshot, new RegExp(`^alive: ${agent.name} `, 'm'))
-      assert.match(snapshot, /^event-clock: [1-9]/m)
+      const lines = [/^alive: agent-one /m, /^alive: agent-two /m, /^event-clock: [1-9]/m]
+      await eventually(`the snapshot of ${name} has both agents and the event clock`, async () => {
+        const snapshot = await readFile(join(folder, `${name}.snapshot`), 'utf8')
+        return lines.every((line) => line.test(snapshot))
+      })
     }
   })
 
@@ -147,7 +160,7 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
     const before = handles()
     await crash(subject, 'detector', 'exit')
     await crash(subject, 'dispatch', 'memory')
-    assert.deepEqual(handles(), before)
+    await closesDownTo(before)
     const waiting = assert.rejects(cluster.query('q', 'x', { timeout: 60_000, nodes: ['nobody'] }).finished, {
       code: 'ERR_ACTOR_EXITED',
     })
@@ -158,6 +171,6 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
     assert.equal(cluster.state, 'shutdown')
     await cluster.shutdown()
     await assert.rejects(cluster.userEvent('too-late'), { code: 'ERR_ACTOR_EXITED' })
-    await eventually('no handle is left', () => JSON.stringify(handles()) === JSON.stringify(empty))
+    await closesDownTo(empty)
   })
 })

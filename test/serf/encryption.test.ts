@@ -9,13 +9,21 @@ import { describe, type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, listed, memberEvents, startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import {
+  addressOf,
+  DETECTING,
+  lightMember,
+  listed,
+  memberEvents,
+  WITH_SERF,
+} from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { WireTap } from '../helpers/processes/wire-tap.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 
 const keyOf = (bytes: 16 | 24 | 32) => randomBytes(bytes).toString('base64')
 
-describe('encryption', { concurrency: true, skip: withoutSerf }, () => {
+describe('encryption', WITH_SERF, () => {
   for (const bytes of [16, 24, 32] as const) {
     test(`joins Serf agents with a key of ${bytes} bytes`, async (t) => {
       const key = keyOf(bytes)
@@ -23,7 +31,12 @@ describe('encryption', { concurrency: true, skip: withoutSerf }, () => {
       const one = await SerfAgent.start(t, { name: 'one', encrypt: key })
       const two = await SerfAgent.start(t, { name: 'two', encrypt: key, compression: 'off' })
       // The keyring may hold other keys as well. The first one encrypts.
-      const member = await startMember(t, { nodeName: 'folk', threads, encryptionKeys: [key, keyOf(32)] })
+      const member = await lightMember(t, {
+        nodeName: 'folk',
+        threads,
+        encryptionKeys: [key, keyOf(32)],
+        ...DETECTING,
+      })
       await member.join([one.address])
       await two.join([addressOf(member)])
       for (const name of ['one', 'two']) await listed(member, name, 'alive')
@@ -38,13 +51,14 @@ describe('encryption', { concurrency: true, skip: withoutSerf }, () => {
       await two.event('from-them', 'sealed', { coalesce: false })
       await eventually('the event of the agent', () => received.includes('from-them'))
 
-      // Two members remain, which confirm each other's suspicion. One alone would need
-      // three times as long.
-      await two.kill()
-      await listed(member, 'two', 'failed', 40_000)
-      await one.sees('two', 'failed', 40_000)
-      await one.leave()
-      await listed(member, 'one', 'left')
+      // Failures and leaves do not depend on the length of the key.
+      if (bytes === 32 || IS_RELEASE) {
+        await two.kill()
+        await listed(member, 'two', 'failed')
+        await one.sees('two', 'failed')
+        await one.leave()
+        await listed(member, 'one', 'left')
+      }
       assert.equal((await member.stats()).detector['drop.decrypt'], undefined)
     })
   }
@@ -57,17 +71,16 @@ describe('encryption', { concurrency: true, skip: withoutSerf }, () => {
     const log = (message: string) => said.push(message)
     const logger = { debug: log, info: log, warn: log, error: log }
     const options = { bind: `${ip}:7946`, advertise: tap.address, compression: false, logger }
-    const member = await startMember(t, { nodeName: 'folk-moot', encryptionKeys: [key], ...options })
+    const member = await lightMember(t, { nodeName: 'folk-moot', encryptionKeys: [key], ...options })
     const agent = await SerfAgent.start(t, { name: 'agent-with-key', encrypt: key })
     const outsider = await SerfAgent.start(t, { name: 'plain-agent' })
     const stranger = await SerfAgent.start(t, { name: 'other-key', encrypt: keyOf(16) })
     await agent.join([tap.address])
     await listed(member, 'agent-with-key', 'alive')
     await member.userEvent('not-for-everybody', 'secret')
-    await assert.rejects(outsider.join([tap.address]))
     // The refusal is encrypted too, so the other side cannot tell its reason.
-    await eventually('our refusal in its log', () => outsider.output.includes('encryption is not configured'))
-    await assert.rejects(stranger.join([tap.address]))
+    await assert.rejects(outsider.join([tap.address]), /encryption is not configured/)
+    await assert.rejects(stranger.join([tap.address]), /No installed keys could decrypt/)
     await assert.rejects(member.join([outsider.address]), /remote state is not encrypted/)
     await eventually('packets and streams', () => tap.packets.length > 5 && tap.requests.length >= 3)
     const wire = Buffer.concat([...tap.packets, ...tap.replies]).toString('latin1')
@@ -155,12 +168,11 @@ class ChangingCluster {
     const member = await Cluster.create({
       nodeName: name,
       bind: this.#addresses.get(name) ?? '',
-      profile: 'local',
       threads: 'none',
+      suspicionMult: 100,
       gossipInterval: 20,
       // Among five members a broadcast sometimes misses one. The next push/pull brings it.
       pushPullInterval: 1_000,
-      retransmitMult: 4,
       leavePropagateDelay: 100,
       ...options,
     })

@@ -7,17 +7,25 @@ import { describe, test } from 'node:test'
 import type { UserEvent } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
-import { memberEvents, startMember, twoAgents } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import {
+  joinAgents,
+  lightMember,
+  memberEvents,
+  PLACEMENTS,
+  startMember,
+  twoAgents,
+  WITH_SERF,
+} from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 const text = new TextDecoder()
 
-describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
-  for (const threads of ['per-actor', 'none'] as const) {
+describe('events and tags', WITH_SERF, () => {
+  for (const threads of PLACEMENTS) {
     test(`delivers user events to Serf agents (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await startMember(t, { nodeName: 'folk', threads })
-      await member.join([agents[0].address])
+      const member = await lightMember(t, { nodeName: 'folk', threads })
+      await joinAgents(member, agents)
       const monitors = await Promise.all(agents.map((agent) => agent.monitor(t)))
       await member.userEvent('deploy', Buffer.from('v1 ü'), { coalesce: false })
       await member.userEvent('reload', Buffer.from('x'.repeat(300)), { coalesce: true })
@@ -33,8 +41,8 @@ describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
 
     test(`delivers user events of Serf agents (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await startMember(t, { nodeName: 'folk', threads })
-      await member.join([agents[0].address])
+      const member = await lightMember(t, { nodeName: 'folk', threads })
+      await joinAgents(member, agents)
       const received: UserEvent[] = []
       member.on('user-event', (event) => received.push(event))
       await agents[0].event('deploy', 'v1 ü', { coalesce: false })
@@ -57,25 +65,19 @@ describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
 
     test(`exchanges tags with Serf agents (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await startMember(t, { nodeName: 'folk', threads, tags: { role: 'moot', old: 'yes' } })
-      await member.join([agents[0].address])
+      const member = await lightMember(t, { nodeName: 'folk', threads, tags: { role: 'moot', old: 'yes' } })
+      await joinAgents(member, agents)
       const received = memberEvents(member)
       await member.setTags({ role: 'elder', height: '1.80' })
       for (const agent of agents) {
-        await eventually(
-          `${agent.name} sees the new tags`,
-          async () => (await agent.member('folk'))?.tags.role === 'elder',
-        )
-        assert.deepEqual((await agent.member('folk'))?.tags, { role: 'elder', height: '1.80' })
+        const tags = await agent.shows('folk', (folk) => folk?.tags.role === 'elder' && folk.tags)
+        assert.deepEqual(tags, { role: 'elder', height: '1.80' })
       }
       await agents[0].setTag('zone', 'south')
       await agents[1].deleteTag('role')
       await eventually(
         'both updates',
         () => received.filter((event) => event.startsWith('member-update agent')).length >= 2,
-        // In so small a cluster gossip misses one in seven changes. The second push/pull
-        // brings them.
-        { within: 45_000 },
       )
       assert.deepEqual({ ...member.member('agent-one')?.tags }, { role: 'judge', zone: 'south' })
       assert.deepEqual({ ...member.member('agent-two')?.tags }, {})
@@ -84,22 +86,23 @@ describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
 
   test('reaches Serf agents by a fan-out, about whose mark they log nothing', async (t) => {
     const agents = await Promise.all([1, 2, 3, 4].map((i) => SerfAgent.start(t, { name: `agent-${i}` })))
-    const member = await startMember(t, { nodeName: 'folk' })
+    const member = await startMember(t, { nodeName: 'folk', threads: 'one', suspicionMult: 100 })
     await member.join(agents.map(({ address }) => address))
     const fanOuts = async () => (await member.stats()).gossip['gossip.fan-outs'] ?? 0
     // The news of the join may still fill the packets.
+    let sent = 0
     await eventually(
       'an event is fanned out',
       async () => {
         const before = await fanOuts()
-        await member.userEvent('deploy', '')
+        sent += 1
+        await member.userEvent(`deploy-${sent}.`, '')
         return (await fanOuts()) > before
       },
       { every: 500 },
     )
-    await member.userEvent('last', '')
     for (const agent of agents) {
-      await agent.prints('user-event: last')
+      await agent.prints(`user-event: deploy-${sent}.`)
       assert.doesNotMatch(agent.output, /\[(ERR|WARN)\].*(nack|decode|type)/i)
     }
   })
@@ -113,7 +116,7 @@ describe('events and tags', { concurrency: true, skip: withoutSerf }, () => {
         `user:deploy=(echo "$SERF_EVENT $SERF_USER_EVENT"; cat) > ${file}.part; mv ${file}.part ${file}`,
       ],
     })
-    const member = await startMember(t, { nodeName: 'folk' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     await member.join([agent.address])
     await member.userEvent('deploy', Buffer.from('line one\nline two'))
     const output = await eventually('the handler has run', () => {

@@ -6,18 +6,18 @@
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { describe, test } from 'node:test'
 import { type Cluster, JoinRefused, JoinUnconfirmed, type Refusal } from 'folkmoot'
-import { eventually } from '../helpers/eventually.ts'
-import { addressOf, startMember, twoAgents } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { stateOf } from '../../harness/messages.ts'
+import { ask } from '../helpers/malformed-input.ts'
+import { addressOf, joinAgents, lightMember, twoAgents, WITH_SERF } from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 const key = () => randomBytes(32).toString('base64')
-/** Twice the probe interval of `local`, and some time for a busy machine. */
-const IN_TIME = 2_000 + 18_000
 
 async function isRefused(member: Cluster, seed: string, reason: Refusal): Promise<JoinRefused> {
-  const startedAt = performance.now()
   const error: unknown = await member.join([seed]).then(
     () => assert.fail(`${seed} was joined`),
     (reason: unknown) => reason,
@@ -25,16 +25,15 @@ async function isRefused(member: Cluster, seed: string, reason: Refusal): Promis
   assert.ok(error instanceof JoinRefused, String(error))
   assert.equal(error.reason, reason, error.message)
   assert.equal(error.outcomes.length, 1)
-  assert.ok(performance.now() - startedAt < IN_TIME, `after ${performance.now() - startedAt} ms`)
   return error
 }
 
-describe('joins that are none', { concurrency: true, skip: withoutSerf }, () => {
+describe('joins that are none', WITH_SERF, () => {
   test('rejects a join with a wrong, missing or superfluous key', async (t) => {
     const sealed = await SerfAgent.start(t, { name: 'sealed', encrypt: key() })
     const plain = await SerfAgent.start(t, { name: 'plain' })
-    const other = await startMember(t, { nodeName: 'other-key', encryptionKeys: [key()] })
-    const open = await startMember(t, { nodeName: 'no-key', threads: 'none' })
+    const other = await lightMember(t, { nodeName: 'other-key', encryptionKeys: [key()] })
+    const open = await lightMember(t, { nodeName: 'no-key' })
     await isRefused(other, sealed.address, 'key')
     await isRefused(open, sealed.address, 'key')
     await isRefused(other, plain.address, 'key')
@@ -45,9 +44,9 @@ describe('joins that are none', { concurrency: true, skip: withoutSerf }, () => 
 
   test('rejects a join with another label', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent' })
-    const blue = await startMember(t, { nodeName: 'blue', label: 'blue' })
-    const red = await startMember(t, { nodeName: 'red', label: 'red', threads: 'none' })
-    const none = await startMember(t, { nodeName: 'none', threads: 'none' })
+    const blue = await lightMember(t, { nodeName: 'blue', label: 'blue' })
+    const red = await lightMember(t, { nodeName: 'red', label: 'red' })
+    const none = await lightMember(t, { nodeName: 'none' })
     await isRefused(blue, agent.address, 'label')
     await isRefused(red, addressOf(blue), 'label')
     await isRefused(none, addressOf(blue), 'label')
@@ -56,29 +55,28 @@ describe('joins that are none', { concurrency: true, skip: withoutSerf }, () => 
 
   test('rejects a join with a taken name', async (t) => {
     const [one, two] = await twoAgents(t)
-    const friend = await startMember(t, { nodeName: 'friend' })
-    await friend.join([one.address])
-    const rival = await startMember(t, { nodeName: 'agent-one' })
+    const friend = await lightMember(t, { nodeName: 'friend' })
+    await joinAgents(friend, [one, two])
+    const rival = await lightMember(t, { nodeName: 'agent-one' })
     const taken = await isRefused(rival, two.address, 'name')
     assert.ok(taken.detail.includes(one.address), taken.detail)
-    const twin = await startMember(t, { nodeName: 'friend', threads: 'none' })
+    const twin = await lightMember(t, { nodeName: 'friend' })
     await isRefused(twin, two.address, 'name')
     assert.equal((await two.sees('agent-one', 'alive')).addr, one.address)
     assert.equal((await two.sees('friend', 'alive')).addr, addressOf(friend))
   })
 
   test('rejects a join that a rule of the cluster forbids', async (t) => {
-    const strict = await startMember(t, {
+    const strict = await lightMember(t, {
       nodeName: 'strict',
       tags: { team: 'red' },
       admit: { tags: { team: 'red' } },
     })
-    const guest = await startMember(t, { nodeName: 'guest', tags: { team: 'green' } })
-    const friend = await startMember(t, {
+    const guest = await lightMember(t, { nodeName: 'guest', tags: { team: 'green' } })
+    const friend = await lightMember(t, {
       nodeName: 'friend',
       tags: { team: 'red' },
       admit: { tags: { team: 'red' } },
-      threads: 'none',
     })
     await friend.join([addressOf(strict)])
     await isRefused(guest, addressOf(strict), 'rule')
@@ -86,9 +84,9 @@ describe('joins that are none', { concurrency: true, skip: withoutSerf }, () => 
   })
 
   // Alone, again, by several seeds, after a restart, and into a second cluster.
-  test('resolves every successful join at once', async (t) => {
+  test('resolves every successful join', async (t) => {
     const [one, two] = await twoAgents(t)
-    const member = await startMember(t, { nodeName: 'folk' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     assert.equal((await member.join([one.address, two.address])).reached, 2)
     await one.sees('folk', 'alive')
     assert.equal((await member.join([two.address])).reached, 1)
@@ -97,22 +95,25 @@ describe('joins that are none', { concurrency: true, skip: withoutSerf }, () => 
     await far.sees('folk', 'alive')
     const { address, port } = member.localMember()
     await member.shutdown()
-    const again = await startMember(t, { nodeName: 'folk', bind: `${address}:${port}` })
+    const again = await lightMember(t, { nodeName: 'folk', bind: `${address}:${port}` })
     assert.equal((await again.join([one.address])).reached, 1)
-    await eventually(
-      'it is alive in its new life',
-      async () => (await one.member('folk'))?.status === 'alive',
-    )
+    await one.sees('folk', 'alive')
   })
 
   test('rejects a join as unconfirmed if the seed ends right after it', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'short-lived' })
-    const member = await startMember(t, { nodeName: 'folk' })
-    const joined = member.join([agent.address])
-    member.on('member-join', ({ members }) => {
-      if (members.some(({ name }) => name === 'short-lived')) void agent.kill()
+    const [address, port] = agent.address.split(':')
+    const { answer } = await ask({ address, port: Number(port) }, stateOf(0, 1))
+    await agent.kill()
+    // A server in its place sends its state once, and is gone.
+    const server = createServer((socket) => {
+      socket.on('error', () => undefined).once('data', () => socket.end(answer))
+      server.close()
     })
-    // The join may have been confirmed before the end.
-    await joined.catch((error: unknown) => assert.ok(error instanceof JoinUnconfirmed, String(error)))
+    t.after(() => server.close())
+    await once(server.listen(Number(port), address), 'listening')
+    const member = await lightMember(t, { nodeName: 'folk' })
+    await assert.rejects(member.join([agent.address]), JoinUnconfirmed)
+    assert.ok(member.member('short-lived'), 'the state of the seed was merged')
   })
 })

@@ -13,8 +13,8 @@ import { decodeStream, encodeTree, type Tree } from 'folkmoot/wire'
 import { eventually } from '../helpers/eventually.ts'
 import { ask } from '../helpers/malformed-input.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { addressOf, lightMember, WITH_SERF } from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 /** The ranges as pmin, pmax, pcur, dmin, dmax, dcur. This package has 1, 5, 2, 2, 5, 5. */
 const RANGES: [what: string, versions: number[], complaint: RegExp][] = [
@@ -68,10 +68,10 @@ async function refusal(joined: Promise<unknown>): Promise<JoinRefused> {
   return error
 }
 
-describe('versions that do not go together', { concurrency: true }, () => {
+describe('versions that do not go together', { concurrency: 2 }, () => {
   for (const [what, versions, complaint] of RANGES) {
     test(`rejects a join to ${what}`, async (t) => {
-      const member = await startMember(t, { nodeName: 'folk', threads: 'none' })
+      const member = await lightMember(t, { nodeName: 'folk' })
       const seed = await stranger(t, versions)
       const error = await refusal(member.join([seed]))
       assert.match(error.detail, complaint)
@@ -83,7 +83,7 @@ describe('versions that do not go together', { concurrency: true }, () => {
     })
 
     test(`refuses ${what} that joins this member`, async (t) => {
-      const member = await startMember(t, { nodeName: 'folk', threads: 'none', compression: false })
+      const member = await lightMember(t, { nodeName: 'folk', compression: false })
       const ip = freshIp()
       const { answer, isClosed } = await ask(member.localMember(), stateOf(ip, 7946, versions))
       assert.ok(isClosed)
@@ -93,7 +93,7 @@ describe('versions that do not go together', { concurrency: true }, () => {
         'it has our state, as the original gives it',
       )
       // A later push/pull shows what the first one has left.
-      const friend = await startMember(t, { nodeName: 'friend', threads: 'none' })
+      const friend = await lightMember(t, { nodeName: 'friend' })
       await friend.join([addressOf(member)])
       assert.equal(member.member('stranger'), undefined)
       assert.deepEqual(
@@ -104,8 +104,8 @@ describe('versions that do not go together', { concurrency: true }, () => {
   }
 
   test('joins by a seed that fits beside one that does not', async (t) => {
-    const member = await startMember(t, { nodeName: 'folk' })
-    const friend = await startMember(t, { nodeName: 'friend', threads: 'none' })
+    const member = await lightMember(t, { nodeName: 'folk' })
+    const friend = await lightMember(t, { nodeName: 'friend' })
     const seed = await stranger(t, [6, 9, 6, 2, 5, 5])
     const { outcomes } = await member.join([seed, addressOf(friend)])
     assert.deepEqual(
@@ -135,27 +135,26 @@ async function sendAlive(t: TestContext, address: string): Promise<void> {
   await new Promise<unknown>((resolve) => socket.send(bytes, Number(port), host, resolve))
 }
 
-describe('a cluster with a member of other versions in it', { concurrency: true, skip: withoutSerf }, () => {
+describe('a cluster with a member of other versions in it', WITH_SERF, () => {
   test('joins no Serf agent that lists a member with other versions', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent' })
-    const member = await startMember(t, { nodeName: 'folk' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     await sendAlive(t, agent.address)
-    await eventually('the agent lists the stranger', async () => await agent.member('stranger'))
+    await agent.shows('stranger', (stranger) => stranger)
     const error = await refusal(member.join([agent.address]))
     assert.match(error.detail, /memberlist/)
-    await assert.rejects(agent.join([addressOf(member)]))
-    assert.match(agent.output, /incompatible/)
+    await assert.rejects(agent.join([addressOf(member)]), /incompatible/)
     assert.equal(member.memberCount, 1)
     assert.equal(await agent.member('folk'), undefined)
   })
 
   test('joins no Serf agent while it lists a member with other versions itself', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent' })
-    const member = await startMember(t, { nodeName: 'folk' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     await sendAlive(t, addressOf(member))
     await eventually('we list the stranger', () => member.member('stranger'))
     await refusal(member.join([agent.address]))
-    await assert.rejects(agent.join([addressOf(member)]))
+    await assert.rejects(agent.join([addressOf(member)]), /incompatible/)
     assert.equal(member.member('agent'), undefined)
     assert.equal(await agent.member('folk'), undefined)
   })

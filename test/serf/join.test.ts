@@ -5,12 +5,14 @@ import type { Cluster } from 'folkmoot'
 import {
   addressOf,
   asSerfMember,
+  lightMember,
   listed,
+  PLACEMENTS,
   PROTOCOL,
-  startMember,
   twoAgents,
+  WITH_SERF,
 } from '../helpers/processes/pool.ts'
-import { type SerfAgent, type SerfMember, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import type { SerfAgent, SerfMember } from '../helpers/processes/serf-agent.ts'
 
 const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? -1 : 1)
 
@@ -53,11 +55,11 @@ async function assertOnePool([one, two]: [SerfAgent, SerfAgent], member: Cluster
   assert.deepEqual(asSerfLists(member).sort(byName), expected)
 }
 
-describe('three lists, one cluster', { concurrency: true, skip: withoutSerf }, () => {
+describe('three lists, one cluster', WITH_SERF, () => {
   for (const threads of ['per-actor', 'none'] as const) {
     test(`joins two agents by the address of one (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await startMember(t, {
+      const member = await lightMember(t, {
         nodeName: 'folk',
         threads,
         tags: { role: 'moot', motto: 'a=b, ünïcode' },
@@ -68,10 +70,10 @@ describe('three lists, one cluster', { concurrency: true, skip: withoutSerf }, (
     })
   }
 
-  for (const threads of ['one', 'none'] as const) {
+  for (const threads of PLACEMENTS) {
     test(`accepts an agent that brings a second one (threads: ${threads})`, async (t) => {
       const agents = await twoAgents(t)
-      const member = await startMember(t, { nodeName: 'folk', threads, tags: { role: 'moot' } })
+      const member = await lightMember(t, { nodeName: 'folk', threads, tags: { role: 'moot' } })
       await agents[1].join([addressOf(member)])
       await assertOnePool(agents, member)
     })
@@ -79,7 +81,7 @@ describe('three lists, one cluster', { concurrency: true, skip: withoutSerf }, (
 
   test('joins without compression', async (t) => {
     const agents = await twoAgents(t)
-    const member = await startMember(t, { nodeName: 'folk', compression: false, tags: { role: 'moot' } })
+    const member = await lightMember(t, { nodeName: 'folk', compression: false, tags: { role: 'moot' } })
     await member.join(agents.map(({ address }) => address))
     await assertOnePool(agents, member)
   })

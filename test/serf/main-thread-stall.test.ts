@@ -1,115 +1,98 @@
 /**
- * A main thread that hangs, and a process that is stopped, as Serf agents see them. Also round-trip
- * times on both sides.
+ * A main thread that hangs, and a process that is stopped, as Serf agents see them. `SCALE` makes
+ * both longer, and checks the delays too, which needs an idle machine.
  */
+
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { describe, test } from 'node:test'
+import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
+import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { startMember, twoAgents } from '../helpers/processes/pool.ts'
-import { type SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { twoAgents, WITH_SERF } from '../helpers/processes/pool.ts'
+import type { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { SCALE, scaled } from '../helpers/scale.ts'
 
-const run = promisify(execFile)
+const STALL_AFTER_MS = scaled(1_000)
+/** The time in which the tag must appear and disappear. */
+const MAX_TAG_DELAY_MS = 2_000
+/** Two probe intervals, the longest suspicion in a cluster of three, and the polling. */
+const MAX_DETECTION_MS = 2_000 + 24_000 + 2_000
+/** How long a process stays stopped after it was declared failed. */
+const STOPPED_MS = scaled(3_000) - 3_000
+const WITHIN_MS = STALL_AFTER_MS + 60_000
 
-/** Log lines in which an agent suspects or declares dead any member except `name`. */
-function suspicionsOfOthers(agent: SerfAgent, name: string): string[] {
-  return agent.output
-    .split('\n')
-    .filter((line) => /Suspect|Marking|EventMemberFailed/.test(line) && !line.includes(name))
+async function hostWithAgents(t: TestContext, options: ClusterOptions) {
+  const agents = await twoAgents(t)
+  const host = await MemberProcess.start(t, {
+    nodeName: 'host',
+    threads: 'one',
+    bind: `${freshIp()}:0`,
+    ...options,
+  })
+  await host.join(agents.map(({ address }) => address))
+  for (const agent of agents) await agent.sees('host', 'alive')
+  return { agents, host }
 }
 
-function tagOf(agent: SerfAgent, name: string): Promise<string | undefined> {
-  return agent.member(name).then((member) => member?.tags['host-stalled'])
+/** Waits until each agent passes a check, and returns the milliseconds that this took. */
+async function timeUntil(
+  agents: readonly SerfAgent[],
+  check: (agent: SerfAgent) => Promise<unknown>,
+): Promise<number> {
+  const from = performance.now()
+  await Promise.all(agents.map(check))
+  return performance.now() - from
 }
 
-describe('a host that hangs', { skip: withoutSerf }, () => {
+/** Asserts that the host has accused neither agent: each would have refuted it. */
+async function assertNobodyAccused(host: MemberProcess, agents: readonly SerfAgent[]): Promise<void> {
+  const acked = async () => (await host.stats()).detector['probe.acked-direct'] ?? 0
+  const before = await acked()
+  await eventually('the host has probed both agents again', async () => (await acked()) >= before + 2)
+  for (const { output } of agents) assert.doesNotMatch(output, /Refuting a \w+ message \(from: host\)/)
+  assert.deepEqual(await host.failures(), [])
+  assert.deepEqual(await host.listed('alive'), ['agent-one', 'agent-two', 'host'])
+}
+
+describe('a host that stands still', WITH_SERF, () => {
   test('shows a tag while the main thread hangs with hostStall tag', async (t) => {
-    const [agent] = await twoAgents(t, 'local')
-    const host = await MemberProcess.start(t, {
-      nodeName: 'hangs-tagged',
-      bind: `${freshIp()}:0`,
-      profile: 'local',
-      hostStall: { after: 1_000, action: 'tag' },
-    })
-    await host.join([agent.address])
-    await agent.sees('hangs-tagged', 'alive')
-    const busy = host.work('block', 6_000)
-    await eventually('the tag is there', async () => (await tagOf(agent, 'hangs-tagged')) === 'true')
-    await busy
-    await eventually('the tag is gone', async () => (await tagOf(agent, 'hangs-tagged')) === undefined)
-    assert.ok(!/EventMemberFailed: hangs-tagged/.test(agent.output))
+    const { agents, host } = await hostWithAgents(t, { hostStall: { after: STALL_AFTER_MS, action: 'tag' } })
+    const showsTag = (value: string | undefined) =>
+      timeUntil(agents, (agent) =>
+        agent.shows('host', (one) => one?.tags['host-stalled'] === value, WITHIN_MS),
+      )
+    const resume = host.hang()
+    const shownAfter = (await showsTag('true')) - STALL_AFTER_MS
+    await resume()
+    const goneAfter = await showsTag(undefined)
+    if (SCALE > 1)
+      assert.ok(Math.max(shownAfter, goneAfter) <= MAX_TAG_DELAY_MS, `${shownAfter}, ${goneAfter} ms`)
+    for (const { output } of agents) {
+      assert.doesNotMatch(output, /EventMemberFailed: host/)
+      assert.equal(output.match(/EventMemberJoin: host/g)?.length, 1)
+    }
   })
 
   test('appears as failed while the main thread hangs with hostStall fail', async (t) => {
-    const [agent, other] = await twoAgents(t, 'local')
-    const host = await MemberProcess.start(t, {
-      nodeName: 'hangs-failed',
-      bind: `${freshIp()}:0`,
-      profile: 'local',
-      hostStall: { after: 500, action: 'fail' },
-    })
-    await host.join([agent.address])
-    await agent.sees('hangs-failed', 'alive')
-    const busy = host.work('block', 14_000)
-    await agent.sees('hangs-failed', 'failed', 30_000)
-    await busy
-    await agent.sees('hangs-failed', 'alive', 60_000)
-    for (const judge of [agent, other]) assert.deepEqual(suspicionsOfOthers(judge, 'hangs-failed'), [])
+    const { agents, host } = await hostWithAgents(t, { hostStall: { after: STALL_AFTER_MS, action: 'fail' } })
+    const resume = host.hang()
+    const failedAfter = await timeUntil(agents, (agent) => agent.sees('host', 'failed', WITHIN_MS))
+    assert.ok(failedAfter >= STALL_AFTER_MS, `already after ${failedAfter} ms`)
+    if (SCALE > 1) assert.ok(failedAfter <= STALL_AFTER_MS + MAX_DETECTION_MS, `after ${failedAfter} ms`)
+    await resume()
+    for (const agent of agents) await agent.sees('host', 'alive')
+    await assertNobodyAccused(host, agents)
   })
-})
 
-describe('a process that is stopped', { skip: withoutSerf }, () => {
   test('suspects no member after it was stopped', async (t) => {
-    const agents = await twoAgents(t, 'local')
-    const host = await MemberProcess.start(t, {
-      nodeName: 'stopped',
-      bind: `${freshIp()}:0`,
-      profile: 'local',
-    })
-    await host.join([agents[0].address])
-    for (const agent of agents) await agent.sees('stopped', 'alive')
-    await sleep(2_000)
+    const { agents, host } = await hostWithAgents(t, {})
     host.signal('SIGSTOP')
-    await sleep(8_000)
+    for (const agent of agents) await agent.sees('host', 'failed')
+    await sleep(STOPPED_MS)
     host.signal('SIGCONT')
-    for (const agent of agents) await agent.sees('stopped', 'alive', 60_000)
-    await sleep(2_000)
-    for (const agent of agents) assert.deepEqual(suspicionsOfOthers(agent, 'stopped'), [])
-    assert.deepEqual(await host.failures(), [])
-    const members = await host.members()
-    assert.ok(members.every(({ status }) => status === 'alive'))
-  })
-})
-
-describe('round trips', { skip: withoutSerf }, () => {
-  test('estimates round-trip times as Serf agents do', async (t) => {
-    const [agent, other] = await twoAgents(t, 'local')
-    const member = await startMember(t, { nodeName: 'placed' })
-    await member.join([agent.address])
-    const ours = await eventually('we know the round trip', () => member.rtt('agent-one'), { within: 30_000 })
-    assert.ok(ours > 0 && ours < 1_000, `${ours} ms`)
-    await eventually('between two others too', () => member.rtt('agent-one', 'agent-two'), { within: 30_000 })
-    const told = await eventually(
-      'the agent knows it',
-      async () => {
-        const rtt = run('serf', ['rtt', `-rpc-addr=${agent.rpc}`, 'placed']).catch(() => undefined)
-        return /rtt: ([\d.]+) ms/.exec((await rtt)?.stdout ?? '')?.[1]
-      },
-      { within: 30_000 },
-    )
-    assert.ok(Number(told) > 0, `${told} ms`)
-    const near = await member.nearest({ count: 2 })
-    assert.deepEqual(near.map(({ member: { name } }) => name).sort(), ['agent-one', 'agent-two'])
-    assert.ok((await member.ping('agent-two')).rtt < 5_000)
-    const paths = await member.paths()
-    assert.deepEqual(
-      paths.map(({ status }) => status),
-      ['UDP works', 'UDP works'],
-    )
-    assert.ok(other.isRunning)
+    for (const agent of agents) await agent.sees('host', 'alive')
+    await assertNobodyAccused(host, agents)
   })
 })

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
-import { inspect } from 'node:util'
 import { type Cluster, type QueryEvent, QueryTooLarge } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { listed, startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { DETECTING, lightMember, listed, REPEATING, WITH_SERF } from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { type AgentQuery, askAgent } from './agent-queries.ts'
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
@@ -28,17 +28,19 @@ async function mixedPool(t: TestContext): Promise<Pool> {
     SerfAgent.start(t, { name: 'agent-two', tags: { role: 'db' }, eventHandlers }),
     SerfAgent.start(t, { name: 'agent-three', eventHandlers }),
   ])
-  // With the profile `local` an agent sends a query twice, which sometimes misses a member. Queries
-  // of members are sent often enough for all.
-  const retransmitMult = 20
   const members = await Promise.all([
-    startMember(t, { retransmitMult, nodeName: 'folk-one', tags: { role: 'web', zone: 'south-1' } }),
-    startMember(t, { retransmitMult, nodeName: 'folk-two', threads: 'none', tags: { role: 'db' } }),
-    startMember(t, { retransmitMult, nodeName: 'folk-three', threads: 'none', compression: false }),
+    lightMember(t, {
+      ...REPEATING,
+      nodeName: 'folk-one',
+      threads: 'one',
+      tags: { role: 'web', zone: 'south-1' },
+    }),
+    lightMember(t, { ...REPEATING, nodeName: 'folk-two', tags: { role: 'db' } }),
+    lightMember(t, { ...REPEATING, nodeName: 'folk-three', compression: false }),
   ])
   const [first, ...others] = agents
   for (const agent of others) await agent.join([first.address])
-  for (const member of members) await member.join([first.address])
+  for (const member of members) await member.join(agents.map(({ address }) => address))
   const names = ['agent-one', 'agent-two', 'agent-three', 'folk-one', 'folk-two', 'folk-three']
   for (const member of members) {
     for (const name of names) await listed(member, name, 'alive')
@@ -53,7 +55,7 @@ async function mixedPool(t: TestContext): Promise<Pool> {
 const ALL_NAMES = ['agent-one', 'agent-three', 'agent-two', 'folk-one', 'folk-three', 'folk-two']
 const responseOf = (name: string): string => `${name} uptime now${name.startsWith('agent') ? '\n' : ''}`
 
-describe('queries', { concurrency: false, skip: withoutSerf }, () => {
+describe('queries', WITH_SERF, () => {
   test('collects acks and responses of all agents and members', async (t) => {
     const { members } = await mixedPool(t)
     for (const relayFactor of [0, 2]) {
@@ -85,36 +87,26 @@ describe('queries', { concurrency: false, skip: withoutSerf }, () => {
 
   test('answers queries of an agent with its filters and acks', async (t) => {
     const { agents } = await mixedPool(t)
-    const whole = await agents[0].query('-timeout=3s', 'uptime', 'now')
-    assert.deepEqual(whole.Acks?.sort(), ALL_NAMES)
-    assert.deepEqual(whole.Responses, Object.fromEntries(ALL_NAMES.map((name) => [name, responseOf(name)])))
-    const silent = await agents[1].query('-timeout=2s', '-no-ack', '-relay-factor=2', 'uptime', 'now')
-    assert.deepEqual(silent.Acks ?? [], [])
-    assert.deepEqual(Object.keys(silent.Responses ?? {}).sort(), ALL_NAMES)
-    const tagged = await agents[2].query(
-      '-timeout=2s',
-      '-tag=role=^w',
-      '-tag=zone=south|north',
-      'uptime',
-      'now',
-    )
-    assert.deepEqual(tagged.Acks?.sort(), ['agent-one', 'folk-one'])
-    const missing = await agents[2].query(
-      '-timeout=2s',
-      '-tag=zone=^$',
-      '-node=folk-one',
-      '-node=folk-two',
-      'uptime',
-      'now',
-    )
-    assert.deepEqual(Object.keys(missing.Responses ?? {}), ['folk-two'], 'a missing tag is an empty text')
-    const invalid = await agents[2].query('-timeout=1s', '-tag=zone=(?=x)', 'uptime', 'now')
-    assert.deepEqual([invalid.Acks ?? [], Object.keys(invalid.Responses ?? {})], [[], []])
+    const uptime = { name: 'uptime', payload: 'now' }
+    const ask = (agent: number, query: Partial<AgentQuery>, acks: number, responses: number) =>
+      askAgent(t, agents[agent], { ...uptime, ...query }, { acks, responses })
+    // The queries with filters come first, so that wrong answers have time to arrive.
+    const invalid = await ask(2, { tags: { zone: '(?=x)' } }, 0, 0)
+    const missing = await ask(2, { tags: { zone: '^$' }, nodes: ['folk-one', 'folk-two'] }, 1, 1)
+    const tagged = await ask(2, { tags: { role: '^w', zone: 'south|north' } }, 2, 2)
+    const unacked = await ask(1, { requestAck: false, relayFactor: 2 }, 0, 6)
+    const whole = await ask(0, {}, 6, 6)
+    const responses = Object.fromEntries(ALL_NAMES.map((name) => [name, responseOf(name)]))
+    assert.deepEqual(whole, { acks: ALL_NAMES, responses })
+    assert.deepEqual(unacked, { acks: [], responses })
+    assert.deepEqual(tagged.acks, ['agent-one', 'folk-one'])
+    assert.deepEqual(Object.keys(missing.responses), ['folk-two'], 'a missing tag is an empty string')
+    assert.deepEqual(invalid, { acks: [], responses: {} })
   })
 
   test('exchanges payloads up to the size limit', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent', eventHandlers: ['query:echo=wc -c'] })
-    const member = await startMember(t, { nodeName: 'folk', threads: 'none' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     await member.join([agent.address])
     await agent.sees('folk', 'alive')
     const sizes: number[] = []
@@ -135,14 +127,15 @@ describe('queries', { concurrency: false, skip: withoutSerf }, () => {
           },
         ),
     )
-    const theirs = await largest(async (size) => {
-      const answer = await agent
-        .query('-timeout=1s', '-node=folk', 'echo', 'x'.repeat(size))
-        .catch((error: unknown) => {
-          // The command prints the reason on either of its two outputs.
-          assert.ok(inspect(error, { maxStringLength: null }).includes('query exceeds limit of 1024 bytes'))
-        })
-      return answer?.Responses?.folk === String(size)
+    const theirs = await largest((size) => {
+      const query = { name: 'echo', payload: 'x'.repeat(size), nodes: ['folk'] }
+      return askAgent(t, agent, query, { acks: 1, responses: 1 }).then(
+        ({ responses }) => responses.folk === String(size),
+        (error: unknown) => {
+          assert.match(String(error), /query exceeds limit of 1024 bytes/)
+          return false
+        },
+      )
     })
     // Both are 1,024 bytes with their frames. Names, numbers and filters take the rest.
     assert.ok(ours > 850 && theirs > 850, `${ours} and ${theirs}`)
@@ -152,31 +145,32 @@ describe('queries', { concurrency: false, skip: withoutSerf }, () => {
   test('waits no longer for a member that dies, and names silent ones', async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent', eventHandlers: ['query:quick=echo here'] })
     const dying = await SerfAgent.start(t, { name: 'dying' })
-    const member = await startMember(t, { nodeName: 'folk', threads: 'none' })
+    const member = await lightMember(t, { nodeName: 'folk', ...DETECTING })
     member.on('query', async (query) => query.respond('here'))
     await member.join([agent.address, dying.address])
     for (const name of ['agent', 'dying']) await listed(member, name, 'alive')
-    await dying.kill()
     const query = member.query('quick', '', { timeout: 120_000 })
+    await dying.prints('query: quick')
+    await dying.kill()
     const { how, silent } = await query.finished
     assert.deepEqual([how, silent], ['answered', ['dying']], 'once it was known to be dead')
-    const late = await member.query('nobody-knows', '', { timeout: 500, requestAck: true }).finished
+    const late = await member.query('nobody-knows', '', { timeout: 3_000, requestAck: true }).finished
     assert.deepEqual([late.how, late.silent], ['deadline', ['agent']])
     assert.deepEqual([...late.acks].sort(), ['agent', 'folk'])
   })
 
   test("exchanges Serf's internal queries with agents", async (t) => {
     const agent = await SerfAgent.start(t, { name: 'agent' })
-    const member = await startMember(t, { nodeName: 'folk', threads: 'none' })
+    const member = await lightMember(t, { nodeName: 'folk' })
     await member.join([agent.address])
     await agent.sees('folk', 'alive')
     const received: string[] = []
     member.on('query', ({ name }) => received.push(name))
     const ping = await member.query('_serf_ping', undefined, { requestAck: true, timeout: 20_000 }).finished
     assert.deepEqual([[...ping.acks].sort(), ping.how], [['agent', 'folk'], 'answered'])
-    const reached = await agent.query('-timeout=1s', 'hello')
-    assert.deepEqual(reached.Acks?.sort(), ['agent', 'folk'])
-    await eventually('our own ear', () => received.includes('hello'))
+    const reached = await askAgent(t, agent, { name: 'hello' }, { acks: 2, responses: 0 })
+    assert.deepEqual(reached.acks, ['agent', 'folk'])
+    await eventually('the listener is called', () => received.includes('hello'))
     assert.deepEqual(received, ['hello'], 'nothing of Serf itself reaches the host')
   })
 })

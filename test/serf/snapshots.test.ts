@@ -9,27 +9,35 @@ import { describe, test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { addressOf, listed, startMember } from '../helpers/processes/pool.ts'
-import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import {
+  addressOf,
+  DETECTING,
+  joinAgents,
+  lightMember,
+  listed,
+  userEvents,
+  WITH_SERF,
+} from '../helpers/processes/pool.ts'
+import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 const linesOf = (path: string) => (existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : [])
 
-describe('snapshots', { concurrency: true, skip: withoutSerf }, () => {
+describe('snapshots', WITH_SERF, () => {
   test('continues from the snapshot of a member in a Serf agent', async (t) => {
     const folder = folderOf(t)
     const [snapshotPath, received] = [join(folder, 'snapshot'), join(folder, 'heard')]
     const ip = freshIp()
     const bind = `${ip}:${await freePort(ip)}`
     const one = await SerfAgent.start(t, { name: 'one' })
-    const member = await startMember(t, { nodeName: 'folk', bind, snapshotPath })
-    const gone = await startMember(t, { nodeName: 'gone\nclock: 900' })
+    const member = await lightMember(t, { nodeName: 'folk', bind, snapshotPath, ...DETECTING })
+    const gone = await lightMember(t, { nodeName: 'gone\nclock: 900' })
     await member.join([one.address, addressOf(gone)])
     await one.event('old', 'from before', { coalesce: false })
     await eventually('the snapshot knows of the event', () =>
       linesOf(snapshotPath).includes('event-clock: 1'),
     )
     await gone.shutdown()
-    await listed(member, 'gone\nclock: 900', 'failed', 40_000)
+    await listed(member, 'gone\nclock: 900', 'failed')
     await eventually('the snapshot remembers who failed', () =>
       linesOf(snapshotPath).some((line) => line.startsWith('# failed: gone%0A')),
     )
@@ -42,14 +50,9 @@ describe('snapshots', { concurrency: true, skip: withoutSerf }, () => {
     })
     await agent.sees('one', 'alive')
     await one.sees('folk', 'alive')
-    // Sent until one arrives, since the profile sends each event only twice, and possibly
-    // to dead members.
-    const isHeard = async () => {
-      await one.event('new', '', { coalesce: false })
-      return linesOf(received).includes('new')
-    }
-    await eventually('a new event', isHeard, { every: 2_000 })
-    assert.deepEqual([...new Set(linesOf(received))], ['new'])
+    await one.event('new', '', { coalesce: false })
+    await eventually('the new event', () => linesOf(received).includes('new'), { within: 60_000 })
+    assert.deepEqual(linesOf(received), ['new'])
   })
 
   test('continues from the snapshot of a Serf agent', async (t) => {
@@ -65,42 +68,79 @@ describe('snapshots', { concurrency: true, skip: withoutSerf }, () => {
     await one.event('old', 'from before', { coalesce: false })
     await eventually('the agent heard the event', () => linesOf(received).includes('old'))
     // The agent writes its buffer when a new event comes after half a second.
-    for (let i = 0; !linesOf(snapshot).includes('event-clock: 1'); i++) {
-      assert.ok(i < 20, 'the agent does not write its snapshot')
-      await one.event(`old-${i}`, '', { coalesce: false })
-      await new Promise((resolve) => setTimeout(resolve, 700))
+    const isWritten = async () => {
+      await one.event('flush', '', { coalesce: false })
+      return linesOf(snapshot).includes('event-clock: 1')
     }
+    await eventually('the agent writes its snapshot', isWritten, { every: 700 })
     await two.kill()
-    const member = await startMember(t, { nodeName: 'two', bind: two.address, snapshotPath: snapshot })
+    const member = await lightMember(t, { nodeName: 'two', bind: two.address, snapshotPath: snapshot })
     const seen: string[] = []
     member.on('user-event', ({ name }) => seen.push(name))
     await listed(member, 'one', 'alive')
     await one.sees('two', 'alive')
     await one.event('new', '', { coalesce: false })
-    await eventually('the new event', () => seen.includes('new'))
+    await eventually('the new event', () => seen.includes('new'), { within: 60_000 })
     // Only events that the agent has written to the file cannot come again.
     assert.ok(!seen.includes('old'), `seen again: ${seen}`)
+  })
+
+  test('receives each event once across a restart, also those sent meanwhile', async (t) => {
+    const ip = freshIp()
+    const bind = `${ip}:${await freePort(ip)}`
+    const options = { nodeName: 'folk', bind, snapshotPath: join(folderOf(t), 'snapshot') }
+    const agent = await SerfAgent.start(t, { name: 'agent' })
+    const peer = await lightMember(t, { nodeName: 'peer' })
+    await joinAgents(peer, [agent])
+    const peerEvents = userEvents(peer)
+    const received: string[] = []
+    const start = async () => {
+      const member = await lightMember(t, { ...options, pushPullInterval: 1_000 })
+      member.on('user-event', ({ name }) => received.push(name))
+      return member
+    }
+    const send = async (when: string) => {
+      await agent.event(`agent-${when}`, '', { coalesce: false })
+      await peer.userEvent(`peer-${when}`, '')
+    }
+    const receives = (count: number) =>
+      eventually(
+        () => `${count} events, not ${received}`,
+        () => received.length >= count,
+        { within: 60_000 },
+      )
+    const first = await start()
+    await joinAgents(first, [agent])
+    await send('before')
+    await receives(2)
+    await first.shutdown()
+    // The snapshot excludes events up to its Lamport time, which both senders must have passed.
+    await agent.prints('user-event: peer-before')
+    await eventually('the peer has passed it', () => peerEvents.includes('agent-before'))
+    await send('meanwhile')
+    await start()
+    await send('after')
+    await receives(6)
+    const expected = ['before', 'meanwhile', 'after'].flatMap((when) => [`agent-${when}`, `peer-${when}`])
+    assert.deepEqual(received.sort(), expected.sort())
   })
 
   test('stays away after a leave unless it is set to rejoin', async (t) => {
     const folder = folderOf(t)
     const one = await SerfAgent.start(t, { name: 'one' })
-    for (const rejoinAfterLeave of [false, true]) {
-      const options = {
-        nodeName: `folk-${rejoinAfterLeave}`,
-        snapshotPath: join(folder, `${rejoinAfterLeave}`),
-        rejoinAfterLeave,
-      }
-      const first = await startMember(t, options)
-      await first.join([one.address])
+    const leaveAndRestart = async (nodeName: string, rejoinAfterLeave: boolean) => {
+      const options = { nodeName, snapshotPath: join(folder, nodeName), rejoinAfterLeave }
+      const first = await lightMember(t, options)
+      await joinAgents(first, [one])
       await first.leave()
       await first.shutdown()
-      const again = await startMember(t, options)
-      if (rejoinAfterLeave) await one.sees(options.nodeName, 'alive')
-      else {
-        await new Promise((resolve) => setTimeout(resolve, 1_000))
-        assert.equal(again.memberCount, 1)
-      }
+      await one.sees(nodeName, 'left')
+      return lightMember(t, options)
     }
+    const away = await leaveAndRestart('away', false)
+    // The second member starts later, so the first one has had more time to rejoin.
+    await leaveAndRestart('back', true)
+    await one.sees('back', 'alive')
+    assert.equal(away.memberCount, 1)
   })
 })

@@ -206,12 +206,13 @@ export class StressPool {
   async evenly(perSecond: number, until: number, act: () => void): Promise<void> {
     let done = 0
     const startedAt = performance.now()
-    while (performance.now() < until) {
-      const due = ((performance.now() - startedAt) / 1000) * perSecond
-      done = Math.max(done, due - perSecond)
+    // It acts at least once, however late a busy machine gets here.
+    do {
+      const due = Math.max(1, ((performance.now() - startedAt) / 1000) * perSecond)
+      done = Math.max(done, due - Math.max(1, perSecond))
       for (; done < due; done++) act()
       await sleep(Math.min(20, 1000 / perSecond))
-    }
+    } while (performance.now() < until)
   }
 
   /** Sends numbered user events from random members. */

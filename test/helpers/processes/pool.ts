@@ -4,7 +4,8 @@ import { Cluster, type ClusterOptions } from 'folkmoot'
 import { eventually } from '../eventually.ts'
 import { addressOf } from '../local.ts'
 import { freshIp } from '../networks/addresses.ts'
-import { SerfAgent, type SerfMember } from './serf-agent.ts'
+import { IS_RELEASE } from '../scale.ts'
+import { SerfAgent, type SerfMember, withoutSerf } from './serf-agent.ts'
 
 export { addressOf }
 
@@ -12,6 +13,21 @@ export { addressOf }
  * The protocol versions that `serf members -detailed` prints for members that speak like Serf 0.9.
  */
 export const PROTOCOL = { min: 2, max: 5, version: 5 }
+
+/** The options of a suite with Serf agents. */
+export const WITH_SERF = { concurrency: 2, skip: withoutSerf }
+
+/** Threads do not change what is on the wire, so only a release tests both placements. */
+export const PLACEMENTS: readonly ('per-actor' | 'none')[] = IS_RELEASE ? ['per-actor', 'none'] : ['none']
+
+/** For a light member that must detect a failure: the default of the profile `lan`. */
+export const DETECTING = { suspicionMult: 4 } as const
+
+/**
+ * Among more than four members, gossip with the default settings sometimes misses one. Members
+ * with this option pass each message on often enough for all, Serf agents included.
+ */
+export const REPEATING = { retransmitMult: 20 } as const
 
 type Scope = Pick<TestContext, 'after'>
 
@@ -33,6 +49,20 @@ export async function startMember(t: Scope, options: ClusterOptions): Promise<Cl
   return member
 }
 
+/** A member that starts no threads, and declares no member failed because the machine is busy. */
+export function lightMember(t: Scope, options: ClusterOptions): Promise<Cluster> {
+  return startMember(t, { threads: 'none', suspicionMult: 100, ...options })
+}
+
+/** Joins the member to the first agent, and waits until it and all agents list each other. */
+export async function joinAgents(member: Cluster, agents: readonly SerfAgent[]): Promise<void> {
+  await member.join([agents[0].address])
+  for (const agent of agents) {
+    await listed(member, agent.name, 'alive')
+    await agent.sees(member.localMember().name, 'alive')
+  }
+}
+
 /** A member as `serf members` must print it, with its tags. */
 export function asSerfMember(member: Cluster, status: SerfMember['status'] = 'alive'): SerfMember {
   const { name, port, tags } = member.localMember()
@@ -40,12 +70,20 @@ export function asSerfMember(member: Cluster, status: SerfMember['status'] = 'al
 }
 
 /** Waits until `member` lists `name` with `status`. */
-export function listed(member: Cluster, name: string, status: string, within = 20_000): Promise<true> {
+export function listed(member: Cluster, name: string, status: string, within = 60_000): Promise<true> {
   return eventually(
-    `${member.localMember().name} lists ${name} as ${status}; it lists ${member.members().map((m) => `${m.name} ${m.status}`)}`,
+    () =>
+      `${member.localMember().name} lists ${name} as ${status}; it lists ${member.members().map((m) => `${m.name} ${m.status}`)}`,
     () => member.member(name)?.status === status,
     { within },
   )
+}
+
+/** The names of the user events that the application receives from now on. */
+export function userEvents(member: Cluster): string[] {
+  const received: string[] = []
+  member.on('user-event', ({ name }) => received.push(name))
+  return received
 }
 
 /** The member events that the application receives from now on, as `type name`. */

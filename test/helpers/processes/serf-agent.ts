@@ -79,6 +79,8 @@ export async function run(program: Program, args: readonly string[], options: Ru
 export class Running {
   readonly child: ChildProcess
   output = ''
+  /** Whether the process has exited, and all of its output has been read. */
+  #isClosed = false
 
   constructor(program: Program, args: readonly string[], options: RunOptions = {}) {
     this.child = start(program, args, options)
@@ -87,6 +89,9 @@ export class Running {
         this.output += text
       })
     }
+    this.child.once('close', () => {
+      this.#isClosed = true
+    })
     this.child.once('error', (error) => {
       this.output += `could not start: ${error.message}`
     })
@@ -99,14 +104,18 @@ export class Running {
   /** Waits until the output has this text. */
   async prints(text: string, within = 60_000): Promise<void> {
     for (let waited = 0; !this.output.includes(text); waited += 25) {
-      if (waited > within || !this.isRunning) throw new Error(`no «${text}» in:\n${this.output}`)
+      if (waited > within || this.#isClosed) throw new Error(`no «${text}» in:\n${this.output}`)
       await sleep(25)
     }
   }
 
-  /** Waits for the end, and returns the exit status. */
-  async ended(): Promise<number | null> {
-    if (this.isRunning) await once(this.child, 'exit')
+  /** Waits for the exit and the last output, and returns the exit status. */
+  async ended(within = 60_000): Promise<number | null> {
+    await eventually(
+      () => `the process exits after:\n${this.output}`,
+      () => this.#isClosed,
+      { within, every: 10 },
+    )
     return this.child.exitCode
   }
 
@@ -247,14 +256,32 @@ export class SerfAgent extends Running implements TestMember {
   }
 
   /** Waits until it lists `name` with `status`. */
-  sees(name: string, status: SerfMember['status'], within = 20_000): Promise<SerfMember> {
+  sees(name: string, status: SerfMember['status'], within = 60_000): Promise<SerfMember> {
+    return this.shows(name, (member) => member?.status === status && member, within, `as ${status}`)
+  }
+
+  /**
+   * Waits until `check` returns a value for its entry of `name`. Each look starts a process, so it
+   * looks again only after a member event in the log, or after a second.
+   */
+  shows<Value>(
+    name: string,
+    check: (member: SerfMember | undefined) => Value | undefined | false,
+    within = 60_000,
+    what = 'as expected',
+  ): Promise<Value> {
+    let last = { at: Number.NEGATIVE_INFINITY, read: 0 }
+    let member: SerfMember | undefined
     return eventually(
-      `${this.name} lists ${name} as ${status}`,
+      () => `${this.name} lists ${name} ${what}; it lists ${JSON.stringify(member)}`,
       async () => {
-        const member = await this.member(name)
-        return member?.status === status && member
+        if (performance.now() - last.at < 1_000 && !this.output.includes('EventMember', last.read))
+          return false
+        last = { at: performance.now(), read: this.output.length }
+        member = await this.member(name)
+        return check(member)
       },
-      { within },
+      { within, every: 50 },
     )
   }
 
@@ -391,7 +418,7 @@ export class Monitor extends Running {
       })
   }
 
-  sees(name: string, within = 15_000): Promise<SeenEvent> {
+  sees(name: string, within = 60_000): Promise<SeenEvent> {
     return eventually(
       `the monitor shows event ${name}`,
       () => this.userEvents.find((event) => event.name === name),

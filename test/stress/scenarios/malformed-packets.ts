@@ -80,7 +80,7 @@ function forgery(pool: StressPool): Make {
     const kind = random.below(3)
     if (kind < 2) return { type: 'message', name: kind === 0 ? 'dead' : 'suspect', fields: about }
     const { Node, Incarnation } = about
-    const place = { Addr: Uint8Array.of(10, 99, 0, 1), Port: 1, Meta: new Uint8Array(0) }
+    const place = { Addr: Uint8Array.of(127, 99, 0, 1), Port: 1, Meta: new Uint8Array(0) }
     const fields = { Node, Incarnation, ...place, Vsn: Uint8Array.of(1, 5, 2, 2, 5, 5) }
     return { type: 'message', name: 'alive', fields }
   }

@@ -22,7 +22,12 @@ const BOUND = 20_000
  * Kills a member, starts it again after `down` milliseconds, and records whether its
  * snapshot brought it back.
  */
-export async function killAndRestart(pool: StressPool, victim: PoolMember, down: number): Promise<void> {
+export async function killAndRestart(
+  pool: StressPool,
+  victim: PoolMember,
+  down: number,
+  { within = BACK_WITHIN, grace = GRACE } = {},
+): Promise<void> {
   const expected = pool.record.expectFailure([victim.name])
   await pool.pause(FLUSHED, FLUSHED)
   await victim.kill()
@@ -36,8 +41,8 @@ export async function killAndRestart(pool: StressPool, victim: PoolMember, down:
     if (others.some((name) => view[name] === 'alive')) backAfter = performance.now() - startedAt
     else await pool.pause(50, 50)
   }
-  pool.record.restarts.push({ who: victim.name, backAfter, within: BACK_WITHIN })
-  expected.until = performance.timeOrigin + performance.now() + GRACE
+  pool.record.restarts.push({ who: victim.name, backAfter, within })
+  expected.until = performance.timeOrigin + performance.now() + grace
 }
 
 /**

@@ -1,4 +1,4 @@
-/** A few seconds of most scenarios together, for `npm test`. It needs no root. */
+/** A few seconds of most scenarios together, for CI. It needs no root. */
 
 import type { Scenario } from '../pool.ts'
 import { FolkmootMember } from '../pool-members.ts'
@@ -7,7 +7,9 @@ import { attacks } from './malformed-packets.ts'
 import { killAndRestart } from './restart.ts'
 import { eventsAndQueries, pushPulls } from './traffic.ts'
 
-const BOUND = 30_000
+/** CI runs this beside other tests, so both times only end a run that has failed. */
+const BOUND = 90_000
+const RESTART_MS = 15_000
 
 export const mix: Scenario = {
   name: 'mix',
@@ -19,7 +21,9 @@ export const mix: Scenario = {
   duration: 4_000,
   async play(pool) {
     const host = await pool.host()
-    const options = { bind: `${host.place.ip}:0`, threads: 'none' } as const
+    // These share an event loop with each other, which a busy machine can stall for seconds.
+    const tolerant = { suspicionMult: 100, pushPullInterval: 2_000 }
+    const options = { bind: `${host.place.ip}:0`, threads: 'none', ...tolerant } as const
     const inside: FolkmootMember[] = []
     for (const name of ['inside-1', 'inside-2', 'inside-3'])
       inside.push(await FolkmootMember.in(host, name, pool.record, options))
@@ -32,7 +36,7 @@ export const mix: Scenario = {
       eventsAndQueries(pool, 20, 2, until),
       pushPulls(pool, { states: 5, joins: 1 }, until, pool.members.slice(0, 3)),
       attacks(pool, 100, until, inside),
-      killAndRestart(pool, victim, 500),
+      killAndRestart(pool, victim, 500, { within: RESTART_MS, grace: RESTART_MS }),
     ])
     await pool.recover(BOUND)
   },
