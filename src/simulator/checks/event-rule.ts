@@ -89,30 +89,30 @@ export class EventRule {
    * can be in any order. Every `userEvent()` call of a recorded member needs its records.
    */
   add(record: EventRecord): void {
-    const process = this.#processes.get(record.process) ?? new Process(record.process)
-    this.#processes.set(process.id, process)
+    const observer = this.#processes.get(record.process) ?? new Process(record.process)
+    this.#processes.set(observer.id, observer)
     switch (record.type) {
       case 'started':
-        process.name = record.name
+        observer.name = record.name
         break
       case 'joined':
-        process.joinedAt = Math.min(process.joinedAt, record.at)
+        observer.joinedAt = Math.min(observer.joinedAt, record.at)
         break
       case 'listed':
-        if (!process.listed.has(record.other)) process.listed.set(record.other, process.sent.length)
+        if (!observer.listed.has(record.other)) observer.listed.set(record.other, observer.sent.length)
         break
       case 'sent':
-        this.#addEvent(process, record.event, record.at)
+        this.#addEvent(observer, record.event, record.at)
         break
       case 'accepted':
       case 'rejected':
         this.#settle(record.event, record.type)
         break
       case 'exited':
-        if (process.state === 'running') process.state = record.isFlushed ? 'flushed' : 'exited'
+        if (observer.state === 'running') observer.state = record.isFlushed ? 'flushed' : 'exited'
         break
       default:
-        process.receipts.push(record)
+        observer.receipts.push(record)
     }
   }
 
@@ -268,8 +268,8 @@ class Account {
   }
 
   #report(kind: Violation['kind'], what: string): void {
-    const process = this.#receiver.id
-    this.#violations.push({ kind, process, message: `${process}: ${what}` })
+    const { id } = this.#receiver
+    this.#violations.push({ kind, process: id, message: `${id}: ${what}` })
   }
 }
 
