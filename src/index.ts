@@ -82,6 +82,7 @@ export {
   ClusterLeft,
   CoordinatesDisabled,
   type Doubt,
+  EventQueueFull,
   EventTooLarge,
   FeatureNotSupported,
   FileUnreadable,

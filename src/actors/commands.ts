@@ -32,6 +32,7 @@ const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
   'set-tags': 'gossip',
   'tell-tags': 'gossip',
   'user-event': 'gossip',
+  'flush-events': 'gossip',
   history: 'gossip',
   probe: 'gossip',
   query: 'dispatch',
@@ -126,6 +127,8 @@ export type GossipCommand =
    */
   | { type: 'tell-tags' }
   | { type: 'user-event'; name: string; payload: Uint8Array | null; coalesce: boolean }
+  /** Answered when the accepted user events were sent, after a second at most. */
+  | { type: 'flush-events' }
   /** The last transitions of a member; of all members for an empty name. */
   | { type: 'history'; name: string }
   /** Checks at once whether a member lives. Answer: `MemberLife`. */
@@ -236,7 +239,7 @@ export interface StateBeforeCrash {
   /** Seeds of successful joins. */
   seeds: string[]
   /**
-   * The user events that this process has heard, if another one has run the member. Without it, all
+   * The user events that this process has received. Without it, all
    * events before the last Lamport time count as heard.
    */
   position?: EventPosition

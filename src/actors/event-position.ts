@@ -4,16 +4,19 @@
  */
 import { toLatin } from '../util/bytes.ts'
 import { BoundedMap } from '../util/rate-limits.ts'
-import type { EventReader } from './event-records.ts'
+import { EVENT, EventReader } from './event-records.ts'
+import type { EventDelivery } from './mail.ts'
 
 /** Beyond it, the sender that was silent for longest is forgotten. */
 const MOST_SERIES = 4_096
 
 export interface EventPosition {
-  /** Events before this Lamport time are from before the process came. */
+  /** Events before this Lamport time are from before the process came; 0 if unknown. */
   first: number
   /** The Lamport time after the last event. */
   next: number
+  /** How long ago the process came. Of a stream that is not in `series`, all events since count. */
+  ageMs?: number
   series: readonly SeriesPosition[]
 }
 
@@ -32,6 +35,8 @@ export class HeardEvents {
   readonly #first: number
   #next: number
   readonly #series = new BoundedMap<string, SeriesPosition>(MOST_SERIES)
+  /** Most events continue the stream of the one before. */
+  #last: SeriesPosition | undefined
 
   constructor({ first, next, series }: EventPosition) {
     this.#first = first
@@ -40,17 +45,40 @@ export class HeardEvents {
   }
 
   get position(): EventPosition {
-    return { first: this.#first, next: this.#next, series: [...this.#series.values()] }
+    return {
+      first: this.#first,
+      next: this.#next,
+      series: [...this.#series.values()].map((one) => ({ ...one })),
+    }
+  }
+
+  /** Notes the user events of a delivery. `visit` gets each of them too. */
+  addAll({ buffers, runs }: EventDelivery, visit?: (event: EventReader) => void): void {
+    for (let run = 0; run < runs.length; run += 3) {
+      const reader = new EventReader(buffers[runs[run]], runs[run + 1])
+      for (let left = runs[run + 2]; left > 0; left--, reader.next()) {
+        if (reader.kind !== EVENT.userEvent) continue
+        this.add(reader)
+        visit?.(reader)
+      }
+    }
   }
 
   /** Notes the user event at which the reader is. */
   add({ lamportTime, senderName, processNumber, number }: EventReader): void {
     this.#next = Math.max(this.#next, lamportTime + 1)
     if (number === 0) return
+    const last = this.#last
+    if (last?.processNumber === processNumber && last.next === number) {
+      last.next += 1
+      last.lamportTime = lamportTime
+      return
+    }
     const source = toLatin(senderName)
     const key = `${processNumber} ${source}`
     const next = Math.max(number + 1, this.#series.get(key)?.next ?? 0)
-    this.#series.set(key, { source, processNumber, next, lamportTime })
+    this.#last = { source, processNumber, next, lamportTime }
+    this.#series.set(key, this.#last)
   }
 
   /** Events of Serf agents have no numbers. Of these, all before the last one count as heard. */

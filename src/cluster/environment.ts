@@ -2,8 +2,10 @@
  * The environment of the facade: its thread and its actors. `workers/main-thread/main-thread.ts` is
  * the real thread; the simulator has one in virtual time.
  */
+
 import type { Reply } from '../actors/actor.ts'
 import type { Command } from '../actors/commands.ts'
+import type { EventPosition } from '../actors/event-position.ts'
 import type { DeliveryControl, ToFacade } from '../actors/mail.ts'
 import type { Member } from '../actors/member.ts'
 import type { Transport } from '../actors/transport.ts'
@@ -111,6 +113,8 @@ export interface ActorEvents {
    * records hold all members.
    */
   knownMembers(): Uint8Array
+  /** The user events that the facade has received. New actors deliver the others. */
+  eventPosition?(): EventPosition
   /** The actors run again. */
   restarted(death: ActorExited): void
   /** The actors are not started again. Called once; all calls reject with the error. */

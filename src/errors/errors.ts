@@ -185,6 +185,8 @@ export class JoinUnconfirmed extends FolkmootError {
  */
 export type SizeLimit = 'before encoding' | 'after encoding' | 'in a packet'
 
+const PACKET_HINT = ', which follows from udpBufferSize'
+
 /** A user event is too long for its limit or for a packet. It was not sent. */
 export class EventTooLarge extends FolkmootError {
   /** The size in bytes; the number of UTF-16 units for a text far above the limit. */
@@ -193,10 +195,30 @@ export class EventTooLarge extends FolkmootError {
   readonly where: SizeLimit
 
   constructor(bytes: number, limit: number, where: SizeLimit = 'before encoding') {
-    super('ERR_EVENT_TOO_LARGE', `user event of ${bytes} bytes exceeds the limit of ${limit} bytes ${where}`)
+    const hint = where === 'in a packet' ? PACKET_HINT : ''
+    super(
+      'ERR_EVENT_TOO_LARGE',
+      `user event of ${bytes} bytes exceeds the limit of ${limit} bytes ${where}${hint}`,
+    )
     this.bytes = bytes
     this.limit = limit
     this.where = where
+  }
+}
+
+/** Too many calls of `userEvent()` wait for room. The event was not sent. */
+export class EventQueueFull extends FolkmootError {
+  /** The calls that wait, and the bytes of their names and payloads. */
+  readonly calls: number
+  readonly bytes: number
+
+  constructor(calls: number, bytes: number) {
+    super(
+      'ERR_EVENT_QUEUE_FULL',
+      `${calls} user events with ${bytes} bytes wait to be sent: await userEvent()`,
+    )
+    this.calls = calls
+    this.bytes = bytes
   }
 }
 
@@ -206,8 +228,12 @@ export class QueryTooLarge extends FolkmootError {
   readonly bytes: number
   readonly limit: number
 
-  constructor(bytes: number, limit: number) {
-    super('ERR_QUERY_TOO_LARGE', `query of ${bytes} bytes when encoded exceeds the limit of ${limit} bytes`)
+  constructor(bytes: number, limit: number, where: SizeLimit = 'after encoding') {
+    const hint = where === 'in a packet' ? ` ${where}${PACKET_HINT}` : ''
+    super(
+      'ERR_QUERY_TOO_LARGE',
+      `query of ${bytes} bytes when encoded exceeds the limit of ${limit} bytes${hint}`,
+    )
     this.bytes = bytes
     this.limit = limit
   }
@@ -224,7 +250,10 @@ export class PacketTooLarge extends FolkmootError {
   readonly limit: number
 
   constructor(bytes: number, limit: number) {
-    super('ERR_PACKET_TOO_LARGE', `message of ${bytes} bytes exceeds the ${limit} bytes that a packet holds`)
+    super(
+      'ERR_PACKET_TOO_LARGE',
+      `message of ${bytes} bytes exceeds the ${limit} bytes that a packet holds${PACKET_HINT}`,
+    )
     this.bytes = bytes
     this.limit = limit
   }

@@ -156,7 +156,7 @@ export class MessageRouter {
       case SERF.eventQuestion:
       case SERF.eventAnswer:
       case SERF.newestEvents:
-        this.#handlers.events.repair.receive(bytes, start, end)
+        this.#handlers.events.applyRepair(bytes, start, end)
         return
       default:
         counters.add('drop.serf-type')

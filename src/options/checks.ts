@@ -83,7 +83,9 @@ export function payloadOf(
 ): Uint8Array | null {
   if (typeof name !== 'string') throw new InvalidArgument(`${call}: the name must be a string`)
   const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : (payload ?? null)
-  if (bytes === null || bytes instanceof Uint8Array) return bytes
+  if (bytes === null) return null
+  // A copy: posting a view would clone its whole buffer, and the caller may reuse it meanwhile.
+  if (bytes instanceof Uint8Array) return typeof payload === 'string' ? bytes : new Uint8Array(bytes)
   throw new InvalidArgument(`${call}: the payload must be a string or a Uint8Array`)
 }
 

@@ -3,22 +3,25 @@
  * it continues the member itself, it goes on after them, and has those that the others may lack.
  */
 import { type EventPosition, HeardEvents } from '../actors/event-position.ts'
-import { EVENT, EventReader } from '../actors/event-records.ts'
 import type { EventDelivery } from '../actors/mail.ts'
 import { RecentEvents } from '../dispatch/delivery/recent-events.ts'
 
 export class ReceivedEvents {
   readonly #heard: HeardEvents
   readonly #recent: RecentEvents
+  readonly #clock: { readonly now: number }
+  readonly #attachedAt: number
 
   /** `first`: earlier events, by their Lamport times, are from before this process came. */
   constructor(first: number, clock: { readonly now: number }) {
     this.#heard = new HeardEvents({ first, next: first, series: [] })
     this.#recent = new RecentEvents(clock)
+    this.#clock = clock
+    this.#attachedAt = clock.now
   }
 
   get position(): EventPosition {
-    return this.#heard.position
+    return { ...this.#heard.position, ageMs: this.#clock.now - this.#attachedAt }
   }
 
   /** The last events, as packed records. */
@@ -26,14 +29,7 @@ export class ReceivedEvents {
     return this.#recent.records()
   }
 
-  add({ buffers, runs }: EventDelivery): void {
-    for (let run = 0; run < runs.length; run += 3) {
-      const reader = new EventReader(buffers[runs[run]], runs[run + 1])
-      for (let left = runs[run + 2]; left > 0; left--, reader.next()) {
-        if (reader.kind !== EVENT.userEvent) continue
-        this.#heard.add(reader)
-        this.#recent.add(reader)
-      }
-    }
+  add(delivery: EventDelivery): void {
+    this.#heard.addAll(delivery, (event) => this.#recent.add(event))
   }
 }

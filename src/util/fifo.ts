@@ -16,6 +16,11 @@ export class Fifo<Item> {
     return this.#items[this.#start]
   }
 
+  /** The item at a position below `length`, counted from the oldest. */
+  at(index: number): Item {
+    return this.#items[this.#start + index]
+  }
+
   push(item: Item): void {
     this.#items.push(item)
   }

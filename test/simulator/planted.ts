@@ -94,7 +94,7 @@ export const BUGS: Readonly<Record<string, Plan>> = {
   },
   'events from before a join are delivered': {
     module: 'gossip/serf/event-buffer.js',
-    changes: [['lamportTime < this.minTime || ', '']],
+    changes: [["by === 'content' && lamportTime < this.minTime", 'length < 0']],
   },
   'a key is installed and not stored': {
     module: 'dispatch/files/keyring.js',
@@ -114,18 +114,18 @@ export const BUGS: Readonly<Record<string, Plan>> = {
     ],
   },
   'a member skips a number': {
-    module: 'gossip/serf/user-events.js',
+    module: 'gossip/serf/event-sender.js',
     changes: [
       [
-        'outbox.reply(id, { lamportTime }, 0);',
-        'outbox.reply(id, { lamportTime }, 0); this.order.own.next += 1;',
+        'outbox.reply(call.id, { lamportTime }, 0);',
+        'outbox.reply(call.id, { lamportTime }, 0); this.#order.own.next += 1;',
       ],
     ],
     isBurst: true,
   },
   'missing events are not asked for': {
     module: 'gossip/serf/event-repair.js',
-    changes: [['this.#ask(series, numbers);', ';']],
+    changes: [['this.#routes.send(peer, question, isRelayed);', ';']],
     isBurst: true,
   },
   'a queue without a bound': {

@@ -26,6 +26,7 @@ import type { GossipEnvironment } from '../environment.ts'
 import type { Outbox } from '../outbox.ts'
 import type { Findings, OldEvents, Overload } from '../push-pull/exchange.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
+import type { OldEventLimit } from '../serf/old-events.ts'
 import { DnsLookups } from './dns-lookups.ts'
 import { ABSENT, type PeerEntry } from './own-entry.ts'
 
@@ -143,7 +144,7 @@ const MOST_PINGED = 256
 export class SeedDialer {
   readonly #context: DialerContext
   readonly #pushPull: Pick<PushPull, 'start' | 'startWith' | 'cancel'>
-  readonly #events: { isJoinIgnoringOld: boolean }
+  readonly #events: Pick<OldEventLimit, 'setJoinIgnoringOld'>
   readonly #lookups: DnsLookups
   readonly #families: 'IPv4' | 'IPv6' | 'both'
   readonly #joins = new Set<Join>()
@@ -158,7 +159,7 @@ export class SeedDialer {
     context: DialerContext,
     environment: Pick<GossipEnvironment, 'resolve'>,
     pushPull: Pick<PushPull, 'start' | 'startWith' | 'cancel'>,
-    events: { isJoinIgnoringOld: boolean },
+    events: Pick<OldEventLimit, 'setJoinIgnoringOld'>,
   ) {
     const { bindIp } = context.settings
     this.#context = context
@@ -267,10 +268,11 @@ export class SeedDialer {
    * states may bring new events, while a silent seed is still waited for.
    */
   #updateEvents(): void {
-    this.#events.isJoinIgnoringOld = false
-    for (const { request, firstContactAt } of this.#joins)
-      if (request.oldEvents === 'ignore' && firstContactAt === Number.POSITIVE_INFINITY)
-        this.#events.isJoinIgnoringOld = true
+    const isIgnoring = [...this.#joins].some(
+      ({ request, firstContactAt }) =>
+        request.oldEvents === 'ignore' && firstContactAt === Number.POSITIVE_INFINITY,
+    )
+    this.#events.setJoinIgnoringOld(isIgnoring)
   }
 
   #nextAt(join: Join): number {

@@ -28,7 +28,7 @@ import type { Membership } from '../membership/membership.ts'
 import { type Forward, NODE_STATE } from '../membership/protocol-rules.ts'
 import { VersionRange } from '../membership/protocol-versions.ts'
 import type { MemberStatuses } from '../serf/member-status.ts'
-import type { UserEvents } from '../serf/user-events.ts'
+import type { PeerEvents, UserEvents } from '../serf/user-events.ts'
 import type { Findings, OldEvents, Reason } from './exchange.ts'
 import { Newcomers } from './newcomers.ts'
 import type { RemoteState } from './tcp-streams.ts'
@@ -50,6 +50,15 @@ const SLICE = 2048
 const LARGE_CLUSTER = 512
 const VERSION_BYTES = 6
 const NOTHING = new Uint8Array(0)
+const LISTING = {
+  current: 'alive',
+  older: 'alive',
+  gone: 'gone',
+  elsewhere: 'gone',
+  absent: 'absent',
+} as const
+
+type EventOrigin = Pick<PeerEvents, 'oldEvents' | 'isResponse' | 'isOfCluster' | 'listing'>
 
 export class StateMerger {
   readonly #context: GossipContext
@@ -60,8 +69,6 @@ export class StateMerger {
   readonly #newcomers: Newcomers
   readonly #claim = new Claim()
   readonly #reader = new Reader()
-  /** Whether Serf's part of a state was merged before. */
-  #hasMerged = false
 
   constructor(
     context: GossipContext,
@@ -97,7 +104,12 @@ export class StateMerger {
     const newcomer = isNewcomer ? rowOfPeer(this.#context, claim) : -1
     // The claim would keep megabytes in memory until the next message.
     claim.reset(NOTHING)
-    yield* this.#mergeUserState(state, reader.at, oldEvents)
+    yield* this.#mergeUserState(state, reader.at, {
+      oldEvents,
+      isResponse: source === '',
+      isOfCluster: claims.length > 1,
+      listing: LISTING[peerEntry.state],
+    })
     while (this.#context.outbox.releaseJoins(SLICE)) yield
     this.#reader.release()
     return { error: '', peerEntry, newcomer }
@@ -237,7 +249,7 @@ export class StateMerger {
   }
 
   /** Merges Serf's part. If it is malformed, it is counted, and the members stay merged. */
-  *#mergeUserState(state: RemoteState, at: number, oldEvents: OldEvents): Generator<void, void> {
+  *#mergeUserState(state: RemoteState, at: number, origin: EventOrigin): Generator<void, void> {
     if (state.userStateLength === 0) return
     const { counters } = this.#context
     const index = indexUserState(state, at)
@@ -246,32 +258,15 @@ export class StateMerger {
       return
     }
     try {
-      const areDelivered = this.#areOldEventsDelivered(oldEvents, index)
       this.#mergeClocks(index)
       yield* this.#mergeIntents(state.bytes, index)
       // Join events come before user events.
       while (this.#context.outbox.releaseJoins(SLICE)) yield
-      this.#mergeEvents(state.bytes, index, areDelivered)
+      this.#mergeEvents(state.bytes, index, origin)
     } catch (error) {
       if (!(error instanceof Malformed)) throw error
       counters.add('drop.push-pull-state')
     }
-  }
-
-  /**
-   * A peer may push its state before the application has called `join()` and said whether it wants
-   * old events. These events are held back, and delivered after a join that wants them.
-   */
-  #areOldEventsDelivered(oldEvents: OldEvents, { eventTime }: StateIndex): boolean {
-    const isFirst = !this.#hasMerged
-    const { order } = this.#events
-    if (isFirst && order.since === 0 && this.#context.lamport.events.admits(eventTime))
-      order.since = Math.max(1, eventTime)
-    this.#hasMerged = true
-    if (oldEvents === 'ignore' || this.#events.isJoinIgnoringOld) return false
-    if (oldEvents === 'deliver') this.#events.releaseOld()
-    else if (isFirst && this.#context.lamport.events.admits(eventTime)) this.#events.holdBefore(eventTime)
-    return true
   }
 
   #mergeClocks(index: StateIndex): void {
@@ -315,20 +310,15 @@ export class StateMerger {
    * Merges user events by their Lamport times, so that the application gets them in the order in
    * which they were sent.
    */
-  #mergeEvents(bytes: Uint8Array, index: StateIndex, areOldDelivered: boolean): void {
-    if (!areOldDelivered) {
-      // Without a valid time of the peer's clock, old events cannot be told from new
-      // ones: none is taken.
-      if (!this.#context.lamport.events.admits(index.eventTime)) return
-      this.#events.ignoreBefore(index.eventTime)
-    }
+  #mergeEvents(bytes: Uint8Array, index: StateIndex, origin: EventOrigin): void {
     const found: SlotEvent[] = []
     const reader = this.#reader.reset(bytes, Math.max(0, index.eventsAt))
     for (let i = 0; i < index.eventsCount; i++) {
       eachSlotEvent(reader, (event) => found.push(event))
     }
     found.sort((a, b) => a.lamportTime - b.lamportTime)
-    for (const event of found) this.#events.applyFromState(event)
+    const { eventTime, from, streams } = index
+    this.#events.merge({ ...origin, eventTime, from, streams, events: found })
   }
 }
 

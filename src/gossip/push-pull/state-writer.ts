@@ -1,6 +1,6 @@
 /**
  * Writes the state of this node for a push/pull: all members, then Serf's part with Lamport times,
- * members that left, and recent user events. See `memberlist.sendLocalState` and
+ * members that left, recent user events, and the sequence numbers of their senders. See `memberlist.sendLocalState` and
  * `delegate.LocalState` of Serf.
  *
  * A state that peers would refuse for its length is sent in parts, a different one each time.
@@ -9,6 +9,7 @@
 import { STATUS } from '../../actors/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
 import { writePlacedNode, writePushPullHeader } from '../../wire/messages/claim.ts'
+import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-series.ts'
 import { type EventSlot, writePushPullState } from '../../wire/messages/push-pull-state.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
@@ -58,7 +59,8 @@ export class StateWriter {
     const { members, counters } = this.#context
     const isKnown = reason === 'sync' ? this.#environment.rowsKnownTo?.(ip) : undefined
     const body = new Writer(this.#lastLength + SPARE)
-    const room = this.size.roomBeside(this.#events.seen.stateBytes)
+    const streams = this.#events.starts.summarize(reason)
+    const room = this.size.roomBeside(this.#events.seen.stateBytes + maxBytesOf(streams))
     const inSerf: number[] = []
     const { rowCount } = members
     const first = this.#nextPart % Math.max(1, rowCount)
@@ -90,7 +92,7 @@ export class StateWriter {
       timeBytes += TIME_BYTES + (place.meta - place.name) * names
     }
     const nodesLength = body.length
-    this.#writeUserState(body, inSerf)
+    this.#writeUserState(body, inSerf, streams)
     this.#lastLength = body.length
     const head = new Writer()
     const userStateLength = body.length - nodesLength
@@ -120,8 +122,8 @@ export class StateWriter {
   }
 
   /** Writes Serf's part. `rows` are the members of this state that Serf knows. */
-  #writeUserState(writer: Writer, rows: readonly number[]): void {
-    const { members, lamport } = this.#context
+  #writeUserState(writer: Writer, rows: readonly number[], streams: StreamSummary[]): void {
+    const { members, lamport, self } = this.#context
     // Members may have been removed between two slices.
     const known = rows.filter((row) => members.isUsed(row) && members.status[row] !== STATUS.none)
     const left = known.filter((row) => members.status[row] === STATUS.left).map((row) => members.name(row))
@@ -130,6 +132,7 @@ export class StateWriter {
       eventTime: lamport.events.time,
       queryTime: lamport.queries.time,
       left,
+      ...(streams.length > 0 && { senders: { from: members.name(self.row), streams } }),
       statuses: {
         count: known.length,
         each: (visit) => {

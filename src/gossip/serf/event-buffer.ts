@@ -73,7 +73,7 @@ export class SeenEvents {
   /**
    * Whether an event is to be delivered. `clock` is the event clock after it has witnessed
    * `lamportTime`. For Serf, events of one time with the same name and payload are one event. Their
-   * numbers tell them apart.
+   * numbers tell them apart, and decide instead of `minTime` whether they are old.
    */
   novelty(
     lamportTime: number,
@@ -82,7 +82,8 @@ export class SeenEvents {
     by: 'content' | 'number' = 'content',
   ): Novelty {
     const { length } = this
-    if (lamportTime < this.minTime || lamportTime < this.#droppedBefore) return 'old'
+    if (by === 'content' && lamportTime < this.minTime) return 'old'
+    if (lamportTime < this.#droppedBefore) return 'old'
     if (clock > length && lamportTime < clock - length) return 'old'
     const slot = this.#slots[lamportTime % length]
     if (slot === undefined || slot.lamportTime !== lamportTime) return 'new'

@@ -126,7 +126,8 @@ export class Queries {
     // The limit is for Serf's message, without memberlist's type byte.
     const { querySizeLimit } = settings
     if (bytes.length - 1 > querySizeLimit) return new QueryTooLarge(bytes.length - 1, querySizeLimit)
-    if (!broadcasts.fits(bytes.length)) return new QueryTooLarge(bytes.length, broadcasts.longest)
+    if (!broadcasts.fits(bytes.length))
+      return new QueryTooLarge(bytes.length, broadcasts.longest, 'in a packet')
     this.#addOpen(lamportTime, { id, endsAt: clock.now + timeout, message: bytes.slice() })
     broadcasts.noteOwnNews()
     this.apply(bytes, 0, bytes.length)

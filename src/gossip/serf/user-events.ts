@@ -1,222 +1,269 @@
 /**
- * User events: sent, received, and merged from a peer's state. Each is delivered at most once, and
- * passed on in its original bytes. See `Serf.UserEvent` and `Serf.handleUserEvent`.
+ * User events: received, and merged from a peer's state. Each is delivered at most once, and passed
+ * on in its original bytes. See `Serf.handleUserEvent`.
  *
- *     from a Folkmoot member    has a number. `event-order.ts` delivers it in its order
- *                               `event-repair.ts` asks for what is missing
- *     from a Serf agent         delivered at once
+ *     from a Folkmoot member    has a sequence number. `event-order.ts` delivers it in order, and
+ *                               `event-repair.ts` requests what is missing
+ *     from a Serf agent, or     delivered immediately, unless its Lamport time is too old
+ *     from before the join
  *
  * This code runs more often than any other. A new event costs one copy, which the queue and the
  * buffer share, and one record for the application. A known event costs one lookup.
  */
 
-import type { TimedPart } from '../../actors/actor.ts'
-import type { GossipCommand } from '../../actors/commands.ts'
-import type { EventPosition } from '../../actors/event-position.ts'
-import { EventTooLarge, type SizeLimit } from '../../errors/errors.ts'
+import { firstWake, type TimedPart } from '../../actors/actor.ts'
+import type { RestoredState } from '../../actors/commands.ts'
+import type { EventSource } from '../../actors/event-records.ts'
 import { ByteArena } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
-import { MESSAGE } from '../../wire/message-types.ts'
-import type { SlotEvent } from '../../wire/messages/push-pull-state.ts'
+import { MESSAGE, SERF } from '../../wire/message-types.ts'
 import {
-  type Origin,
-  readUserEvent,
-  UserEventCursor,
-  writeUserEvent,
-} from '../../wire/messages/user-events.ts'
+  readEventAnswer,
+  readEventQuestion,
+  readNewestEvents,
+  type StreamSummary,
+} from '../../wire/messages/event-series.ts'
+import type { SlotEvent } from '../../wire/messages/push-pull-state.ts'
+import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messages/user-events.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
+import type { OldEvents } from '../push-pull/exchange.ts'
 import { type SeenEvent, SeenEvents } from './event-buffer.ts'
 import { EventCopies } from './event-copies.ts'
 import { EventOrder } from './event-order.ts'
 import { EventRepair } from './event-repair.ts'
-import type { EventSeries, NumberedEvent } from './event-series.ts'
+import { EventResponder } from './event-responder.ts'
+import { EventSender, MAX_EVENT_BYTES } from './event-sender.ts'
+import type { Arrival, EventSeries, NumberedEvent } from './event-series.ts'
+import { KeptEvents } from './kept-events.ts'
+import { NewestNumbers } from './newest-numbers.ts'
+import { OldEventLimit } from './old-events.ts'
+import { RepairRoutes } from './repair-routes.ts'
+import { type StateOrigin, StreamStarts } from './stream-starts.ts'
 
-/** How an event came: by itself, after a question, or with the state of a peer. */
-type Way = 'message' | 'answer' | 'state'
+/** How often to check whether dispatch has room again. */
+const REPORT_INTERVAL_MS = 100
 
-type EventCommand = GossipCommand & { type: 'user-event' }
-
-/**
- * Largest event that any configuration allows (`UserEventSizeLimit` of Serf). Serf checks only
- * events that it sends itself. A longer one can arrive on a stream and would stay in the buffer of
- * every member, which makes their states too long.
- */
-const LARGEST_EVENT = 9216
-/** Milliseconds between two looks whether dispatch has room again. */
-const REPORT_AFTER = 100
+/** What the state of a peer says about user events. */
+export interface PeerEvents extends StateOrigin {
+  readonly oldEvents: OldEvents
+  /** The peer's event clock. */
+  readonly eventTime: number
+  /** The peer's name, if it lists streams. */
+  readonly from: Uint8Array
+  readonly streams: readonly StreamSummary[]
+  /** In the order of their Lamport times. */
+  readonly events: readonly SlotEvent[]
+}
 
 export class UserEvents implements TimedPart {
   readonly seen: SeenEvents
+  readonly old: OldEventLimit
   readonly order: EventOrder
-  readonly repair: EventRepair
+  readonly starts: StreamStarts
+  readonly sender: EventSender
+  readonly #repair: EventRepair
+  readonly #responder: EventResponder
+  readonly #routes: RepairRoutes
+  readonly #newest: NewestNumbers
+  readonly #timed: readonly TimedPart[]
+  readonly #kept = new KeptEvents()
   readonly #copies = new EventCopies()
   /**
    * Numbers of events that dispatch was too far behind to take. They are reported when it has room
    * again.
    */
   readonly #dropped = new Map<EventSeries, number>()
-  /**
-   * Whether a join that ignores old events is under way and has reached no member yet. Until then
-   * no old events are accepted from any peer.
-   */
-  isJoinIgnoringOld = false
   readonly #context: GossipContext
-  readonly #sizeLimit: number
   readonly #cursor = new UserEventCursor()
   readonly #writer = new Writer()
   readonly #slab = new ByteArena()
   readonly #names: CappedNames
-  /** Whether old events are held back only until the application asks for them. */
-  #isHeld = false
-  /**
-   * The least Lamport time when this member was continued after a crash; -1 if it was not. Which
-   * events with numbers were delivered before it is known one by one.
-   */
-  #resumedAt = -1
+  /** Whether the state that is being merged belongs to a join that wants old events. */
+  #isReplaying = false
 
   constructor(context: GossipContext) {
     const { settings, counters } = context
+    const order = new EventOrder(context, {
+      deliver: (event) => this.#deliver(event),
+      lose: (series, count) => this.#lose(series, count),
+    })
+    const routes = new RepairRoutes(context)
+    const sender = new EventSender(context, order, (message) => this.apply(message, 0, message.length))
     this.#context = context
-    this.#sizeLimit = Math.min(settings.userEventSizeLimit, LARGEST_EVENT)
     this.#names = new CappedNames(counters, 'serf.events.name')
     this.seen = new SeenEvents(settings.eventBuffer)
-    this.order = new EventOrder(
-      context,
-      (event) => this.#deliver(event),
-      (series, count) => this.#lose(series, count),
+    this.old = new OldEventLimit(context, this.seen)
+    this.order = order
+    this.starts = new StreamStarts(context, order)
+    this.sender = sender
+    this.#routes = routes
+    this.#newest = new NewestNumbers(context, order)
+    this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
+      sender.onRequest(first),
     )
-    this.repair = new EventRepair(
-      context,
-      this.order,
-      (message) => this.apply(message, 0, message.length, 'answer'),
-      () => this.#firstToCount,
-    )
+    this.#repair = new EventRepair(context, order, this.starts, routes, {
+      take: (message) => this.apply(message, 0, message.length, 'answer'),
+      joinTime: () => this.old.joinTime,
+    })
+    this.#timed = [this.#repair, this.#newest, sender]
+  }
+
+  /** The process starts, possibly from a snapshot or after a crash. */
+  begin(restored: RestoredState | undefined): void {
+    const { eventTime = 0, crash } = restored ?? {}
+    const position = crash && {
+      next: 0,
+      series: [],
+      ...crash.position,
+      first: crash.position?.first || eventTime + 1,
+    }
+    this.old.begin(eventTime, position)
+    this.starts.begin(position)
+    // Other members may not know how far the stream of the previous process went.
+    if (position !== undefined) this.#newest.onEvent()
   }
 
   get wakeAt(): number {
-    const reportAt =
-      this.#dropped.size === 0 ? Number.POSITIVE_INFINITY : this.#context.clock.now + REPORT_AFTER
-    return Math.min(this.repair.wakeAt, this.#copies.wakeAt, reportAt)
+    const { now } = this.#context.clock
+    if (this.order.started.size > 0) return now
+    const reportAt = this.#dropped.size === 0 ? Number.POSITIVE_INFINITY : now + REPORT_INTERVAL_MS
+    return Math.min(firstWake(this.#timed), this.#copies.wakeAt, reportAt)
   }
 
   wake(): void {
     const { clock, outbox, counters } = this.#context
+    this.#applyParked()
     for (let copy = this.#copies.take(clock.now); copy !== undefined; copy = this.#copies.take(clock.now))
       if (!outbox.userEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
     if (this.#dropped.size > 0 && outbox.hasRoom) this.#reportDropped()
-    this.repair.wake()
-  }
-
-  /** Sends an event of the application. The reply has its Lamport time. */
-  send(id: number, { name, payload, coalesce }: EventCommand): void {
-    const { lamport, broadcasts, outbox } = this.#context
-    const nameBytes = new TextEncoder().encode(name)
-    const raw = nameBytes.length + (payload?.length ?? 0)
-    if (raw > this.#sizeLimit) return this.#refuse(id, raw, this.#sizeLimit, 'before encoding')
-    const lamportTime = lamport.events.time
-    const event = { lamportTime, name: nameBytes, payload, coalesce }
-    const { length } = this.#write(event)
-    // The limit is for Serf's message, without memberlist's type byte.
-    if (length - 1 > this.#sizeLimit) return this.#refuse(id, length - 1, this.#sizeLimit, 'after encoding')
-    if (!broadcasts.fits(length)) return this.#refuse(id, length, broadcasts.longest, 'in a packet')
-    const { source, processNumber, next } = this.order.own
-    const numbered = this.#write(event, { source, processNumber, number: next })
-    // An event that fills a packet alone goes without its number, as those of Serf agents.
-    const bytes =
-      broadcasts.fits(numbered.length) && numbered.length <= LARGEST_EVENT ? numbered : this.#write(event)
-    lamport.events.increment()
-    broadcasts.noteOwnNews()
-    this.apply(bytes, 0, bytes.length)
-    outbox.reply(id, { lamportTime }, 0)
-  }
-
-  #write(event: Parameters<typeof writeUserEvent>[1], origin?: Origin): Uint8Array {
-    this.#writer.reset().byte(MESSAGE.user)
-    writeUserEvent(this.#writer, event, origin)
-    return this.#writer.view()
-  }
-
-  #refuse(id: number, bytes: number, limit: number, where: SizeLimit): void {
-    this.#context.outbox.replyError(id, new EventTooLarge(bytes, limit, where))
+    for (const part of this.#timed) part.wake()
   }
 
   /** A message with an event: memberlist's type byte, Serf's type byte, body. */
-  apply(bytes: Uint8Array, start: number, end: number, way: Way = 'message'): void {
-    const { broadcasts, counters, outbox } = this.#context
+  apply(bytes: Uint8Array, start: number, end: number, arrival: Arrival = 'message'): void {
+    const { lamport, counters } = this.#context
     const cursor = this.#cursor
     if (this.#isTooLong(end - start - 1)) return
-    if (!readUserEvent(cursor, bytes, start + 2, end)) {
-      counters.add('drop.user-event')
-      return
+    if (!readUserEvent(cursor, bytes, start + 2, end)) return counters.add('drop.user-event')
+    if (!lamport.events.admits(cursor.lamportTime)) return counters.add('drop.lamport-time')
+    lamport.events.witness(cursor.lamportTime)
+    if (cursor.number > 0) this.#applyNumbered(start, end, arrival)
+    else this.#applyAsSerf(start, end, arrival)
+  }
+
+  /** A message of repair: memberlist's type byte at `start`, then Serf's. */
+  applyRepair(bytes: Uint8Array, start: number, end: number): void {
+    const type = bytes[start + 1]
+    if (type === SERF.eventQuestion) {
+      const question = readEventQuestion(bytes, start + 2, end)
+      if (question !== undefined) {
+        this.#routes.addPeer(question.from)
+        return this.#responder.respond(question)
+      }
+    } else if (type === SERF.eventAnswer) {
+      const answer = readEventAnswer(bytes, start + 2, end)
+      if (answer !== undefined) return this.#repair.onAnswer(answer)
+    } else {
+      const newest = readNewestEvents(bytes, start + 2, end)
+      if (newest !== undefined) return this.#repair.onNewest(newest)
     }
-    if (cursor.number > 0 && this.#counts(cursor)) return this.#applyNumbered(start, end, way)
-    if (!this.#isNew(cursor)) return
+    this.#context.counters.add('drop.event-repair')
+  }
+
+  /** Merges the streams and events of a peer's state. The events are delivered, but not broadcast. */
+  merge(state: PeerEvents): void {
+    const { old, starts } = this
+    // A snapshot's process may have delivered events just before it exited.
+    const listing = old.hasSnapshot && state.listing === 'alive' ? 'gone' : state.listing
+    const isEntry = starts.onState({ ...state, listing })
+    const areOld = isEntry || (old.isJoiningAgain && state.isResponse && listing === 'absent')
+    const areEventsUsable = old.onState(state.oldEvents, state.eventTime)
+    if (state.streams.length > 0) {
+      const peer = this.#routes.addPeer(state.from)
+      for (const stream of state.streams) starts.merge(stream, peer, areOld)
+    }
+    this.#isReplaying = state.oldEvents === 'deliver'
+    if (areEventsUsable) for (const event of state.events) this.#applyFromState(event)
+    this.#isReplaying = false
+  }
+
+  /** Applies Serf's rules to the event in the cursor. Returns it if it was new. */
+  #applyAsSerf(start: number, end: number, arrival: Arrival): SeenEvent | undefined {
+    const { broadcasts, counters, outbox } = this.#context
+    const cursor = this.#cursor
+    if (!this.#isNew(cursor)) return undefined
     const event = this.#copyOf(cursor, start, end)
-    const { lamportTime, coalesce } = cursor
+    const { lamportTime } = cursor
     this.seen.add(lamportTime, event)
-    if (way === 'message') broadcasts.add('events', event.bytes)
-    const source = way === 'state' ? 'replayed' : coalesce ? 'coalesce' : 'single'
-    if (!outbox.userEvent(cursor, lamportTime, source)) counters.add('drop.event-dispatch')
+    if (arrival === 'message') broadcasts.add('events', event.bytes)
+    if (!outbox.userEvent(cursor, lamportTime, sourceOf(cursor, arrival))) counters.add('drop.event-dispatch')
+    return event
+  }
+
+  /** The event in the cursor has a sender and a sequence number. */
+  #applyNumbered(start: number, end: number, arrival: Arrival): void {
+    const { order, starts } = this
+    const { bytes, sourceStart, sourceEnd, processNumber, number, lamportTime } = this.#cursor
+    let series = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (series === undefined || series.first === 0) {
+      const looksNew = lamportTime >= this.old.joinTime
+      if (series === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
+        return this.#applyUnlisted(start, end, arrival)
+      series ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
+      if (arrival !== 'message' || !starts.beginsWith(number, looksNew))
+        return this.#park(series, start, end, arrival)
+      order.begin(series, number)
+    }
+    if (number >= series.first) return this.#applyInOrder(series, start, end, arrival)
+    // An old event does not follow newer ones of its sender, unless the application asks for it.
+    if (series.next === series.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
   }
 
   /**
-   * Whether an event with a number was sent since this member came. Else the rules of Serf hold for
-   * it, and the next one is the first that counts.
+   * An event that looks old, of a stream that no state has listed. If it turns out to count, it is
+   * requested, and must not be delivered again.
    */
-  #counts({ bytes, sourceStart, sourceEnd, processNumber, number, lamportTime }: UserEventCursor): boolean {
-    const { since } = this.order
-    if (since > 0 && lamportTime >= since && lamportTime >= this.#minTime) return true
-    const series = this.order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
-    if (this.order.isOwn(series)) return true
-    this.order.pass(series, number)
-    // Its place in the order must be filled, though it is not delivered.
-    return series.lamportTime > 0 && series.lacks(number)
+  #applyUnlisted(start: number, end: number, arrival: Arrival): void {
+    const event = this.#applyAsSerf(start, end, arrival)
+    if (event !== undefined)
+      this.#copies.add(event, this.#cursor.lamportTime, this.#context.clock.now, 'delivered')
   }
 
-  /** Events before this Lamport time are old. */
-  get #firstToCount(): number {
-    const { time } = this.#context.lamport.events
-    return Math.max(1, this.order.since, this.#minTime, time - this.seen.length)
+  #park(series: EventSeries, start: number, end: number, arrival: Arrival): void {
+    const { bytes, number, lamportTime } = this.#cursor
+    if (series.parked.has(number)) return
+    if (!this.order.hasRoom(series, number)) return this.#context.counters.add('drop.event-order')
+    this.order.park(series, number, { message: this.#slab.keep(bytes, start, end), lamportTime, arrival })
   }
 
-  /** Events with numbers are refused before this Lamport time. */
-  get #minTime(): number {
-    const { minTime } = this.seen
-    return minTime === this.#resumedAt ? this.order.since : minTime
+  #applyParked(): void {
+    for (const series of this.order.started)
+      for (const { message, arrival } of this.order.unpark(series))
+        this.apply(message, 0, message.length, arrival)
   }
 
-  /** The event in the cursor has a sender and a number, which say whether it is new. */
-  #applyNumbered(start: number, end: number, way: Way): void {
+  #applyInOrder(series: EventSeries, start: number, end: number, arrival: Arrival): void {
     const { broadcasts, counters, lamport } = this.#context
     const cursor = this.#cursor
-    const { bytes, sourceStart, sourceEnd, processNumber, number, lamportTime, coalesce } = cursor
-    const clock = lamport.events
-    if (!clock.admits(lamportTime)) return counters.add('drop.lamport-time')
-    clock.witness(lamportTime)
-    const series = this.order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
+    const { number, lamportTime } = cursor
     if (!series.lacks(number)) return
     if (!this.order.hasRoom(series, number)) return counters.add('drop.event-order')
-    // An old event can have come with the state of an agent, which has no numbers.
-    const by = lamportTime < this.order.since ? 'content' : 'number'
-    const novelty = this.seen.novelty(lamportTime, clock.time, cursor, by)
+    const novelty = this.seen.novelty(lamportTime, lamport.events.time, cursor, 'number')
     const event = this.#copyOf(cursor, start, end)
     const copy = this.#copies.claim(event, lamportTime)
-    const isKnown = novelty === 'seen' || copy === 'delivered' || lamportTime < this.#minTime
-    if (!isKnown && copy === undefined) {
-      counters.add('serf.events')
-      this.#names.count(bytes, cursor.nameStart, cursor.nameEnd)
-    }
+    const isKnown = novelty === 'seen' || copy === 'delivered'
+    if (!isKnown && copy === undefined) this.#count(cursor)
     if (novelty === 'new') {
       this.seen.add(lamportTime, event)
-      if (way === 'message') broadcasts.add('events', event.bytes)
+      if (arrival === 'message') broadcasts.add('events', event.bytes)
     }
-    const source = isKnown ? 'known' : way === 'state' ? 'replayed' : coalesce ? 'coalesce' : 'single'
-    // Else the sender is asked at once whether this is the first event for this member. Other
-    // members can have sent events of the same Lamport times, so these do not tell it.
-    if (series.next === 0 && (number === 1 || lamportTime <= this.#firstToCount)) series.begin(number)
-    this.order.take({ series, number, event, lamportTime, source })
-    this.repair.onEvent()
+    const source = isKnown ? 'known' : sourceOf(cursor, arrival)
+    const numbered: NumberedEvent = { series, number, event, lamportTime, source }
+    const kept = this.order.isOwn(series) ? this.#kept.own : this.#kept.others
+    kept.add(numbered)
+    this.order.take(numbered)
+    this.#newest.onEvent()
   }
 
   #deliver({ series, event, lamportTime, source }: NumberedEvent): void {
@@ -240,103 +287,58 @@ export class UserEvents implements TimedPart {
     this.#dropped.clear()
   }
 
-  /**
-   * An event from a peer's state. It is delivered, but not broadcast. Name and payload are in
-   * `event.bytes`.
-   */
-  applyFromState(event: SlotEvent): void {
-    const { counters, outbox, clock } = this.#context
+  /** Name and payload of the event are in `event.bytes`. */
+  #applyFromState(event: SlotEvent): void {
+    const { counters, outbox, clock, lamport } = this.#context
     const { lamportTime } = event
     if (event.number > 0) return this.#applyNumberedFromState(event)
     const cursor = this.#cursor
     const start = Math.min(event.nameStart, event.payloadStart)
     const end = Math.max(event.nameEnd, event.payloadEnd)
     if (this.#isTooLong(end - start)) return
+    if (!lamport.events.admits(lamportTime)) return counters.add('drop.lamport-time')
+    lamport.events.witness(lamportTime)
     Object.assign(cursor, event, { coalesce: false })
     if (!this.#isNew(cursor)) return
     const copy = this.#copyOf(cursor, start, end)
     this.seen.add(lamportTime, copy)
-    if (lamportTime >= this.order.since) {
-      // The event itself may still come, if it is of a sender of numbers.
-      const state = this.order.hasOthers ? 'waiting' : 'delivered'
-      this.#copies.add(copy, lamportTime, clock.now, state)
-      if (state === 'waiting') return
-    }
+    // An agent's state has no sequence numbers, so the event itself may still arrive.
+    const state = lamportTime >= this.old.joinTime && this.order.hasOthers ? 'waiting' : 'delivered'
+    this.#copies.add(copy, lamportTime, clock.now, state)
+    if (state === 'waiting') return
     if (!outbox.userEvent(cursor, lamportTime, 'replayed')) counters.add('drop.event-dispatch')
   }
 
   /** Most events of a state are known. The others become the message that they were. */
   #applyNumberedFromState(event: SlotEvent): void {
     const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, number } = event
-    const series = this.order.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (lamportTime >= this.order.since && series?.lacks(number) === false) return
-    const message = this.#write(
-      {
-        lamportTime,
-        name: bytes.subarray(event.nameStart, event.nameEnd),
-        payload: event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd),
-        coalesce: false,
-      },
-      { source: bytes.subarray(sourceStart, sourceEnd), processNumber, number },
-    )
-    this.apply(message, 0, message.length, 'state')
-  }
-
-  /** Refuses events before this Lamport time for good. */
-  ignoreBefore(lamportTime: number): void {
-    this.#isHeld = false
-    this.seen.minTime = Math.max(this.seen.minTime, lamportTime)
-  }
-
-  /** Goes on after these events. To be called after `ignoreBefore`. */
-  resume({ first, series }: Pick<EventPosition, 'first' | 'series'>): void {
-    this.order.since = Math.max(1, first)
-    this.#resumedAt = this.seen.minTime
-    for (const one of series) this.order.resume(one)
-  }
-
-  /**
-   * Refuses events before this Lamport time until `releaseOld`. An earlier bound stays as it is.
-   */
-  holdBefore(lamportTime: number): void {
-    if (this.seen.minTime > 0) return
-    this.seen.minTime = lamportTime
-    this.#isHeld = this.#context.settings.rejoin.firstEvents === 'deliver'
-  }
-
-  /** The application wants old events. */
-  releaseOld(): void {
-    if (this.#isHeld) this.seen.minTime = 0
-    this.#isHeld = false
-  }
-
-  /** Events before this Lamport time are refused for good; 0 for none. */
-  get ignoredBefore(): number {
-    return this.#isHeld ? 0 : this.seen.minTime
+    const series = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (series !== undefined && number >= series.first && !series.lacks(number)) return
+    const name = bytes.subarray(event.nameStart, event.nameEnd)
+    const payload = event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd)
+    const origin = { source: bytes.subarray(sourceStart, sourceEnd), processNumber, number }
+    this.#writer.reset().byte(MESSAGE.user)
+    writeUserEvent(this.#writer, { lamportTime, name, payload, coalesce: false }, origin)
+    this.apply(this.#writer.view(), 0, this.#writer.length, 'state')
   }
 
   #isTooLong(bytes: number): boolean {
-    if (bytes <= LARGEST_EVENT) return false
+    if (bytes <= MAX_EVENT_BYTES) return false
     this.#context.counters.add('drop.event-too-long')
     return true
   }
 
   #isNew(cursor: UserEventCursor): boolean {
     const { lamport, counters } = this.#context
-    const clock = lamport.events
-    if (!clock.admits(cursor.lamportTime)) {
-      counters.add('drop.lamport-time')
-      return false
-    }
-    clock.witness(cursor.lamportTime)
-    const novelty = this.seen.novelty(cursor.lamportTime, clock.time, cursor)
-    if (novelty === 'new') {
-      counters.add('serf.events')
-      this.#names.count(cursor.bytes, cursor.nameStart, cursor.nameEnd)
-      return true
-    }
-    if (novelty !== 'seen') counters.add(novelty === 'old' ? 'drop.event-old' : 'drop.event-ring-full')
-    return false
+    const novelty = this.seen.novelty(cursor.lamportTime, lamport.events.time, cursor)
+    if (novelty === 'new') this.#count(cursor)
+    else if (novelty !== 'seen') counters.add(novelty === 'old' ? 'drop.event-old' : 'drop.event-ring-full')
+    return novelty === 'new'
+  }
+
+  #count({ bytes, nameStart, nameEnd }: UserEventCursor): void {
+    this.#context.counters.add('serf.events')
+    this.#names.count(bytes, nameStart, nameEnd)
   }
 
   /** A copy of the message from `start` to `end`, with the positions of name and payload in it. */
@@ -354,4 +356,8 @@ export class UserEvents implements TimedPart {
       number: cursor.number,
     }
   }
+}
+
+function sourceOf({ coalesce }: UserEventCursor, arrival: Arrival): EventSource {
+  return arrival === 'state' ? 'replayed' : coalesce ? 'coalesce' : 'single'
 }

@@ -99,7 +99,9 @@ export class Checks {
     this.sometimes.add(`host: ${transition.kind}`)
     life?.host.check(transition)
     this.eventOrder.onTransition(node, transition)
-    if (transition.kind === 'user' && life !== undefined) this.#checkMinimum(life, transition)
+    // Sequence numbers decide for events that have a sender.
+    if (transition.kind === 'user' && transition.source === undefined && life !== undefined)
+      this.#checkMinimum(life, transition)
     const { member } = transition
     const holding = member && life?.table.of(member.name)
     if (member === undefined || holding === undefined) return

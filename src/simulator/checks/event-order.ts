@@ -68,10 +68,10 @@ export class EventOrderChecks {
   }
 
   #compare(node: SimulatedNode, source: string, { events, lost }: Heard, sentEvents: number): string {
-    const { order, seen } = node.inside?.gossip.events ?? {}
+    const { old } = node.inside?.gossip.events ?? {}
     // What was sent before this member came, or before a time that it ignores, comes by the rules
     // of Serf.
-    const since = Math.max(order?.since || Number.POSITIVE_INFINITY, seen?.minTime ?? 0)
+    const since = old?.joinTime ?? Number.POSITIVE_INFINITY
     const sent = this.#sent.get(source) ?? new Map<string, Sent>()
     const counted = events.flatMap((event) => {
       const one = sent.get(event)

@@ -6,13 +6,16 @@
 import { MESSAGE, SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
-import { keysOf, NEWEST, recordReader, SERF_MESSAGES } from './fields.ts'
+import { keysOf, NEWEST, recordReader, SERF_MESSAGES, STREAM } from './fields.ts'
 
 const U32 = 0xffff_ffff
 const EMPTY = new Uint8Array(0)
 const WRITER = new Writer()
 /** Most numbers in a question. */
 const MOST_NUMBERS = 1_024
+/** Streams that are read from a state. Further ones are skipped. */
+const MAX_STREAMS = 4_096
+const MAX_MARKS = 64
 const WRONG_NUMBERS = new Malformed('numbers that are no pairs, or too many')
 
 /** The events of one process of a member. */
@@ -21,6 +24,17 @@ export interface SeriesName {
   source: Uint8Array
   /** The number that the process has chosen. */
   processNumber: number
+}
+
+/** All events up to a sequence number were sent at least so long ago. */
+export interface AgedMark {
+  number: number
+  ageMs: number
+}
+
+/** What a push/pull says about a stream. The last mark has its newest number. */
+export interface StreamSummary extends SeriesName {
+  marks: AgedMark[]
 }
 
 export interface EventQuestion extends SeriesName {
@@ -35,6 +49,8 @@ export interface EventQuestion extends SeriesName {
   since: number
   /** Whether the answer must come by way of another member, as the question did. */
   isRelayed: boolean
+  /** The id of a probe, whose response has no events; 0 for a request. Version 0.3 ignores it. */
+  probe: number
 }
 
 export interface EventAnswer extends SeriesName {
@@ -44,6 +60,10 @@ export interface EventAnswer extends SeriesName {
   hasEnded: boolean
   /** Whole messages, as they were broadcast. */
   events: Uint8Array[]
+  /** The id of the probe that this responds to, or 0. */
+  probe: number
+  /** The history of the stream, for a probe with `since`. */
+  marks: AgedMark[]
 }
 
 export interface NewestEvent extends SeriesName {
@@ -60,13 +80,14 @@ const QUESTION = recordReader(SERF_MESSAGES.eventQuestion)
 const ANSWER = recordReader(SERF_MESSAGES.eventAnswer)
 const NEWEST_EVENTS = recordReader(SERF_MESSAGES.newestEvents)
 const ONE = recordReader(NEWEST)
+const SUMMARY = recordReader(STREAM)
 const question = keysOf(SERF_MESSAGES.eventQuestion)
 const answer = keysOf(SERF_MESSAGES.eventAnswer)
 const newest = keysOf(SERF_MESSAGES.newestEvents)
 
 /** Writes a question, with the type bytes of memberlist and Serf. */
 export function writeEventQuestion(asked: EventQuestion): Uint8Array {
-  const writer = begin(SERF.eventQuestion, 6)
+  const writer = begin(SERF.eventQuestion, asked.probe === 0 ? 6 : 7)
   writer.key(question.From)
   writer.raw(asked.from)
   writer.key(question.Numbers)
@@ -81,13 +102,16 @@ export function writeEventQuestion(asked: EventQuestion): Uint8Array {
   writer.uint(asked.since)
   writer.key(question.Source)
   writer.raw(asked.source)
+  if (asked.probe === 0) return writer.copy()
+  writer.key(question.Probe)
+  writer.uint(asked.probe)
   return writer.copy()
 }
 
 /** Reads the body of a question; undefined if it is malformed. */
 export function readEventQuestion(bytes: Uint8Array, start: number, end: number): EventQuestion | undefined {
   const asked: EventQuestion = {
-    ...{ source: EMPTY, processNumber: 0, from: EMPTY, numbers: [], since: 0, isRelayed: false },
+    ...{ source: EMPTY, processNumber: 0, from: EMPTY, numbers: [], since: 0, isRelayed: false, probe: 0 },
   }
   return readMessage(asked, bytes, start, end, questionFields) ? asked : undefined
 }
@@ -100,6 +124,7 @@ function questionFields(asked: EventQuestion, reader: Reader): void {
     else if (field === 2) asked.processNumber = reader.uint(U32)
     else if (field === 3) asked.isRelayed = reader.bool()
     else if (field === 4) asked.since = reader.lamport()
+    else if (field === 6) asked.probe = reader.lamport()
     else asked.source = view(reader)
   }
   if (asked.numbers.length === 0 || asked.numbers.length % 2 !== 0) throw WRONG_NUMBERS
@@ -115,7 +140,7 @@ function numbersIn(reader: Reader): number[] {
 
 /** Writes an answer, with the type bytes of memberlist and Serf. */
 export function writeEventAnswer(given: EventAnswer): Uint8Array {
-  const writer = begin(SERF.eventAnswer, 5)
+  const writer = begin(SERF.eventAnswer, given.probe === 0 ? 5 : 7)
   writer.key(answer.Ended)
   writer.bool(given.hasEnded)
   writer.key(answer.Events)
@@ -127,6 +152,11 @@ export function writeEventAnswer(given: EventAnswer): Uint8Array {
   writer.uint(given.processNumber)
   writer.key(answer.Source)
   writer.raw(given.source)
+  if (given.probe === 0) return writer.copy()
+  writer.key(answer.Probe)
+  writer.uint(given.probe)
+  writer.key(answer.Marks)
+  writeMarks(writer, given.marks)
   return writer.copy()
 }
 
@@ -137,7 +167,15 @@ export const ANSWER_FRAME = { bytes: 64, perEvent: 3 }
 
 /** Reads the body of an answer; undefined if it is malformed. */
 export function readEventAnswer(bytes: Uint8Array, start: number, end: number): EventAnswer | undefined {
-  const given: EventAnswer = { source: EMPTY, processNumber: 0, first: 0, hasEnded: false, events: [] }
+  const given: EventAnswer = {
+    source: EMPTY,
+    processNumber: 0,
+    first: 0,
+    hasEnded: false,
+    events: [],
+    probe: 0,
+    marks: [],
+  }
   return readMessage(given, bytes, start, end, answerFields) ? given : undefined
 }
 
@@ -148,6 +186,8 @@ function answerFields(given: EventAnswer, reader: Reader): void {
     else if (field === 1) for (let left = reader.array(); left > 0; left--) given.events.push(view(reader))
     else if (field === 2) given.first = reader.lamport()
     else if (field === 3) given.processNumber = reader.uint(U32)
+    else if (field === 5) given.probe = reader.lamport()
+    else if (field === 6) given.marks = marksIn(reader)
     else given.source = view(reader)
   }
 }
@@ -211,6 +251,59 @@ function seriesIn(reader: Reader): NewestEvent {
   return one
 }
 
+/** Writes the streams as a push/pull carries them, each as a list of its values. */
+export function writeStreams(writer: Writer, streams: readonly StreamSummary[]): void {
+  writer.array(streams.length)
+  for (const { source, processNumber, marks } of streams) {
+    writer.array(3)
+    writer.raw(source)
+    writer.uint(processNumber)
+    writeMarks(writer, marks)
+  }
+}
+
+/** An upper bound of the bytes that `writeStreams` writes. */
+export function maxBytesOf(streams: readonly StreamSummary[]): number {
+  return streams.reduce((sum, { source, marks }) => sum + source.length + 16 + 18 * marks.length, 0)
+}
+
+/** Reads the streams of a push/pull. Throws Malformed. */
+export function readStreams(reader: Reader): StreamSummary[] {
+  const streams: StreamSummary[] = []
+  for (let left = reader.array(); left > 0; left--) {
+    if (streams.length < MAX_STREAMS) streams.push(summaryIn(reader))
+    else reader.skip()
+  }
+  return streams
+}
+
+function summaryIn(reader: Reader): StreamSummary {
+  const stream: StreamSummary = { source: EMPTY, processNumber: 0, marks: [] }
+  SUMMARY.begin(reader)
+  for (let field = SUMMARY.next(reader); field >= 0; field = SUMMARY.next(reader)) {
+    if (field === 0) stream.source = view(reader)
+    else if (field === 1) stream.processNumber = reader.uint(U32)
+    else stream.marks = marksIn(reader)
+  }
+  return stream
+}
+
+function writeMarks(writer: Writer, marks: readonly AgedMark[]): void {
+  writer.array(2 * marks.length)
+  for (const { number, ageMs } of marks) {
+    writer.uint(number)
+    writer.uint(ageMs)
+  }
+}
+
+function marksIn(reader: Reader): AgedMark[] {
+  const count = reader.array()
+  if (count % 2 !== 0 || count > 2 * MAX_MARKS) throw WRONG_NUMBERS
+  const marks: AgedMark[] = []
+  while (marks.length < count / 2) marks.push({ number: reader.lamport(), ageMs: reader.lamport() })
+  return marks
+}
+
 function begin(type: number, fields: number): Writer {
   const writer = WRITER.reset()
   writer.byte(MESSAGE.user)
@@ -219,7 +312,8 @@ function begin(type: number, fields: number): Writer {
   return writer
 }
 
-function view(reader: Reader): Uint8Array {
+/** Reads a byte string without copying it. */
+export function view(reader: Reader): Uint8Array {
   reader.raw()
   return reader.rawBytes.subarray(reader.rawStart, reader.rawEnd)
 }

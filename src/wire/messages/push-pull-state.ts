@@ -6,6 +6,7 @@
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
+import { readStreams, type StreamSummary, view, writeStreams } from './event-series.ts'
 import { keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
 import { type Origin, type UserEventCursor, writeOrigin } from './user-events.ts'
 
@@ -22,6 +23,9 @@ export interface StateIndex {
   statusCount: number
   eventsAt: number
   eventsCount: number
+  /** Only from Folkmoot members: their name, and the streams of all senders. */
+  from: Uint8Array
+  streams: StreamSummary[]
 }
 
 const STATE = recordReader(SERF_MESSAGES.pushPull)
@@ -41,6 +45,8 @@ export function indexPushPullState(bytes: Uint8Array, start: number, end: number
     statusCount: 0,
     eventsAt: -1,
     eventsCount: 0,
+    from: new Uint8Array(0),
+    streams: [],
   }
   return readMessage(index, bytes, start, end, stateFields) ? index : undefined
 }
@@ -55,6 +61,8 @@ function stateField(index: StateIndex, field: number, reader: Reader): void {
   if (field === 0) index.eventTime = reader.lamportOrEndless()
   else if (field === 2) index.lamportTime = reader.lamportOrEndless()
   else if (field === 4) index.queryTime = reader.lamportOrEndless()
+  else if (field === 6) index.streams = readStreams(reader)
+  else if (field === 7) index.from = view(reader)
   else if (field === 1) {
     index.eventsCount = reader.array()
     index.eventsAt = reader.at
@@ -156,15 +164,18 @@ export interface PushPullState {
   }
   /** Serf's event buffer; undefined for an empty slot. */
   slots: readonly (EventSlot | undefined)[]
+  /** The name of this member, and the streams of all senders. */
+  senders?: { from: Uint8Array; streams: readonly StreamSummary[] }
 }
 
 const { EventLTime, Events, LTime, LeftMembers, QueryLTime, StatusLTimes } = keysOf(SERF_MESSAGES.pushPull)
+const { Streams, Writer: WriterName } = keysOf(SERF_MESSAGES.pushPull)
 const { Name, Payload } = keysOf(SLOT_EVENT)
 
 /** Writes Serf's part of a push/pull with its type byte. */
 export function writePushPullState(writer: Writer, state: PushPullState): void {
   writer.byte(SERF.pushPull)
-  writer.map(6)
+  writer.map(state.senders === undefined ? 6 : 8)
   writer.key(EventLTime)
   writer.uint(state.eventTime)
   writer.key(Events)
@@ -183,6 +194,11 @@ export function writePushPullState(writer: Writer, state: PushPullState): void {
     writer.raw(name, start, end)
     writer.uint(lamportTime)
   })
+  if (state.senders === undefined) return
+  writer.key(Streams)
+  writeStreams(writer, state.senders.streams)
+  writer.key(WriterName)
+  writer.raw(state.senders.from)
 }
 
 function writeSlot(writer: Writer, slot: EventSlot | undefined): void {

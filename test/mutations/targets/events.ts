@@ -11,15 +11,15 @@ export const TARGETS: readonly Target[] = [
 
 export const BUGS: readonly UnitBug[] = [
   {
-    name: 'an event from before the close of its series is delivered',
+    name: 'an event of a previous process is delivered after those of the next',
     source: 'src/gossip/serf/event-order.ts',
-    changes: [['lamportTime < series.closedAt', 'false']],
+    changes: [['lamportTime < (series.successor?.deliveredTime ?? 0)', 'false']],
     test: 'test/unit/gossip/serf/event-order.test.ts',
   },
   {
     name: 'other members are not asked for a missing event',
     source: 'src/gossip/serf/event-repair.ts',
-    changes: [['tries > OTHERS_AFTER || series.hasEnded', 'tries > OTHERS_AFTER && series.hasEnded']],
+    changes: [['silentProbes > OTHERS_AFTER_PROBES ||', 'silentProbes > OTHERS_AFTER_PROBES &&']],
     test: 'test/unit/gossip/serf/event-order.test.ts',
   },
   {

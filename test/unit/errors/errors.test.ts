@@ -35,6 +35,7 @@ const ALL: folkmoot.FolkmootError[] = [
   new folkmoot.ClusterClosed('join'),
   new folkmoot.ClusterLeft('join'),
   new folkmoot.CoordinatesDisabled('rtt'),
+  new folkmoot.EventQueueFull(65_536, 1_000),
   new folkmoot.EventTooLarge(513, 512, 'in a packet'),
   new folkmoot.FeatureNotSupported('query: Feature not supported'),
   new folkmoot.FileUnreadable('tags', '/tags.json', 'it is not JSON'),

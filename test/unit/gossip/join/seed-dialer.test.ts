@@ -71,7 +71,7 @@ class DialerFixture {
         this.cancelled.push(id)
       },
     }
-    this.joins = new SeedDialer(context, { resolve }, pushPull, { isJoinIgnoringOld: false })
+    this.joins = new SeedDialer(context, { resolve }, pushPull, { setJoinIgnoringOld: () => undefined })
   }
 
   join(seeds: string[], ticket = 0): void {

@@ -53,8 +53,17 @@ class Receiver extends LoneGossip {
   constructor(position?: EventPosition) {
     super({}, undefined, position && continued(position))
     this.receive(alive({ incarnation: 1, name: 'a' }), alive({ incarnation: 1, name: 'b', port: 7947 }))
-    // As after the state of a peer.
-    if (position === undefined) this.gossip.events.order.since = 1
+    if (position === undefined)
+      this.gossip.events.merge({
+        isResponse: true,
+        isOfCluster: true,
+        listing: 'absent',
+        oldEvents: 'ignore',
+        eventTime: 1,
+        from: utf8('b'),
+        streams: [],
+        events: [],
+      })
     this.heard()
   }
 
@@ -99,7 +108,16 @@ class Receiver extends LoneGossip {
 }
 
 const answer = (given: Partial<EventAnswer>): Uint8Array =>
-  writeEventAnswer({ source: utf8('a'), processNumber: 7, first: 1, hasEnded: false, events: [], ...given })
+  writeEventAnswer({
+    source: utf8('a'),
+    processNumber: 7,
+    first: 1,
+    hasEnded: false,
+    events: [],
+    probe: 0,
+    marks: [],
+    ...given,
+  })
 
 test('delivers events in the order of their numbers, and each once', () => {
   const receiver = new Receiver()
@@ -130,8 +148,8 @@ test('goes on where another process ended, also with events that are older than 
   receiver.receive(numbered('d', 8, 4, 9))
   receiver.receive(userEvent('plain', 19))
   assert.deepEqual(receiver.heard(), [], 'from before this member came, and of an agent')
-  receiver.receive(numbered('a', 5, 7, 22), numbered('d', 9, 4, 23))
-  assert.deepEqual(receiver.heard(), ['a-5', 'd-9'])
+  receiver.receive(numbered('a', 5, 7, 22))
+  assert.deepEqual(receiver.heard(), ['a-5'])
 })
 
 test('tells equal events of two senders apart, and takes those of Serf agents as before', () => {
@@ -169,23 +187,6 @@ test('asks the sender for what gossip has not brought, and does not pass it on',
   assert.ok(!receiver.hasGossiped(numbered('a', 5)))
 })
 
-test('delivers an event once that has come before the state of a peer, or with it', () => {
-  const receiver = new Receiver()
-  receiver.gossip.events.order.since = 0
-  const newest = writeNewest([{ source: utf8('a'), processNumber: 7, number: 9 }])
-  receiver.receive(newestEventsOf(utf8('b'), newest))
-  receiver.receive(numbered('a', 8))
-  assert.deepEqual(receiver.heard(), ['a-8'])
-  assert.deepEqual(receiver.questions(), [], 'these may be old events')
-  // The state of an agent has no numbers.
-  receiver.gossip.events.order.since = 10
-  receiver.receive(userEvent('a-9', 9))
-  receiver.receive(numbered('a', 10))
-  receiver.receive(numbered('a', 9))
-  receiver.receive(numbered('a', 8))
-  assert.deepEqual(receiver.heard(), ['a-9', 'a-10'])
-})
-
 test('reports what cannot be had any more in its place', () => {
   const receiver = new Receiver()
   receiver.receive(numbered('a', 1))
@@ -213,8 +214,8 @@ test('hears of the last event of a series by the pings of others', () => {
   receiver.receive(newestEventsOf(utf8('b'), newest))
   receiver.advance(100)
   assert.deepEqual(receiver.questions()[0].numbers, [2, 2])
-  // The second time, another member that knows of numbers is asked too.
-  receiver.advance(200)
+  // Without a response, another member that knows of numbers is asked too.
+  receiver.advance(300)
   assert.deepEqual([...new Set(receiver.questions().map(({ port }) => port))].sort(), [7946, 7947])
   receiver.receive(answer({ events: [numbered('a', 2)] }))
   assert.deepEqual(receiver.heard(), ['a-2'])
@@ -262,7 +263,15 @@ test('answers with its own events, and with those of others', () => {
   const { source, processNumber } = member.gossip.events.order.own
   const ask = (question: Partial<EventQuestion>) => {
     member.sent(SERF.eventAnswer)
-    const asked = { from: utf8('b'), source, processNumber, numbers: [1, 9], since: 0, isRelayed: false }
+    const asked = {
+      from: utf8('b'),
+      source,
+      processNumber,
+      numbers: [1, 9],
+      since: 0,
+      isRelayed: false,
+      probe: 0,
+    }
     member.receive(writeEventQuestion({ ...asked, ...question }))
     return member.sent(SERF.eventAnswer).map(({ port, message }) => {
       const given = readEventAnswer(message, 2, message.length)

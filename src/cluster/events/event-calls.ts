@@ -1,0 +1,66 @@
+/**
+ * The calls of `userEvent()` that wait for gossip to accept their events. Beyond either bound, a
+ * call rejects with EventQueueFull.
+ */
+import type { GossipCommand } from '../../actors/commands.ts'
+import { EventQueueFull } from '../../errors/errors.ts'
+import type { ActorClient } from '../actor-client.ts'
+import type { MainThread } from '../environment.ts'
+
+const MAX_CALLS = 65_536
+const MAX_BYTES = 16 * 1024 * 1024
+/**
+ * With `threads: 'none'`, replies are microtasks. So that a loop that awaits each call does not
+ * block timers and sockets, one call in so many resolves in a later turn of the event loop.
+ */
+const CALLS_PER_TURN = 128
+/** Gossip ends a flush after a second. This is for a thread that does not respond. */
+const FLUSH_TIMEOUT_MS = 1_500
+
+export class EventCalls {
+  readonly #client: Pick<ActorClient, 'ask' | 'actors' | 'death'>
+  readonly #mainThread: Pick<MainThread, 'later' | 'sleep'>
+  #calls = 0
+  #bytes = 0
+  #sent = 0
+
+  constructor(
+    client: Pick<ActorClient, 'ask' | 'actors' | 'death'>,
+    mainThread: Pick<MainThread, 'later' | 'sleep'>,
+  ) {
+    this.#client = client
+    this.#mainThread = mainThread
+  }
+
+  async send(command: GossipCommand & { type: 'user-event' }): Promise<{ lamportTime: number }> {
+    const bytes = command.name.length + (command.payload?.length ?? 0)
+    const isFull = this.#calls >= MAX_CALLS || (this.#calls > 0 && this.#bytes + bytes > MAX_BYTES)
+    if (isFull) throw new EventQueueFull(this.#calls, this.#bytes)
+    this.#calls += 1
+    this.#bytes += bytes
+    this.#sent += 1
+    const endsTurn = this.#sent % CALLS_PER_TURN === 0
+    try {
+      const accepted = await this.#client.ask('userEvent', command)
+      if (endsTurn) await new Promise<void>((resolve) => this.#mainThread.later(resolve))
+      return accepted
+    } finally {
+      this.#calls -= 1
+      this.#bytes -= bytes
+    }
+  }
+
+  get needsFlush(): boolean {
+    return this.#sent > 0 && this.#client.death === undefined
+  }
+
+  /** Resolves when the accepted events were sent, or the time for that is up. Never rejects. */
+  async flush(): Promise<void> {
+    const timeout = new AbortController()
+    await Promise.race([
+      this.#client.actors?.ask({ type: 'flush-events' }),
+      this.#mainThread.sleep(FLUSH_TIMEOUT_MS, timeout.signal),
+    ]).catch(() => undefined)
+    timeout.abort()
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * Decides when the missing events of one stream are requested, and when they are given up.
+ *
+ * A missing event is left to gossip for a moment and then requested once. If it does not arrive,
+ * the request or its response was lost, or the other member is merely slow. Repeating the request
+ * would add to an overload. So a probe follows, whose response carries no events. Responses keep
+ * their order, so what is still missing when a probe returns was lost, and is requested again.
+ *
+ *     request 5-8 ........ probe .... probe ........ response to a probe, request 5-8
+ *
+ * Each missing event has its own deadline, counted from when it was detected. One after the other,
+ * the gaps of a long partition would take hours.
+ */
+import type { EventSeries } from './event-series.ts'
+
+/** How long a gap is left to gossip, which closes nearly all of them. */
+const HOLD_MS = 80
+/** The same once so many later events wait behind the gap. */
+const OVERTAKEN = { by: 8, holdMs: 50 }
+/** The time until a probe. It doubles once `PATIENT_PROBES` have had no response. */
+const PROBE_AFTER_MS = 100
+const PATIENT_PROBES = 4
+const MAX_PROBE_AFTER_MS = 1_600
+/** The time between two requests for different events. */
+const PACE_MS = 20
+/** When a gap is given up. */
+const TIMEOUT_MS = 10_000
+/** The same if the sender has exited, or does not respond while events wait behind the gap. */
+const SHORT_TIMEOUT_MS = 2_000
+/** Each timeout grows by so many round trips. */
+const TIMEOUT_ROUND_TRIPS = 4
+/** A response with events postpones giving up by this time. */
+const RESPONDING_MS = 1_000
+/** Numbers that are detected within this time share a deadline. */
+const TOGETHER_MS = 10
+/** Events that are requested and have not arrived. More would overflow this member's queues. */
+const MAX_IN_FLIGHT = 512
+/** Ranges in a request, so that it fits in a packet. */
+const MAX_RANGES = 200
+/** Probes whose response is still accepted. Beyond it the oldest is forgotten. */
+const MAX_PROBES = 32
+
+/** The way to a member that can send the missing events. */
+export interface Route {
+  /** Name of the member. */
+  readonly peer: Uint8Array
+  readonly isSender: boolean
+  /** Whether a third member relays the request and the response. */
+  readonly isRelayed: boolean
+}
+
+/** What the gaps of all streams share. */
+export interface RepairLink {
+  /** The recent round-trip time of probes. It grows when members are overloaded. */
+  roundTripMs: number
+  /** Whether a peer's state was merged, by this process or by the one that it continues. */
+  hasState: boolean
+}
+
+export interface Probe {
+  readonly id: number
+  readonly route: Route
+  readonly sentAt: number
+  /** Events up to this number had been requested; 0 once they were requested again. */
+  covers: number
+}
+
+export class EventGap {
+  /** Where requests go; undefined for the direct way to the sender. */
+  route: Route | undefined
+  /** Rounds of probes since the sender last responded or an event was delivered. */
+  silentProbes = 0
+  readonly #series: EventSeries
+  readonly #link: RepairLink
+  /** The highest known numbers, with the times at which they were detected. */
+  readonly #detected: { number: number; at: number }[] = []
+  /** How many of them have waited for gossip. */
+  #due = 0
+  #requestedUntil = 0
+  #requestAt = 0
+  #probeAt = 0
+  #probes: Probe[] = []
+  #respondedAt = Number.NEGATIVE_INFINITY
+
+  constructor(series: EventSeries, link: RepairLink) {
+    this.#series = series
+    this.#link = link
+  }
+
+  /** Events up to `series.newest` exist. */
+  extend(now: number): void {
+    const { newest: number, next } = this.#series
+    this.#forget(next - 1)
+    const last = this.#detected.at(-1)
+    if (last?.number === number) return
+    if (last !== undefined && this.#detected.length > this.#due && now < last.at + TOGETHER_MS)
+      last.number = number
+    else this.#detected.push({ number, at: now })
+  }
+
+  /** When `expiredUntil`, `request` or `probe` may return something. */
+  get wakeAt(): number {
+    const waiting = this.#detected.at(this.#due)
+    const { next } = this.#series
+    return Math.min(
+      this.#expiresAt,
+      this.#isWaitingForResponse ? this.#probeAt : Number.POSITIVE_INFINITY,
+      next > 0 && waiting !== undefined ? waiting.at + this.#holdMs : Number.POSITIVE_INFINITY,
+      this.#dueUntil > Math.max(this.#requestedUntil, next - 1) ? this.#requestAt : Number.POSITIVE_INFINITY,
+    )
+  }
+
+  /** The number up to which missing events are given up now; 0 if none is. */
+  expiredUntil(now: number): number {
+    if (now < this.#expiresAt) return 0
+    const timeout = this.#timeoutMs
+    const until = this.#detected.findLast(({ at }) => now >= at + timeout)?.number ?? 0
+    this.#forget(until)
+    return until
+  }
+
+  /** The events to request now, as pairs of a first and a last number. */
+  request(now: number): number[] {
+    const { next } = this.#series
+    if (next === 0) return []
+    while (this.#due < this.#detected.length && this.#detected[this.#due].at + this.#holdMs <= now)
+      this.#due += 1
+    const first = Math.max(next, this.#requestedUntil + 1)
+    if (now < this.#requestAt || this.#dueUntil < first) return []
+    if (!this.#isWaitingForResponse) this.#probeAt = now + this.#probeAfterMs
+    this.#requestAt = now + PACE_MS
+    const { ranges, end } = this.#missing(first, this.#dueUntil, MAX_IN_FLIGHT - this.#inFlight)
+    this.#requestedUntil = end - 1
+    return ranges
+  }
+
+  /**
+   * The events that a round of probes names, if one is due. While the start of the stream is
+   * unknown, probes ask for it.
+   */
+  probe(now: number): number[] {
+    if (!this.#isWaitingForResponse || now < this.#probeAt) return []
+    const { next, newest } = this.#series
+    this.silentProbes += 1
+    this.#probeAt = now + this.#probeAfterMs
+    return next === 0 ? [1, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
+  }
+
+  onProbeSent(id: number, route: Route, now: number): void {
+    this.#probes.push({ id, route, sentAt: now, covers: this.#requestedUntil })
+    if (this.#probes.length > MAX_PROBES) this.#probes.shift()
+  }
+
+  /** Returns the probe that a response belongs to, and the events that it shows to be lost. */
+  onProbeResponse(id: number, now: number): { probe: Probe; lost: number[] } | undefined {
+    const probe = this.#probes.find((one) => one.id === id)
+    if (probe === undefined) return undefined
+    if (probe.route.isSender) this.silentProbes = 0
+    const lost = this.#missing(Math.max(1, this.#series.next), probe.covers, MAX_IN_FLIGHT).ranges
+    if (lost.length === 0) return { probe, lost }
+    for (const one of this.#probes) one.covers = 0
+    this.route = probe.route
+    this.#probeAt = now + this.#probeAfterMs
+    return { probe, lost }
+  }
+
+  /** A response has brought events. */
+  onEvents(now: number): void {
+    this.#respondedAt = now
+    this.silentProbes = 0
+    this.#probeAt = now + this.#probeAfterMs
+  }
+
+  /** Before the first state nobody is asked where a stream begins, since that state will tell. */
+  get #isWaitingForResponse(): boolean {
+    const { next } = this.#series
+    return next === 0 ? this.#link.hasState : this.#requestedUntil >= next
+  }
+
+  get #inFlight(): number {
+    const series = this.#series
+    let count = 0
+    for (let number = series.next; number <= this.#requestedUntil; number++) if (series.lacks(number)) count++
+    return count
+  }
+
+  get #dueUntil(): number {
+    return this.#due === 0 ? 0 : this.#detected[this.#due - 1].number
+  }
+
+  /** Gossip is as slow as responses are. */
+  get #holdMs(): number {
+    return (this.#series.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
+  }
+
+  get #probeAfterMs(): number {
+    const backoff = 2 ** Math.max(0, this.silentProbes - PATIENT_PROBES)
+    return Math.min(MAX_PROBE_AFTER_MS, PROBE_AFTER_MS * backoff) + this.#link.roundTripMs
+  }
+
+  get #timeoutMs(): number {
+    const { hasEnded, held, parked } = this.#series
+    const isBlocking = this.silentProbes > PATIENT_PROBES && held.size + parked.size > 0
+    return (
+      (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
+    )
+  }
+
+  get #expiresAt(): number {
+    const { predecessor, waitsUntil } = this.#series
+    if (predecessor !== undefined) return waitsUntil
+    const detectedAt = this.#detected.at(0)?.at ?? Number.POSITIVE_INFINITY
+    return Math.max(detectedAt + this.#timeoutMs, this.#respondedAt + RESPONDING_MS)
+  }
+
+  #forget(until: number): void {
+    while (this.#detected.length > 0 && this.#detected[0].number <= until) {
+      this.#detected.shift()
+      this.#due = Math.max(0, this.#due - 1)
+    }
+  }
+
+  /** Up to `limit` missing events as ranges. `end` is the first number that was not examined. */
+  #missing(first: number, last: number, limit: number): { ranges: number[]; end: number } {
+    const ranges: number[] = []
+    let number = first
+    for (let left = limit; number <= last && left > 0 && ranges.length < 2 * MAX_RANGES; number++) {
+      if (!this.#series.lacks(number)) continue
+      left -= 1
+      if (ranges.at(-1) === number - 1) ranges[ranges.length - 1] = number
+      else ranges.push(number, number)
+    }
+    return { ranges, end: number }
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Responds to members that miss events: with the events that this member keeps, within a budget so
+ * that a flood does not get worse. A probe gets no events, but the history of the stream if the
+ * other member asks where it begins.
+ */
+import { TokenBucket } from '../../util/rate-limits.ts'
+import {
+  ANSWER_FRAME,
+  type EventAnswer,
+  type EventQuestion,
+  writeEventAnswer,
+} from '../../wire/messages/event-series.ts'
+import type { GossipContext } from '../context.ts'
+import type { EventOrder } from './event-order.ts'
+import type { NumberedEvent } from './event-series.ts'
+import type { KeptEvents } from './kept-events.ts'
+import type { RepairRoutes } from './repair-routes.ts'
+
+/** Events that this member sends again. Further ones are requested again. */
+const BUDGET = { burst: 2_500, perSecond: 10_000 }
+const MAX_EVENTS_PER_REQUEST = 1_024
+/** Bytes that a relay adds to a message, besides a name. */
+const RELAY_FRAME_BYTES = 64
+
+export class EventResponder {
+  readonly #context: GossipContext
+  readonly #order: EventOrder
+  readonly #kept: KeptEvents
+  readonly #routes: RepairRoutes
+  /** Gets the first own event that another member lacks. */
+  readonly #onRequest: (number: number) => void
+  readonly #budget = new TokenBucket(BUDGET.burst, BUDGET.perSecond)
+
+  constructor(
+    context: GossipContext,
+    order: EventOrder,
+    kept: KeptEvents,
+    routes: RepairRoutes,
+    onRequest: (number: number) => void,
+  ) {
+    this.#context = context
+    this.#order = order
+    this.#kept = kept
+    this.#routes = routes
+    this.#onRequest = onRequest
+  }
+
+  respond(question: EventQuestion): void {
+    const { members, self, clock } = this.#context
+    const { from, source, processNumber, numbers, since, probe, isRelayed } = question
+    if (this.#routes.rowOf(from) < 0) return
+    const series = this.#order.table.find(source, 0, source.length, processNumber)
+    const isOwn = this.#order.isOwn(series)
+    const first = isOwn ? this.#firstOwn(probe > 0 ? 0 : since) : 0
+    const hasEnded = !isOwn && members.hasName(self.row, source, 0, source.length)
+    const answer: EventAnswer = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
+    if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : numbers[0])
+    if (probe > 0) {
+      if (series === undefined && !hasEnded) return
+      if (since > 0) answer.marks = series?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
+      return this.#routes.send(from, writeEventAnswer(answer), isRelayed)
+    }
+    if (series === undefined) return this.#sendEvents(question, answer, [])
+    const found = isOwn
+      ? this.#kept.ownWithin(numbers.map((number, i) => (i % 2 === 0 ? Math.max(number, first) : number)))
+      : this.#kept.othersWithin(series, numbers)
+    this.#sendEvents(question, answer, this.#withinBudget(found))
+  }
+
+  /** The first own event that is kept. Members of version 0.3 ask for it from a Lamport time on. */
+  #firstOwn(since: number): number {
+    for (const { number, lamportTime } of this.#kept.own.events) if (lamportTime >= since) return number
+    return this.#order.own.next
+  }
+
+  #withinBudget(found: Iterable<NumberedEvent>): Uint8Array[] {
+    const { clock, counters } = this.#context
+    const events: Uint8Array[] = []
+    for (const { event } of found) {
+      if (events.length === MAX_EVENTS_PER_REQUEST || !this.#budget.take(clock.now)) break
+      events.push(event.bytes)
+    }
+    counters.add('events.repaired', events.length)
+    return events
+  }
+
+  #sendEvents({ from, isRelayed }: EventQuestion, answer: EventAnswer, events: Uint8Array[]): void {
+    const send = (some: Uint8Array[]) =>
+      this.#routes.send(from, writeEventAnswer({ ...answer, events: some }), isRelayed)
+    const frame = ANSWER_FRAME.bytes + answer.source.length + RELAY_FRAME_BYTES + from.length
+    const room = this.#context.broadcasts.longest - frame
+    let some: Uint8Array[] = []
+    let used = 0
+    for (const event of events) {
+      const bytes = event.length + ANSWER_FRAME.perEvent
+      if (used + bytes > room && some.length > 0) {
+        send(some)
+        some = []
+        used = 0
+      }
+      // An event that fills a packet travels without a frame.
+      if (bytes > room) this.#routes.send(from, event, false)
+      else {
+        some.push(event)
+        used += bytes
+      }
+    }
+    const hasNews = answer.hasEnded || answer.first > 0
+    if (some.length > 0 || (events.length === 0 && hasNews)) send(some)
+  }
+}

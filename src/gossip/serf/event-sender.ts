@@ -1,0 +1,177 @@
+/**
+ * Sends the events of the application, with backpressure. A call is answered when its event is
+ * accepted: numbered, delivered here, queued for gossip and kept for repair. Calls wait in order
+ * while gossip is behind, or while a receiver is about to miss events that are no longer kept.
+ *
+ * Each process bounds the calls that it has waiting here: see `cluster/events/event-calls.ts`.
+ */
+import type { TimedPart } from '../../actors/actor.ts'
+import type { GossipCommand } from '../../actors/commands.ts'
+import { EventTooLarge } from '../../errors/errors.ts'
+import { Fifo } from '../../util/fifo.ts'
+import { MESSAGE } from '../../wire/message-types.ts'
+import { type Origin, writeUserEvent } from '../../wire/messages/user-events.ts'
+import { Writer } from '../../wire/msgpack/writer.ts'
+import type { GossipContext } from '../context.ts'
+import type { EventOrder } from './event-order.ts'
+import { MAX_OWN_EVENTS } from './kept-events.ts'
+
+/**
+ * Largest event that any configuration allows (`UserEventSizeLimit` of Serf). Serf checks only
+ * events that it sends itself. A longer one can arrive on a stream and would stay in the buffer of
+ * every member, which makes their states too long.
+ */
+export const MAX_EVENT_BYTES = 9216
+/** Calls wait while more packets of events than this have never been sent. */
+const MAX_UNSENT_PACKETS = 4
+/** One call is accepted after this time in any case, so that other senders cannot starve this one. */
+const MAX_STARVATION_MS = 100
+/** Calls wait while a receiver requests an event that is so far behind the newest one. */
+const MAX_RECEIVER_LAG = MAX_OWN_EVENTS / 4
+/** How long one such request holds calls back. */
+const LAG_PAUSE_MS = 500
+/** How often waiting calls and flushes are checked. */
+const POLL_MS = 10
+/** The longest flush. In its second half no calls are accepted, since they might not be sent. */
+const FLUSH_TIMEOUT_MS = 1_000
+/** A flush lasts so long after the last send or request, so that receivers can request a gap. */
+const LINGER_MS = 120
+/** After this time, queued events are those of other senders, for which a flush does not wait. */
+const QUEUED_FOR_MS = 10_000
+
+type EventCommand = GossipCommand & { type: 'user-event' }
+
+interface Call {
+  readonly id: number
+  readonly name: Uint8Array
+  readonly payload: Uint8Array | null
+  readonly coalesce: boolean
+}
+
+export class EventSender implements TimedPart {
+  /** Whether this member is still trying to join. Set by the gossip actor. */
+  isJoining: () => boolean = () => false
+  readonly #context: GossipContext
+  readonly #order: EventOrder
+  readonly #apply: (message: Uint8Array) => void
+  readonly #sizeLimit: number
+  readonly #writer = new Writer()
+  readonly #calls = new Fifo<Call>()
+  readonly #flushes = new Fifo<{ id: number; until: number }>()
+  #acceptedAt = Number.NEGATIVE_INFINITY
+  #pausedUntil = Number.NEGATIVE_INFINITY
+  /** When an own event was last accepted, requested, or seen waiting for its first sends. */
+  #busyAt = Number.NEGATIVE_INFINITY
+  #polledAt = 0
+
+  constructor(context: GossipContext, order: EventOrder, apply: (message: Uint8Array) => void) {
+    this.#context = context
+    this.#order = order
+    this.#apply = apply
+    this.#sizeLimit = Math.min(context.settings.userEventSizeLimit, MAX_EVENT_BYTES)
+  }
+
+  /** Calls that wait for room. */
+  get waiting(): number {
+    return this.#calls.length
+  }
+
+  get wakeAt(): number {
+    if (this.#calls.length > 0 && this.#hasRoom) return this.#context.clock.now
+    return this.#calls.length + this.#flushes.length > 0 ? this.#polledAt + POLL_MS : Number.POSITIVE_INFINITY
+  }
+
+  wake(): void {
+    this.#polledAt = this.#context.clock.now
+    while (this.#calls.length > 0 && this.#hasRoom) {
+      const call = this.#calls.shift()
+      if (call !== undefined) this.#accept(call)
+    }
+    if (this.#flushes.length > 0) this.#endFlushes()
+  }
+
+  /** Sends an event when there is room. The reply has its Lamport time. */
+  send(id: number, { name, payload, coalesce }: EventCommand): void {
+    const call = { id, name: new TextEncoder().encode(name), payload, coalesce }
+    const error = this.#sizeError(call)
+    if (error !== undefined) return this.#context.outbox.replyError(id, error)
+    this.#calls.push(call)
+    this.wake()
+  }
+
+  /** Replies when the accepted events were sent, or after a second. */
+  flush(id: number): void {
+    this.#flushes.push({ id, until: this.#context.clock.now + FLUSH_TIMEOUT_MS })
+    this.wake()
+  }
+
+  /** Another member lacks own events from this number on. */
+  onRequest(number: number): void {
+    const { now } = this.#context.clock
+    this.#busyAt = now
+    const lag = this.#order.own.next - number
+    if (lag > MAX_RECEIVER_LAG) this.#pausedUntil = now + LAG_PAUSE_MS
+  }
+
+  get #isAlone(): boolean {
+    return this.#context.members.aliveCount <= 1
+  }
+
+  get #hasRoom(): boolean {
+    const { broadcasts, clock, outbox } = this.#context
+    const flushEndsAt = this.#flushes.first?.until ?? Number.POSITIVE_INFINITY
+    if (!outbox.hasRoom || clock.now > flushEndsAt - FLUSH_TIMEOUT_MS / 2) return false
+    if (this.#isAlone || clock.now >= this.#acceptedAt + MAX_STARVATION_MS) return true
+    if (clock.now < this.#pausedUntil) return false
+    return broadcasts.events.bytesSentLess(1, 'in turn') < MAX_UNSENT_PACKETS * broadcasts.room
+  }
+
+  #endFlushes(): void {
+    const { broadcasts, clock, outbox } = this.#context
+    const canSend = !this.#isAlone || this.isJoining()
+    const mayBeOwn = clock.now < this.#acceptedAt + QUEUED_FOR_MS
+    if (this.#calls.length > 0 || (mayBeOwn && broadcasts.hasFreshEvents)) this.#busyAt = clock.now
+    const isDone = !canSend || clock.now >= this.#busyAt + LINGER_MS
+    for (let flush = this.#flushes.first; flush !== undefined; flush = this.#flushes.first) {
+      if (!isDone && clock.now < flush.until) return
+      this.#flushes.shift()
+      outbox.reply(flush.id, null, 0)
+    }
+  }
+
+  #accept(call: Call): void {
+    const { lamport, broadcasts, outbox, clock } = this.#context
+    // The Lamport time may have grown by a byte while the call waited.
+    const error = this.#sizeError(call)
+    if (error !== undefined) return outbox.replyError(call.id, error)
+    const lamportTime = lamport.events.time
+    const { source, processNumber, next } = this.#order.own
+    const numbered = this.#write(call, { source, processNumber, number: next })
+    // An event that fills a packet alone goes without its number, like those of Serf agents.
+    const fits = broadcasts.fits(numbered.length) && numbered.length <= MAX_EVENT_BYTES
+    const message = fits ? numbered : this.#write(call)
+    lamport.events.increment()
+    broadcasts.noteOwnNews()
+    this.#apply(message)
+    this.#acceptedAt = this.#busyAt = clock.now
+    outbox.reply(call.id, { lamportTime }, 0)
+  }
+
+  #sizeError(call: Call): EventTooLarge | undefined {
+    const { broadcasts } = this.#context
+    const limit = this.#sizeLimit
+    const raw = call.name.length + (call.payload?.length ?? 0)
+    if (raw > limit) return new EventTooLarge(raw, limit, 'before encoding')
+    const { length } = this.#write(call)
+    // The limit is for Serf's message, without memberlist's type byte.
+    if (length - 1 > limit) return new EventTooLarge(length - 1, limit, 'after encoding')
+    return broadcasts.fits(length) ? undefined : new EventTooLarge(length, broadcasts.longest, 'in a packet')
+  }
+
+  #write({ name, payload, coalesce }: Call, origin?: Origin): Uint8Array {
+    const lamportTime = this.#context.lamport.events.time
+    this.#writer.reset().byte(MESSAGE.user)
+    writeUserEvent(this.#writer, { lamportTime, name, payload, coalesce }, origin)
+    return this.#writer.view()
+  }
+}

@@ -1,0 +1,60 @@
+/** The last events, kept for members that miss them. Beyond either bound the oldest is dropped. */
+import { Fifo } from '../../util/fifo.ts'
+import type { EventSeries, NumberedEvent } from './event-series.ts'
+
+/** At 200 events a second, a partition of half a minute needs 6,000. */
+export const MAX_OWN_EVENTS = 8_192
+/**
+ * Events of all other senders together. They matter only when a sender is unreachable, and more
+ * would cost as much as everything else that gossip does for an event.
+ */
+const MAX_OTHER_EVENTS = 1_024
+const MAX_BYTES = 8 * 1024 * 1024
+
+class EventWindow {
+  readonly events = new Fifo<NumberedEvent>()
+  readonly #capacity: number
+  #bytes = 0
+
+  constructor(capacity: number) {
+    this.#capacity = capacity
+  }
+
+  add(event: NumberedEvent): void {
+    this.events.push(event)
+    this.#bytes += event.event.bytes.length
+    while (this.events.length > this.#capacity || this.#bytes > MAX_BYTES)
+      this.#bytes -= this.events.shift()?.event.bytes.length ?? 0
+  }
+}
+
+export class KeptEvents {
+  readonly own = new EventWindow(MAX_OWN_EVENTS)
+  readonly others = new EventWindow(MAX_OTHER_EVENTS)
+
+  /** The number of the oldest own event that is kept; 0 if there is none. */
+  get firstOwn(): number {
+    return this.own.events.first?.number ?? 0
+  }
+
+  /** Own events within ranges, which are pairs of a first and a last number. */
+  *ownWithin(ranges: readonly number[]): Generator<NumberedEvent> {
+    const { events } = this.own
+    const first = this.firstOwn
+    for (let i = 0; i < ranges.length; i += 2) {
+      const end = Math.min(ranges[i + 1] + 1 - first, events.length)
+      for (let index = Math.max(0, ranges[i] - first); index < end; index++) yield events.at(index)
+    }
+  }
+
+  /** Events of another sender within ranges. */
+  *othersWithin(series: EventSeries, ranges: readonly number[]): Generator<NumberedEvent> {
+    for (const event of this.others.events)
+      if (event.series === series && isWithin(event.number, ranges)) yield event
+  }
+}
+
+function isWithin(number: number, ranges: readonly number[]): boolean {
+  for (let i = 0; i < ranges.length; i += 2) if (number >= ranges[i] && number <= ranges[i + 1]) return true
+  return false
+}

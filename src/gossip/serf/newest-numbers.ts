@@ -1,0 +1,60 @@
+/**
+ * The last event of a stream leaves no gap behind it. So pings carry the newest sequence numbers:
+ * that of this process always, and those of other senders for a while after their last event.
+ */
+import type { TimedPart } from '../../actors/actor.ts'
+import { type NewestEvent, writeNewest } from '../../wire/messages/event-series.ts'
+import type { GossipContext } from '../context.ts'
+import type { EventOrder } from './event-order.ts'
+
+/** The time from an event to the next update of the list, and between further updates. */
+const FIRST_UPDATE_MS = 250
+const UPDATE_INTERVAL_MS = 1_000
+/** How long pings carry the number of another sender: the longer of these two. */
+const RECENT_MS = 10_000
+const RECENT_PROBES = 10
+/** Bytes of an entry besides the name, and of all entries in a ping. */
+const ENTRY_BYTES = 14
+const MAX_LIST_BYTES = 256
+const NOTHING = new Uint8Array(0)
+
+export class NewestNumbers implements TimedPart {
+  wakeAt = Number.POSITIVE_INFINITY
+  readonly #context: GossipContext
+  readonly #order: EventOrder
+
+  constructor(context: GossipContext, order: EventOrder) {
+    this.#context = context
+    this.#order = order
+  }
+
+  /** An event was received or sent. */
+  onEvent(): void {
+    this.wakeAt = Math.min(this.wakeAt, this.#context.clock.now + FIRST_UPDATE_MS)
+  }
+
+  /** Gives the detector the list: a different part each time if there are many senders. */
+  wake(): void {
+    const { clock, outbox, random, settings } = this.#context
+    if (clock.now < this.wakeAt) return
+    const order = this.#order
+    const since = clock.now - Math.max(RECENT_MS, RECENT_PROBES * settings.probeInterval)
+    const all = [...order.latest.values()]
+    const own = all.filter((series) => order.isOwn(series))
+    const recent = all.filter((series) => !order.isOwn(series) && series.history.lastAt >= since)
+    this.wakeAt = recent.length === 0 ? Number.POSITIVE_INFINITY : clock.now + UPDATE_INTERVAL_MS
+    const first = random.below(recent.length)
+    const list: NewestEvent[] = []
+    let bytes = 0
+    for (const { source, processNumber, newest } of [
+      ...own,
+      ...recent.slice(first),
+      ...recent.slice(0, first),
+    ]) {
+      bytes += source.length + ENTRY_BYTES
+      if (bytes > MAX_LIST_BYTES && list.length > 0) break
+      list.push({ source, processNumber, number: newest })
+    }
+    outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? NOTHING : writeNewest(list) })
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * When the events of one stream were sent, as far as this member can tell. A mark states that all
+ * events up to a sequence number had been sent by a time on this member's clock.
+ *
+ * Members exchange marks as ages, so their clocks need not agree. Latency only makes a mark later,
+ * and a later mark is still true. An event may therefore look newer than it is, but never older.
+ */
+import type { AgedMark } from '../../wire/messages/event-series.ts'
+
+/** Beyond it, the mark whose removal loses the least precision is dropped. */
+const MAX_MARKS = 32
+/** Marks closer than this are merged, so that a burst costs no search. */
+const RESOLUTION_MS = 10
+
+interface Mark {
+  number: number
+  at: number
+}
+
+export class SendHistory {
+  /** Ascending in both number and time. */
+  #marks: Mark[] = []
+
+  get isEmpty(): boolean {
+    return this.#marks.length === 0
+  }
+
+  /** The time of the first mark; `-Infinity` without one. */
+  get firstAt(): number {
+    return this.#marks.at(0)?.at ?? Number.NEGATIVE_INFINITY
+  }
+
+  /** The time of the last mark; `-Infinity` without one. */
+  get lastAt(): number {
+    return this.#marks.at(-1)?.at ?? Number.NEGATIVE_INFINITY
+  }
+
+  /** This member learns now that the event with this number exists. */
+  add(number: number, now: number): void {
+    const marks = this.#marks
+    if (number <= (marks.at(-1)?.number ?? 0)) return
+    if (marks.length > 1 && now < marks[marks.length - 2].at + RESOLUTION_MS) marks.pop()
+    marks.push({ number, at: now })
+    this.#thin(now)
+  }
+
+  /** Adds the marks of another member. */
+  merge(told: readonly AgedMark[], now: number): void {
+    const all = [...this.#marks, ...told.map(({ number, ageMs }) => ({ number, at: now - ageMs }))]
+    all.sort((a, b) => a.at - b.at || b.number - a.number)
+    this.#marks = []
+    for (const mark of all) if (mark.number > (this.#marks.at(-1)?.number ?? 0)) this.#marks.push(mark)
+    this.#thin(now)
+  }
+
+  /** The highest number that was certainly sent before a time; 0 if none was. */
+  sentBefore(time: number): number {
+    return this.#marks.findLast(({ at }) => at < time)?.number ?? 0
+  }
+
+  /** The marks of the last `withinMs`, and the one before them. */
+  aged(now: number, withinMs: number): AgedMark[] {
+    const before = this.#marks.findLastIndex(({ at }) => at <= now - withinMs)
+    return this.#marks
+      .slice(Math.max(0, before))
+      .map(({ number, at }) => ({ number, ageMs: Math.floor(now - at) }))
+  }
+
+  /** Keeps the distance between marks proportional to their age. */
+  #thin(now: number): void {
+    const marks = this.#marks
+    while (marks.length > MAX_MARKS) {
+      let cheapest = 1
+      let lowestCost = Number.POSITIVE_INFINITY
+      for (let i = 1; i < marks.length - 1; i++) {
+        const cost = (marks[i + 1].at - marks[i - 1].at) / (now - marks[i].at + RESOLUTION_MS)
+        if (cost >= lowestCost) continue
+        cheapest = i
+        lowestCost = cost
+      }
+      marks.splice(cheapest, 1)
+    }
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Decides where each sender's stream begins for this member: after the last event that was
+ * certainly sent before this member joined. Earlier events are old, and follow the rules of Serf.
+ *
+ * Lamport times cannot decide that. A sender that is still joining, or is behind a partition, has a
+ * clock that says nothing about before and after. Instead, the start follows from:
+ *
+ *     the first state       lists the newest number of every stream, and all of these are old
+ *     any later state       lists that number with its age, which is compared with the join
+ *     a probe               returns the sender's history, after a join through a Serf agent
+ *     event 1 by gossip     a new stream
+ *
+ * In doubt a stream begins too early: an old event may be delivered, but no new one is skipped.
+ */
+import type { EventPosition } from '../../actors/event-position.ts'
+import { fromLatin } from '../../util/bytes.ts'
+import type { AgedMark, StreamSummary } from '../../wire/messages/event-series.ts'
+import type { GossipContext } from '../context.ts'
+import type { EventOrder } from './event-order.ts'
+import type { EventSeries } from './event-series.ts'
+import { MAX_SERIES } from './series-table.ts'
+
+/** A state for a join has the history of this time, which covers the start of the other member. */
+const JOIN_HISTORY_MS = 10_000
+/** States leave out streams that have been silent for longer. */
+const MAX_SILENCE_MS = 24 * 3_600_000
+/** After this time, gossip no longer carries events from before the join. */
+const GOSSIP_LIFETIME_MS = 10_000
+/** Other members may have received the last event of a forgotten stream so much later. */
+const FORGOTTEN_MARGIN_MS = 60_000
+
+/** How a peer's state came about. */
+export interface StateOrigin {
+  /** Whether this member started the push/pull. */
+  readonly isResponse: boolean
+  /** Whether the state has several members, so that its writer is no newcomer itself. */
+  readonly isOfCluster: boolean
+  /** How the state lists this member's name. */
+  readonly listing: 'alive' | 'gone' | 'absent'
+}
+
+export class StreamStarts {
+  readonly #context: GossipContext
+  readonly #order: EventOrder
+  /** No member can have listed this one before this time. */
+  #joinedAt = 0
+  #statesSent = 0
+  #firstSentAt = 0
+
+  constructor(context: GossipContext, order: EventOrder) {
+    this.#context = context
+    this.#order = order
+  }
+
+  get hasState(): boolean {
+    return this.#order.link.hasState
+  }
+
+  /** The process starts. With a position, it continues where another one stopped. */
+  begin(position?: EventPosition): void {
+    const order = this.#order
+    this.#joinedAt = this.#context.clock.now - (position?.ageMs ?? 0)
+    order.link.hasState = position !== undefined
+    for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
+      const name = fromLatin(source)
+      const series = order.findOrAdd(name, 0, name.length, processNumber)
+      order.begin(series, 1)
+      series.next = next
+      series.deliveredTime = lamportTime
+      order.hear(series, next - 1)
+    }
+  }
+
+  /** The streams for a state of this member. The peer lists this member from then on. */
+  summarize(reason: 'join' | 'sync'): StreamSummary[] {
+    const { now } = this.#context.clock
+    if (this.#statesSent === 0) this.#firstSentAt = now
+    this.#statesSent += 1
+    return [...this.#order.table.all]
+      .filter(({ history }) => history.lastAt > now - MAX_SILENCE_MS)
+      .map(({ source, processNumber, history }) => ({
+        ...{ source, processNumber },
+        marks: history.aged(now, reason === 'join' ? JOIN_HISTORY_MS : 0),
+      }))
+  }
+
+  /**
+   * Notes a peer's state, and returns whether all events that it lists are old. That is certain if
+   * the peer wrote the state before any member could list this one.
+   */
+  onState({ isResponse, isOfCluster, listing }: StateOrigin): boolean {
+    // A cluster can also find a member that is looking for it.
+    const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
+    const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
+    this.#order.link.hasState = true
+    if (isEntry) this.#joinedAt = this.#firstSentAt
+    return isEntry && this.#statesSent === 1
+  }
+
+  /** Merges one stream of a peer's state. */
+  merge({ source, processNumber, marks }: StreamSummary, peer: Uint8Array, isOld: boolean): void {
+    const order = this.#order
+    const last = marks.at(-1)
+    const known = order.table.find(source, 0, source.length, processNumber)
+    if (last === undefined || last.number === 0 || order.isOwn(known)) return
+    // Members with full tables would otherwise keep replacing each other's streams.
+    const isFull = order.table.all.size >= MAX_SERIES
+    if (known === undefined && isFull && this.#context.clock.now - last.ageMs < this.#countsFrom) return
+    const series = known ?? order.findOrAdd(source, 0, source.length, processNumber)
+    if (last.number > series.newest) series.witness = peer
+    if (isOld) order.begin(series, last.number + 1)
+    this.learn(series, marks, 'peer')
+  }
+
+  /** Merges a history. The sender's own history is complete, so it always decides the start. */
+  learn(series: EventSeries, marks: readonly AgedMark[], from: 'sender' | 'peer'): void {
+    const { history } = series
+    history.merge(marks, this.#context.clock.now)
+    const old = history.sentBefore(this.#countsFrom)
+    if (old > 0 || from === 'sender') this.#order.begin(series, old + 1)
+    this.#order.hear(series, marks.at(-1)?.number ?? 0)
+  }
+
+  /**
+   * Whether a stream begins with an event that gossip has brought, without a probe. `looksNew`: its
+   * Lamport time is not below that of the join.
+   */
+  beginsWith(number: number, looksNew: boolean): boolean {
+    // A member that has not tried to join has nobody to ask.
+    if (!this.hasState && this.#statesSent === 0) return looksNew
+    return number === 1 && (looksNew || this.#context.clock.now > this.#countsFrom + GOSSIP_LIFETIME_MS)
+  }
+
+  /**
+   * No member has told where a stream begins. Members of version 0.3 send events instead of a
+   * history. Of those, the ones before the Lamport time of the join are taken for old.
+   */
+  guess(series: EventSeries, joinTime: number): void {
+    if (!this.hasState) return this.#order.begin(series, Math.min(series.newest, ...series.parked.keys()))
+    let old = 0
+    for (const [number, { arrival, lamportTime }] of series.parked)
+      if (arrival === 'answer' && lamportTime < joinTime) old = Math.max(old, number)
+    this.#order.begin(series, old + 1)
+  }
+
+  /**
+   * Events that were sent from this time on count. A forgotten stream can return, and its events
+   * must not be delivered twice.
+   */
+  get #countsFrom(): number {
+    const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
+    return Math.max(this.#joinedAt, forgotten)
+  }
+}
