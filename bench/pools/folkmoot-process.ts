@@ -1,34 +1,25 @@
-/** A Folkmoot member in its own process (`folkmoot-program.ts`), which gets orders over IPC. */
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
+/** A Folkmoot member in its own process: an application with one listener. */
 import type { Readable } from 'node:stream'
 import type { ClusterOptions } from 'folkmoot'
-import { killAtExit } from '../../harness/processes/child-process.ts'
+import { BUNDLE, MemberHost } from '../../harness/processes/member-host.ts'
 import type { EmbeddedMember } from './measured-member.ts'
 
-export type MemberOrder =
-  | { type: 'start'; options: ClusterOptions }
-  | { type: 'join'; address: string }
-  | { type: 'members' }
-  | { type: 'heard' }
-  /** Prints all events from now on, as `ProcessPool` reads them. */
-  | { type: 'print-events' }
-  | { type: 'event'; name: string }
-  | { type: 'tags'; version: string }
-  | { type: 'query'; name: string }
-  | { type: 'send'; events: number }
+/** The payload of every event that it sends. */
+const PAYLOAD = 'x'.repeat(32)
 
 export class FolkmootProcess implements EmbeddedMember {
   readonly kind = 'Folkmoot'
   readonly name: string
   readonly ip: string
-  readonly #child: ChildProcess
-  #port = 0
+  readonly port: number
+  readonly #host: MemberHost
 
-  private constructor(name: string, ip: string, child: ChildProcess) {
+  private constructor(name: string, address: string, host: MemberHost) {
+    const [ip, port] = address.split(':')
     this.name = name
     this.ip = ip
-    this.#child = child
+    this.port = Number(port)
+    this.#host = host
   }
 
   /** `library`: another version of the package than this one. */
@@ -37,84 +28,65 @@ export class FolkmootProcess implements EmbeddedMember {
     options: Partial<ClusterOptions> = {},
     library?: URL,
   ): Promise<FolkmootProcess> {
-    const child = fork(new URL('./folkmoot-program.js', import.meta.url), {
-      env: { ...process.env, FOLKMOOT_LIBRARY: library?.href },
-      serialization: 'advanced',
-      stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-    })
-    killAtExit(child)
-    const all = { nodeName: name, bind: '127.0.0.1:0', ...options }
-    const member = new FolkmootProcess(name, all.bind.split(':')[0], child)
-    member.#port = await member.#ask({ type: 'start', options: all })
-    return member
-  }
-
-  get port(): number {
-    return this.#port
+    const host = await MemberHost.start(
+      () => undefined,
+      '',
+      [],
+      library?.href ?? process.env.FOLKMOOT_LIBRARY ?? BUNDLE,
+    )
+    const address = await host.call('start', { bind: '127.0.0.1:0', ...options, nodeName: name }, 'errors')
+    return new FolkmootProcess(name, address, host)
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0
-  }
-
-  async join(address: string): Promise<void> {
-    await this.#ask({ type: 'join', address })
-  }
-
-  members(): Promise<number> {
-    return this.#ask({ type: 'members' })
-  }
-
-  received(): Promise<number> {
-    return this.#ask({ type: 'heard' })
+    return this.#host.pid
   }
 
   /** Its standard output, with its events after `printEvents()`. */
   get output(): Readable {
-    const { stdout } = this.#child
-    if (stdout === null) throw new Error(`${this.name} has no standard output`)
-    return stdout
+    return this.#host.output
   }
 
-  async printEvents(): Promise<void> {
-    await this.#ask({ type: 'print-events' })
+  join(address: string): Promise<void> {
+    return this.#host.call('join', this.name, [address])
   }
 
-  async userEvent(name: string): Promise<void> {
-    await this.#ask({ type: 'event', name })
+  members(): Promise<number> {
+    return this.#host.call('memberCount', this.name)
   }
 
-  async setTags(version: string): Promise<void> {
-    await this.#ask({ type: 'tags', version })
+  async received(): Promise<number> {
+    return (await this.#host.call('eventCounts', this.name)).received
   }
 
-  /** Asks all members. Resolves with the milliseconds until the last answer. */
+  printEvents(): Promise<void> {
+    return this.#host.call('printEvents', this.name)
+  }
+
+  userEvent(name: string): Promise<void> {
+    return this.#host.call('userEvent', this.name, name, PAYLOAD)
+  }
+
+  setTags(version: string): Promise<void> {
+    return this.#host.call('setTags', this.name, { version })
+  }
+
+  /** Asks all members. Resolves with the milliseconds until the last response. */
   query(name: string): Promise<number> {
-    return this.#ask({ type: 'query', name })
+    return this.#host.call('timeQuery', this.name, name)
   }
 
-  async send(events: number): Promise<void> {
-    await this.#ask({ type: 'send', events })
+  send(events: number): Promise<void> {
+    return this.#host.call('sendEvents', this.name, events)
   }
 
   async stop(): Promise<void> {
-    const gone = once(this.#child, 'exit')
-    this.#child.disconnect()
-    await gone
+    await this.#host.call('end', this.name, 'shutdown')
+    await this.#host.end()
   }
 
   /** Kills the process, as a crash would end it. */
-  async kill(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return
-    const gone = once(this.#child, 'exit')
-    this.#child.kill('SIGKILL')
-    await gone
-  }
-
-  async #ask(order: MemberOrder): Promise<number> {
-    this.#child.send(order)
-    const [answer]: (number | string)[] = await once(this.#child, 'message')
-    if (typeof answer === 'string') throw new Error(answer)
-    return answer
+  kill(): Promise<void> {
+    return this.#host.kill()
   }
 }

@@ -7,11 +7,11 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterOptions } from 'folkmoot'
 import { isRunning, kill, killAtExit, wallClock } from '../../harness/processes/child-process.ts'
+import { MemberHost } from '../../harness/processes/member-host.ts'
+import type { KeyStep, News } from '../../harness/processes/member-program.ts'
 import type { RpcClient } from '../../src/agent/rpc/client.ts'
 import { dialAgent } from '../../workers/cli/connect.ts'
 import { inNamespace, type Place } from '../helpers/networks/virtual-network.ts'
-import { MemberHost } from '../helpers/processes/member-process.ts'
-import type { KeyStep, News } from '../helpers/processes/member-program.ts'
 import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'
 import type { MemberKind, RunRecord } from './record.ts'
 
@@ -217,6 +217,16 @@ export class FolkmootMember implements PoolMember {
   /** Reads on, and gives the number of events that were dropped. */
   droppedEvents(): Promise<number> {
     return this.#host.call('droppedEvents', this.name)
+  }
+
+  /** Sends events from within its process, which all members only count. Returns their number. */
+  flood(perSecond: number, duration: number): Promise<number> {
+    return this.#host.call('flood', this.name, perSecond, duration)
+  }
+
+  /** The numbers of user events that it has received, and that it has reported as lost. */
+  eventCounts(): Promise<{ received: number; lost: number }> {
+    return this.#host.call('eventCounts', this.name)
   }
 
   /** Ends the member and leaves its process to others. */

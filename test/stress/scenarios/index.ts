@@ -1,6 +1,7 @@
 /** The scenarios of `npm run stress`, in the order in which they are played. */
 import type { Scenario } from '../pool.ts'
 import { churn } from './churn.ts'
+import { flood, quota } from './event-flood.ts'
 import { everything } from './everything.ts'
 import { freeze } from './frozen-processes.ts'
 import { keys } from './key-rotation.ts'
@@ -15,6 +16,8 @@ export const SCENARIOS: readonly Scenario[] = [
   mix,
   churn,
   storm,
+  flood,
+  quota,
   pushPull,
   lossy,
   flap,

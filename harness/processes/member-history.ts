@@ -4,7 +4,7 @@
  * lasts up to 44 seconds.
  */
 import type { Cluster } from 'folkmoot'
-import { wallClock } from '../../../harness/processes/child-process.ts'
+import { wallClock } from './child-process.ts'
 
 const READ_EVERY = 4_000
 const MOST_LINES = 500
