@@ -83,7 +83,7 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
   await until(() => one.member('two')?.status === 'left', 'two has left')
   const metrics = (await one.metrics()).filter(({ name }) => name.startsWith('serf.'))
   const shown = Object.fromEntries(metrics.map(({ name, type }) => [name, type]))
-  for (const name of RARE) delete shown[name]
+  for (const name of [...RARE, ...SAMPLED]) delete shown[name]
   assert.deepEqual(shown, SERF)
   assert.deepEqual(
     metrics.filter(({ help }) => help === ''),

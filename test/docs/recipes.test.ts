@@ -56,7 +56,7 @@ class Program {
   }
 }
 
-describe('recipes', { skip: process.platform === 'win32' }, () => {
+describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix' }, () => {
   test('finds services by their tag, and drains them', async (t) => {
     const one = new Program(t, 'service.mjs', 'web-1')
     const seed = await one.address()

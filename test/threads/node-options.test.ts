@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { keptOptions, wordsOf } from '../../../../workers/main-thread/node-options.ts'
-import { modulePath } from '../../../helpers/checkout.ts'
-import { folderOf } from '../../../helpers/local.ts'
+import { keptOptions, wordsOf } from '../../workers/main-thread/node-options.ts'
+import { modulePath } from '../helpers/checkout.ts'
+import { folderOf } from '../helpers/local.ts'
 
 const library = pathToFileURL(modulePath('src/index.ts'))
 

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { Cluster, type ThreadName } from '../../../src/index.ts'
-import { modulePath } from '../../helpers/checkout.ts'
-import { folderOf } from '../../helpers/local.ts'
+import { Cluster, type ThreadName } from '../../src/index.ts'
+import { modulePath } from '../helpers/checkout.ts'
+import { folderOf } from '../helpers/local.ts'
 
 const original = (name: ThreadName) => pathToFileURL(modulePath(`workers/${name}.ts`))
 

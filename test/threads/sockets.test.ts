@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import dns from 'node:dns'
 import { connect } from 'node:net'
 import { test } from 'node:test'
-import { TcpConnections } from '../../../../workers/network/tcp-connections.ts'
-import { TcpPings } from '../../../../workers/network/tcp-pings.ts'
-import { MOST_ACCEPTED, TcpServer } from '../../../../workers/network/tcp-server.ts'
-import { Udp } from '../../../../workers/network/udp.ts'
-import { eventually } from '../../../helpers/eventually.ts'
+import { TcpConnections } from '../../workers/network/tcp-connections.ts'
+import { TcpPings } from '../../workers/network/tcp-pings.ts'
+import { MOST_ACCEPTED, TcpServer } from '../../workers/network/tcp-server.ts'
+import { Udp } from '../../workers/network/udp.ts'
+import { eventually } from '../helpers/eventually.ts'
 
 const until = (holds: () => boolean, within = 20_000) =>
   eventually('what is waited for', holds, { within, every: 5 })
