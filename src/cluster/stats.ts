@@ -1,6 +1,6 @@
 /** `stats()`, `metrics()` and `history()`. */
 
-import type { ActorName } from '../errors/errors.ts'
+import { type ActorName, InvalidArgument } from '../errors/errors.ts'
 import type { HistoryEntry } from '../gossip/membership/history.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
 import { flatten, type Report } from '../util/counters.ts'
@@ -49,8 +49,9 @@ export class ClusterStats {
   }
 
   /** The last changes of a member, oldest first; of all members for an empty name. */
-  history(name: string): Promise<HistoryEntry[]> {
-    return this.#ask('history', { type: 'history', name })
+  async history(name: string): Promise<HistoryEntry[]> {
+    if (typeof name !== 'string') throw new InvalidArgument('history: the name must be a string')
+    return await this.#ask('history', { type: 'history', name })
   }
 
   async metrics(labels: MetricLabels, isShared: boolean): Promise<Metric[]> {
