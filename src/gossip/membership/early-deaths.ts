@@ -1,17 +1,6 @@
 /**
- * Declares members dead long before their suspicions time out, if it is certain that their
- * processes have ended. No sign alone is enough:
- *
- *     the member was watched here, and its connection has ended; no ack comes since; and another watcher says the same      --> dead at once
- *     the same, but only somebody who has not watched it suspects it                                                        --> dead after 2 s
- *     nobody watches it, as a Serf agent; its port refuses connections, no ack comes, and another member suspects it too     --> dead after 3 s
- *     the same for one that is no agent, while many fail together: its watchers are gone too                                 --> dead after 2 s
- *     its connection is open here, or two processes have its name                                                            --> never early
- *
- * In a cluster of two or three nobody else has to suspect it. A Serf agent that is restarted in
- * place comes back within those 3 s. The option `restartGrace` gives all members such a time, and
- * a member that announces its restart has 5 s. Others may restart with it and tell only watchers
- * that restart too, so for that time only the end of a connection counts.
+ * Fast failure detection: checks members whose processes may have exited, collects the evidence,
+ * and acts on the rules of `verdict.ts`.
  *
  *     stream ends, or a suspicion comes --> check (detector) --> alive: forgotten
  *                                             ^          '-----> refused, silent: suspected, and the other watchers are told --> judged
@@ -33,42 +22,26 @@ import { MassFailure } from './mass-failure.ts'
 import type { Membership } from './membership.ts'
 import type { NameConflicts } from './name-conflicts.ts'
 import { isActive, NODE_STATE } from './protocol-rules.ts'
+import { maySuspect, type Observations, REFUSAL_MS, UNWATCHED_REFUSAL_MS, verdictOn } from './verdict.ts'
 
-/**
- * Milliseconds for which a member must refuse or be silent if only one watcher says that its
- * connection has ended, or if its watchers have ended with it.
- */
-const ONE_WATCHER = 2_000
-/** The same if nobody watches it. */
-const NO_WATCHER = 3_000
-/** The same if it has announced a restart. */
-const RESTART = 5_000
-/**
- * Milliseconds after which a member that wants to be watched has connected, also if this
- * node has just restarted.
- */
-const CONNECTED = 15_000
-/** Milliseconds between two checks of a suspect. */
-const CHECK_AGAIN = 500
-/** The same if the last one has had no result. */
-const NO_RESULT = 10_000
-/** Milliseconds by which a check may be faster than the one before. */
-const SLACK = 20
-/** The same for a member that this node is to watch from now on. */
-const WARD_AGAIN = 5_000
-/**
- * Members that get the message of an end directly, besides the three watchers: some may
- * be dead too.
- */
-const SPARES = 3
-/**
- * A member accuses another one by itself only if a third one has answered it within this time.
- * Otherwise the fault may be here.
- */
-const HEARD = 2_000
-
-/** Suspects that are looked at. Beyond it they have their usual timeouts. */
-const MOST_CASES = 1_024
+/** The time that a member has for a restart that it has announced. */
+const RESTART_GRACE_MS = 5_000
+/** A member has connected to a new watcher within this time, also if the watcher has just restarted. */
+const WATCH_SETUP_MS = 15_000
+/** The pause between two checks of a suspect. */
+const CHECK_INTERVAL_MS = 500
+/** A check without a result is repeated after this time. An overloaded detector drops checks. */
+const CHECK_TIMEOUT_MS = 10_000
+/** A check may be this much faster than the one before. */
+const CHECK_JITTER_MS = 20
+/** The least time between two checks of a member because this node has become its watcher. */
+const WARD_CHECK_INTERVAL_MS = 5_000
+/** Members that are told of a suspicion directly, besides the watchers, which may be dead too. */
+const SPARE_WATCHERS = 3
+/** For this time, an answered check shows that the network of this node works. */
+const RECENT_ACK_MS = 2_000
+/** Members with a record. Further ones are left to their suspicions. */
+const MAX_CASES = 1_024
 
 type Checked = Extract<ToGossip, { type: 'checked' }>
 
@@ -112,7 +85,7 @@ export class EarlyDeaths implements TimedPart {
   /** When a member last announced its restart. */
   #restartAt = Number.NEGATIVE_INFINITY
   readonly #massFailure: MassFailure
-  readonly #checkedWards = new Throttle<string>(WARD_AGAIN, MOST_CASES)
+  readonly #checkedWards = new Throttle<string>(WARD_CHECK_INTERVAL_MS, MAX_CASES)
 
   constructor(
     context: GossipContext,
@@ -158,7 +131,7 @@ export class EarlyDeaths implements TimedPart {
     if (found === undefined) return
     found.endedAt = clock.now
     if (end === 'restart') {
-      found.grace = Math.max(found.grace, RESTART)
+      found.grace = Math.max(found.grace, RESTART_GRACE_MS)
       this.#restartAt = clock.now
     }
     this.#check(row, found)
@@ -204,7 +177,7 @@ export class EarlyDeaths implements TimedPart {
     found.isRefused = result === 'refused'
     this.#massFailure.onSign(row)
     this.#planCheck(found, took)
-    if (!this.#mayAccuse(row, found)) return
+    if (!maySuspect(this.#observe(row, found, found.failingSince))) return
     this.#membership.probeFailed(row, instance, incarnation)
     if (members.state[row] !== NODE_STATE.suspect) return
     this.#tellWatchers(row, found.endedAt === undefined ? SIGN.none : SIGN.connection)
@@ -254,7 +227,7 @@ export class EarlyDeaths implements TimedPart {
     const known = this.#cases.get(row)
     const incarnation = members.incarnation.get(row)
     if (known?.instance === instance && known.incarnation === incarnation) return known
-    if (known === undefined && this.#cases.size >= MOST_CASES) return undefined
+    if (known === undefined && this.#cases.size >= MAX_CASES) return undefined
     const found: Case = {
       instance,
       incarnation,
@@ -278,17 +251,17 @@ export class EarlyDeaths implements TimedPart {
    */
   #planCheck(found: Case, took: number): void {
     const { clock } = this.#context
-    found.checkAt = clock.now + CHECK_AGAIN
+    found.checkAt = clock.now + CHECK_INTERVAL_MS
     const since = found.failingSince ?? clock.now
-    for (const wanted of [ONE_WATCHER, NO_WATCHER]) {
-      const last = since + wanted - took + SLACK
+    for (const wanted of [REFUSAL_MS, UNWATCHED_REFUSAL_MS]) {
+      const last = since + wanted - took + CHECK_JITTER_MS
       if (last > clock.now) found.checkAt = Math.min(found.checkAt, last)
     }
   }
 
   #check(row: number, found: Case): void {
     // The result plans the next one. The detector gives none if it has too much to do.
-    found.checkAt = this.#context.clock.now + NO_RESULT
+    found.checkAt = this.#context.clock.now + CHECK_TIMEOUT_MS
     this.check(row)
   }
 
@@ -298,61 +271,38 @@ export class EarlyDeaths implements TimedPart {
   }
 
   #judge(row: number, found: Case): void {
-    const { members, clock, self } = this.#context
-    const { failingSince, endedAt, watchers, others, isRefused, isWatched, grace } = found
-    if (failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
-    if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return this.forget(row)
-    if (this.#conflicts.isContested(row)) return this.forget(row)
-    const isSmall = members.aliveCount <= WATCHERS
-    const failingFor = clock.now - failingSince
-    if (endedAt !== undefined) {
-      if (clock.now - endedAt < grace) return
-      const [watcher] = watchers
-      if (watcher !== undefined) return this.#declare(row, SIGN.connection, watcher)
-      if (failingFor < ONE_WATCHER || !isRefused) return
-      if (isSmall || others.size > 0) this.#declare(row, SIGN.connection, [...others][0] ?? '')
-      return
-    }
-    const patience = isWatched && this.#massFailure.isUnderWay ? ONE_WATCHER : NO_WATCHER
-    if (!isRefused || failingFor < Math.max(patience, grace) || this.#isRestartUnderWay) return
-    const witness = [...watchers, ...others][0]
-    if (witness === undefined && !isSmall) return
-    if (this.#isUnwatched(row)) this.#declare(row, SIGN.refusal, witness ?? '')
-  }
-
-  /**
-   * Whether the member would hold a connection to this node by now if it could. Of many that fail
-   * together most have lost their watchers.
-   */
-  #isUnwatched(row: number): boolean {
-    const ward = this.#watchers.wards.get(row)
-    if (ward === undefined) return false
-    return this.#context.clock.now - ward.since >= CONNECTED || this.#massFailure.isUnderWay
-  }
-
-  #declare(row: number, sign: number, witness: string): void {
+    const { members, self } = this.#context
+    if (found.failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
+    const verdict = verdictOn(this.#observe(row, found, found.failingSince))
+    if (verdict === 'undecided') return
     this.#cases.delete(row)
+    if (verdict === 'exempt') return
+    const [witness = ''] = [...found.watchers, ...found.others]
+    const sign = verdict === 'disconnected' ? SIGN.connection : SIGN.refusal
     this.#membership.declareEarly(row, { sign, witness: fromLatin(witness) })
   }
 
-  /**
-   * A process that holds its connection here runs, though it may be about to restart its threads.
-   * Those that do not watch a member cannot know that, so they accuse it only if many fail
-   * together. And a node that nobody answers may be ill itself.
-   */
-  #mayAccuse(row: number, { failingSince, endedAt, isAsked, watchers, others, grace }: Case): boolean {
+  #observe(row: number, found: Case, failingSince: number): Observations {
     const { members, clock } = this.#context
-    if (this.#isHeld(row) || members.status[row] === STATUS.leaving) return false
-    if (clock.now - (failingSince ?? clock.now) < grace) return false
-    if (endedAt !== undefined) return true
-    const isHeard = clock.now - this.#heardAt <= HEARD
-    if (!isHeard && watchers.size + others.size === 0) return false
-    if (isAsked) return true
-    return !this.#isRestartUnderWay && (this.#watchers.wards.has(row) || this.#massFailure.isUnderWay)
-  }
-
-  get #isRestartUnderWay(): boolean {
-    return this.#context.clock.now - this.#restartAt < RESTART
+    const { now } = clock
+    const ward = this.#watchers.wards.get(row)
+    return {
+      connection: this.#isHeld(row) ? 'open' : found.endedAt === undefined ? 'none' : 'closed',
+      closedForMs: now - (found.endedAt ?? now),
+      failingForMs: now - failingSince,
+      graceMs: found.grace,
+      isRefused: found.isRefused,
+      witness: found.watchers.size > 0 ? 'watcher' : found.others.size > 0 ? 'member' : 'none',
+      ward: ward === undefined ? 'none' : now - ward.since < WATCH_SETUP_MS ? 'new' : 'settled',
+      isFolkmoot: found.isWatched,
+      isLeaving: members.status[row] === STATUS.leaving,
+      isNameContested: this.#conflicts.isContested(row),
+      isAsked: found.isAsked,
+      isNetworkUp: now - this.#heardAt <= RECENT_ACK_MS,
+      isSmallCluster: members.aliveCount <= WATCHERS,
+      isMassFailure: this.#massFailure.isUnderWay,
+      isRestartUnderWay: now - this.#restartAt < RESTART_GRACE_MS,
+    }
   }
 
   get #failing(): number {
@@ -364,7 +314,7 @@ export class EarlyDeaths implements TimedPart {
   #tellWatchers(row: number, sign: number): void {
     const { members, self } = this.#context
     const isAlive = (state: number) => state === NODE_STATE.alive
-    for (const to of followers(members, row, WATCHERS + SPARES, isAlive))
+    for (const to of followers(members, row, WATCHERS + SPARE_WATCHERS, isAlive))
       if (to !== self.row) this.#announcer.sendSuspicion(row, to, sign)
   }
 }
