@@ -18,13 +18,12 @@ import { FAREWELL, WATCHERS } from '../gossip/watch-ring.ts'
 
 /** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
 const SETTLED = 1_000
-/**
- * Milliseconds until a member that could not be reached is dialled again. It doubles with
- * each failure.
- */
-const FIRST_RETRY = 300
-const LAST_RETRY = 60_000
-/** The same for a member that has answered and closed the connection. */
+/** The pause before a member that could not be reached is dialled again. It doubles with each failure. */
+const FIRST_RETRY_MS = 300
+/** The longest pause for the three best members, and so the time without watchers after a TCP outage. */
+const MAX_RETRY_MS = 5_000
+const MAX_SPARE_RETRY_MS = 60_000
+/** Milliseconds until a member that has answered and closed the connection is dialled again. */
 const NEXT_TRY = 600_000
 /** Milliseconds for the connection and the answer. */
 const TIMEOUT = 10_000
@@ -50,6 +49,7 @@ interface Connection {
 
 interface Pause {
   until: number
+  /** Failures in a row; 0 if the member has answered and closed the connection. */
   failures: number
 }
 
@@ -162,8 +162,15 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     this.#drop(connection)
     const key = keyOf(connection.watcher)
     const failures = this.#pauses.get(key)?.failures ?? 0
-    const wait = Math.min(LAST_RETRY, FIRST_RETRY * 2 ** failures)
+    const longest = this.#isSpare(key) ? MAX_SPARE_RETRY_MS : MAX_RETRY_MS
+    const wait = Math.min(longest, FIRST_RETRY_MS * 2 ** failures)
     this.#pauses.set(key, { until: now + wait, failures: failures + 1 })
+  }
+
+  /** Whether three better members would hold a connection if they could be reached. */
+  #isSpare(key: string): boolean {
+    const willing = this.#wanted.map(keyOf).filter((other) => this.#pauses.get(other)?.failures !== 0)
+    return willing.indexOf(key) >= WATCHERS
   }
 
   #release(connection: Connection, farewell: number = FAREWELL.released): void {

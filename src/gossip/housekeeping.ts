@@ -1,8 +1,9 @@
-/** Every five seconds: drops what is too old to matter, and samples the queues. */
+/** Every five seconds: drops what is too old to matter, samples the queues, and checks watch connections. */
 import type { GossipContext } from './context.ts'
 import type { Reaper } from './leave/reaper.ts'
 import type { Membership } from './membership/membership.ts'
 import type { RecentIntents } from './serf/intents.ts'
+import type { Watchers } from './watchers.ts'
 
 const INTERVAL = 5_000
 
@@ -11,13 +12,21 @@ export class Housekeeping {
   readonly #reaper: Reaper
   readonly #intents: RecentIntents
   readonly #membership: Membership
+  readonly #watchers: Watchers
   wakeAt = Number.POSITIVE_INFINITY
 
-  constructor(context: GossipContext, reaper: Reaper, intents: RecentIntents, membership: Membership) {
+  constructor(
+    context: GossipContext,
+    reaper: Reaper,
+    intents: RecentIntents,
+    membership: Membership,
+    watchers: Watchers,
+  ) {
     this.#context = context
     this.#reaper = reaper
     this.#intents = intents
     this.#membership = membership
+    this.#watchers = watchers
   }
 
   begin(): void {
@@ -30,6 +39,7 @@ export class Housekeeping {
     this.wakeAt = clock.now + INTERVAL
     this.#membership.corrections.dropOld()
     this.#reaper.forgetDead()
+    this.#watchers.warnOfRewrittenSource()
     broadcasts.sampleDepths()
     this.#intents.dropBefore(clock.now - settings.recentIntentTimeout)
   }

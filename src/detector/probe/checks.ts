@@ -31,6 +31,8 @@ const MOST_WAITING = 1_024
 export const MOST_TRIED = 64
 /** A port may not answer in time while a cluster forms, so it is tried again with later probes. */
 const MOST_TRIES = 5
+/** Ports that are tried for the first time after each probe, besides that of the probed member. */
+const EXTRA_PORTS_PER_PROBE = 3
 
 /** Parts of `probeTimeout`. The first pause between two pings; each later one is twice as long. */
 const FIRST_PAUSE = 0.1
@@ -156,15 +158,19 @@ export class Checks implements TimedPart {
   }
 
   /**
-   * A peer has acknowledged a probe. In a small cluster its port is tried, so that its refusal
-   * means something if many die together.
+   * A peer has acknowledged a probe. In a small cluster its port and a few others are tried, so
+   * that their refusals mean something if many die together.
    */
-  tryPort(peer: Peer): void {
+  tryPorts(peer: Peer): void {
+    const { probeList } = this.#context
+    if (probeList.peers > MOST_TRIED) return
     const { row, instance } = peer
     const tried = this.#tried.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MOST_TRIES
-    if (isEnough || this.#context.probeList.peers > MOST_TRIED) return
-    if (!this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
+    if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
+    if (this.#tried.size >= probeList.peers) return
+    const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#tried.has(other.row))
+    for (const other of untried.slice(0, EXTRA_PORTS_PER_PROBE)) this.#begin(other, 'port')
   }
 
   /** Whether a refusal by the port of this peer means something. */

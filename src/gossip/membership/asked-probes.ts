@@ -9,9 +9,12 @@ import { UnknownMember } from '../../errors/errors.ts'
 import type { GossipContext } from '../context.ts'
 import type { EarlyDeaths } from './early-deaths.ts'
 import { isActive, NODE_STATE } from './protocol-rules.ts'
+import { UNWATCHED_REFUSAL_MS } from './verdict.ts'
 
-/** Milliseconds until the answer is `unknown`. */
-const TIMEOUT = 2_000
+/** The time until the answer is `unknown`. */
+const TIMEOUT_MS = 2_000
+/** A suspect whose port refuses is about to be declared dead, so its calls wait longer. */
+const REFUSED_TIMEOUT_MS = UNWATCHED_REFUSAL_MS + 500
 /**
  * Members that are probed at the same time, and calls that wait for one of them. Further calls
  * get `unknown` at once.
@@ -21,7 +24,8 @@ const MOST_CALLS = 1_024
 
 interface Asked {
   readonly instance: number
-  readonly endsAt: number
+  readonly startedAt: number
+  timeoutMs: number
   /** Numbers of the commands. */
   readonly calls: number[]
 }
@@ -29,7 +33,7 @@ interface Asked {
 export class AskedProbes implements TimedPart {
   readonly #context: GossipContext
   readonly #earlyDeaths: EarlyDeaths
-  /** By row. All wait equally long, so the first one ends first. */
+  /** By row. */
   readonly #asked = new Map<number, Asked>()
 
   constructor(context: GossipContext, earlyDeaths: EarlyDeaths) {
@@ -38,8 +42,9 @@ export class AskedProbes implements TimedPart {
   }
 
   get wakeAt(): number {
-    for (const { endsAt } of this.#asked.values()) return endsAt
-    return Number.POSITIVE_INFINITY
+    let next = Number.POSITIVE_INFINITY
+    for (const { startedAt, timeoutMs } of this.#asked.values()) next = Math.min(next, startedAt + timeoutMs)
+    return next
   }
 
   /** The command `probe`. */
@@ -57,7 +62,8 @@ export class AskedProbes implements TimedPart {
       return
     }
     if (this.#asked.size >= MOST_MEMBERS) return this.#reply([id], 'unknown')
-    this.#asked.set(row, { instance: members.instance.get(row), endsAt: clock.now + TIMEOUT, calls: [id] })
+    const instance = members.instance.get(row)
+    this.#asked.set(row, { instance, startedAt: clock.now, timeoutMs: TIMEOUT_MS, calls: [id] })
     this.#earlyDeaths.ask(row)
   }
 
@@ -77,9 +83,9 @@ export class AskedProbes implements TimedPart {
   }
 
   wake(): void {
-    for (const [row, { endsAt }] of this.#asked) {
-      if (endsAt > this.#context.clock.now) break
-      this.#end(row, 'unknown')
+    for (const [row, asked] of this.#asked) {
+      if (this.#earlyDeaths.isRefusing(row)) asked.timeoutMs = REFUSED_TIMEOUT_MS
+      if (this.#context.clock.now >= asked.startedAt + asked.timeoutMs) this.#end(row, 'unknown')
     }
   }
 

@@ -18,11 +18,19 @@ import type { WatchedStreams } from '../push-pull/watched-streams.ts'
 import { followers, WATCHERS, type WatchEnd } from '../watch-ring.ts'
 import type { Watchers } from '../watchers.ts'
 import type { Announcer } from './announcer.ts'
-import { MassFailure } from './mass-failure.ts'
+import { MassFailure, TOGETHER_MS } from './mass-failure.ts'
 import type { Membership } from './membership.ts'
 import type { NameConflicts } from './name-conflicts.ts'
+import { chooseRows } from './node-list.ts'
 import { isActive, NODE_STATE } from './protocol-rules.ts'
-import { maySuspect, type Observations, REFUSAL_MS, UNWATCHED_REFUSAL_MS, verdictOn } from './verdict.ts'
+import {
+  maySuspect,
+  type Observations,
+  PAIR_REFUSAL_MS,
+  REFUSAL_MS,
+  UNWATCHED_REFUSAL_MS,
+  verdictOn,
+} from './verdict.ts'
 
 /** The time that a member has for a restart that it has announced. */
 const RESTART_GRACE_MS = 5_000
@@ -40,6 +48,12 @@ const WARD_CHECK_INTERVAL_MS = 5_000
 const SPARE_WATCHERS = 3
 /** For this time, an answered check shows that the network of this node works. */
 const RECENT_ACK_MS = 2_000
+/**
+ * If a member does not answer `probe()` within this part of `probeTimeout`, other members are
+ * checked too. Their acks show that the network of this node works.
+ */
+const NETWORK_CHECK_DELAY = 0.2
+const NETWORK_CHECK_MEMBERS = 3
 /** Members with a record. Further ones are left to their suspicions. */
 const MAX_CASES = 1_024
 
@@ -61,8 +75,8 @@ interface Case {
   isRefused: boolean
   /** It has said that it has itself watched, so it is no Serf agent. */
   isWatched: boolean
-  /** The application has asked whether the member lives. */
-  isAsked: boolean
+  /** When the application last called `probe()` for the member; `Infinity` if it has not. */
+  askedAt: number
   /**
    * Watchers whose connections have ended, and other members that suspect it. One
    * character for each byte.
@@ -82,6 +96,9 @@ export class EarlyDeaths implements TimedPart {
   readonly #cases = new Map<number, Case>()
   /** When a check was last answered. */
   #heardAt = Number.NEGATIVE_INFINITY
+  /** When a watch connection last ended. */
+  #disconnectedAt = Number.NEGATIVE_INFINITY
+  #networkCheckAt = Number.POSITIVE_INFINITY
   /** When a member last announced its restart. */
   #restartAt = Number.NEGATIVE_INFINITY
   readonly #massFailure: MassFailure
@@ -105,7 +122,7 @@ export class EarlyDeaths implements TimedPart {
   }
 
   get wakeAt(): number {
-    let next = Number.POSITIVE_INFINITY
+    let next = this.#networkCheckAt
     for (const { checkAt } of this.#cases.values()) next = Math.min(next, checkAt)
     return next
   }
@@ -130,6 +147,7 @@ export class EarlyDeaths implements TimedPart {
     const found = this.#open(row)
     if (found === undefined) return
     found.endedAt = clock.now
+    this.#disconnectedAt = clock.now
     if (end === 'restart') {
       found.grace = Math.max(found.grace, RESTART_GRACE_MS)
       this.#restartAt = clock.now
@@ -167,7 +185,7 @@ export class EarlyDeaths implements TimedPart {
     const found = this.#open(row)
     if (found === undefined) return
     // Silence alone is left to the regular probes and to the usual timeouts.
-    if (result === 'silent' && found.endedAt === undefined && !found.isAsked) return this.forget(row)
+    if (result === 'silent' && found.endedAt === undefined && !isAsked(found)) return this.forget(row)
     if (found.failingSince === undefined) {
       found.failingSince = clock.now - took
       this.#massFailure.onNewFailure()
@@ -176,7 +194,7 @@ export class EarlyDeaths implements TimedPart {
     found.isWatched = isWatched
     found.isRefused = result === 'refused'
     this.#massFailure.onSign(row)
-    this.#planCheck(found, took)
+    this.#planCheck(found, found.failingSince, took)
     if (!maySuspect(this.#observe(row, found, found.failingSince))) return
     this.#membership.probeFailed(row, instance, incarnation)
     if (members.state[row] !== NODE_STATE.suspect) return
@@ -201,9 +219,17 @@ export class EarlyDeaths implements TimedPart {
 
   /** The application could not reach a member. */
   ask(row: number): void {
+    const { clock, settings } = this.#context
     const found = this.#open(row)
-    if (found !== undefined) found.isAsked = true
+    if (found !== undefined) found.askedAt = clock.now
     this.check(row)
+    const checkAt = clock.now + NETWORK_CHECK_DELAY * settings.probeTimeout
+    this.#networkCheckAt = Math.min(this.#networkCheckAt, checkAt)
+  }
+
+  /** Whether the member is a suspect whose port refuses, so that a verdict is near. */
+  isRefusing(row: number): boolean {
+    return this.#context.members.state[row] === NODE_STATE.suspect && this.#refuses(row)
   }
 
   /** The member is alive, dead or has left. */
@@ -219,24 +245,41 @@ export class EarlyDeaths implements TimedPart {
         this.#cases.delete(row)
       else this.#check(row, found)
     }
+    if (clock.now >= this.#networkCheckAt) this.#checkNetwork()
+  }
+
+  #checkNetwork(): void {
+    const { members, random, self } = this.#context
+    this.#networkCheckAt = Number.POSITIVE_INFINITY
+    if (![...this.#cases.values()].some(isAsked)) return
+    const isHealthy = (row: number) =>
+      row !== self.row && members.state[row] === NODE_STATE.alive && !this.#cases.has(row)
+    for (const row of chooseRows(members.list, random, NETWORK_CHECK_MEMBERS, isHealthy)) this.check(row)
+  }
+
+  /** The record of the member in this row, unless the member has refuted it. */
+  #find(row: number): Case | undefined {
+    const { members } = this.#context
+    const known = this.#cases.get(row)
+    const isCurrent =
+      known?.instance === members.instance.get(row) && known.incarnation === members.incarnation.get(row)
+    return isCurrent ? known : undefined
   }
 
   #open(row: number): Case | undefined {
     const { members, settings } = this.#context
-    const instance = members.instance.get(row)
-    const known = this.#cases.get(row)
-    const incarnation = members.incarnation.get(row)
-    if (known?.instance === instance && known.incarnation === incarnation) return known
-    if (known === undefined && this.#cases.size >= MAX_CASES) return undefined
+    const known = this.#find(row)
+    if (known !== undefined) return known
+    if (!this.#cases.has(row) && this.#cases.size >= MAX_CASES) return undefined
     const found: Case = {
-      instance,
-      incarnation,
+      instance: members.instance.get(row),
+      incarnation: members.incarnation.get(row),
       endedAt: undefined,
       failingSince: undefined,
       grace: settings.restartGrace,
       isRefused: false,
       isWatched: false,
-      isAsked: false,
+      askedAt: Number.POSITIVE_INFINITY,
       watchers: new Set(),
       others: new Set(),
       checkAt: Number.POSITIVE_INFINITY,
@@ -249,10 +292,11 @@ export class EarlyDeaths implements TimedPart {
    * Plans the next check, and one that ends when the member has failed for long enough. A member
    * may be back at the last moment.
    */
-  #planCheck(found: Case, took: number): void {
-    const { clock } = this.#context
-    found.checkAt = clock.now + CHECK_INTERVAL_MS
-    const since = found.failingSince ?? clock.now
+  #planCheck(found: Case, since: number, took: number): void {
+    const { clock, members } = this.#context
+    // A pair has less time for as many pings, so that packet loss is no more likely to fail them all.
+    const isUrgent = members.aliveCount === 2 && clock.now - since < PAIR_REFUSAL_MS
+    found.checkAt = isUrgent ? clock.now : clock.now + CHECK_INTERVAL_MS
     for (const wanted of [REFUSAL_MS, UNWATCHED_REFUSAL_MS]) {
       const last = since + wanted - took + CHECK_JITTER_MS
       if (last > clock.now) found.checkAt = Math.min(found.checkAt, last)
@@ -297,12 +341,28 @@ export class EarlyDeaths implements TimedPart {
       isFolkmoot: found.isWatched,
       isLeaving: members.status[row] === STATUS.leaving,
       isNameContested: this.#conflicts.isContested(row),
-      isAsked: found.isAsked,
-      isNetworkUp: now - this.#heardAt <= RECENT_ACK_MS,
-      isSmallCluster: members.aliveCount <= WATCHERS,
+      isAsked: isAsked(found),
+      isNetworkUp: this.#heardAt >= Math.min(now - RECENT_ACK_MS, found.askedAt),
+      memberCount: members.aliveCount,
+      isLastMember: this.#disconnectedAt >= failingSince - TOGETHER_MS && this.#allRefuse,
       isMassFailure: this.#massFailure.isUnderWay,
       isRestartUnderWay: now - this.#restartAt < RESTART_GRACE_MS,
     }
+  }
+
+  #refuses(row: number): boolean {
+    return this.#find(row)?.isRefused === true
+  }
+
+  /** Whether the ports of all other members refuse, and none of them holds a connection here. */
+  get #allRefuse(): boolean {
+    const { members, self } = this.#context
+    for (let i = 0; i < members.list.size; i++) {
+      const row = members.list.at(i)
+      if (row === self.row || !isActive(members.state[row])) continue
+      if (!this.#refuses(row) || this.#isHeld(row)) return false
+    }
+    return true
   }
 
   get #failing(): number {
@@ -317,4 +377,8 @@ export class EarlyDeaths implements TimedPart {
     for (const to of followers(members, row, WATCHERS + SPARE_WATCHERS, isAlive))
       if (to !== self.row) this.#announcer.sendSuspicion(row, to, sign)
   }
+}
+
+function isAsked({ askedAt }: Case): boolean {
+  return Number.isFinite(askedAt)
 }

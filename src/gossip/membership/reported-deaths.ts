@@ -5,13 +5,13 @@
  *     dead message --> check (detector) --> alive --------------------------> a suspicion, which it refutes
  *                                       '-> no ack within `probeTimeout` ---> dead
  *
- * Nearly all true reports need no check, and do not wait: the member has left, or its process was
- * seen to end, or it has not answered the final check of this node either.
+ * Nearly all true reports need no check, and do not wait: the member has left, or two members saw
+ * its process exit, or it has not answered the final check of this node either.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import { STATUS } from '../../actors/event-records.ts'
 import type { CheckResult } from '../../actors/mail.ts'
-import { Claim, readSuspect, SIGN } from '../../wire/messages/claim.ts'
+import { Claim, readSuspect } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
 import type { Membership } from './membership.ts'
 import type { NameConflicts } from './name-conflicts.ts'
@@ -85,14 +85,15 @@ export class ReportedDeaths implements TimedPart {
     }
   }
 
-  #isDoubtful(row: number, { bytes, fromStart, fromEnd, incarnation, sign }: Claim): boolean {
+  #isDoubtful(row: number, claim: Claim): boolean {
+    const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
     const { members, self } = this.#context
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
     if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd))
       return false
-    // The process that has ended may have been another one of this name.
-    if (sign !== SIGN.none) return this.#conflicts.isContested(row)
+    // The process that has exited may have been another one of this name.
+    if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
     return !this.#membership.suspicions.isUnanswered(row)
   }
 }

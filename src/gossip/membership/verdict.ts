@@ -4,16 +4,21 @@
  *
  *     watch connection   port      who agrees                    dead after
  *     closed             any       another watcher               the first failed check
- *     closed             refuses   any other member              2 s
+ *     closed             refuses   any other member              2 s; 0.75 s in a cluster of two
  *     none               refuses   any other member              3 s; 2 s for a Folkmoot member in a mass failure
  *     open               any       any                           its suspicion
  *
- * A cluster of two or three needs no second member. A Serf agent that is restarted in place is back
- * within the 3 s.
+ * No other member has to agree in a cluster of two or three, or if all other members refuse. A
+ * firewall on this host looks the same, so such a verdict stays local: see `declareEarly`.
+ *
+ * A Serf agent that is restarted in place is back within the 3 s.
  */
+import { WATCHERS } from '../watch-ring.ts'
 
 /** How long a port must refuse if no second watcher has lost its connection. */
 export const REFUSAL_MS = 2_000
+/** How long it must refuse in a cluster of two. A network may drop all packets for half a second. */
+export const PAIR_REFUSAL_MS = 750
 /** How long the port of a member without watchers must refuse. */
 export const UNWATCHED_REFUSAL_MS = 3_000
 
@@ -42,8 +47,10 @@ export interface Observations {
   readonly isAsked: boolean
   /** Another member has just answered a check, so the network of this node works. */
   readonly isNetworkUp: boolean
-  /** The cluster has at most three members. */
-  readonly isSmallCluster: boolean
+  /** Live and suspected members, this node included. */
+  readonly memberCount: number
+  /** This node has lost its watch connections, and the ports of all other members refuse. */
+  readonly isLastMember: boolean
   readonly isMassFailure: boolean
   /** A member has announced a restart. Others may restart with it, and their watchers too. */
   readonly isRestartUnderWay: boolean
@@ -57,11 +64,14 @@ export type Verdict = 'disconnected' | 'refused' | 'undecided' | 'exempt'
 
 /** Whether a failed check makes the member a suspect. */
 export function maySuspect(seen: Observations): boolean {
-  // A process that holds its connection is running, though it may be restarting its threads.
-  if (seen.connection === 'open' || seen.isLeaving) return false
-  if (seen.failingForMs < seen.graceMs) return false
+  if (seen.isLeaving || seen.failingForMs < seen.graceMs) return false
   if (seen.connection === 'closed') return true
-  if (!seen.isNetworkUp && seen.witness === 'none') return false
+  // A node that no member answers may be at fault itself.
+  const hasSupport = seen.isNetworkUp || seen.witness !== 'none' || seen.isLastMember
+  if (!hasSupport && !(seen.isAsked && seen.memberCount === 2)) return false
+  // The connection of an unreachable host stays open. So does that of a process that restarts its
+  // threads, whose port refuses for a moment.
+  if (seen.connection === 'open') return seen.isAsked && (!seen.isRefused || seen.failingForMs >= REFUSAL_MS)
   if (seen.isAsked) return true
   // Only its watchers can tell whether it holds its connections.
   return !seen.isRestartUnderWay && (seen.ward !== 'none' || seen.isMassFailure)
@@ -73,7 +83,8 @@ export function verdictOn(seen: Observations): Verdict {
   if (seen.connection === 'closed') {
     if (seen.closedForMs < seen.graceMs) return 'undecided'
     if (seen.witness === 'watcher') return 'disconnected'
-    return hasRefusedFor(seen, REFUSAL_MS) ? 'disconnected' : 'undecided'
+    const refusalMs = seen.memberCount === 2 ? PAIR_REFUSAL_MS : REFUSAL_MS
+    return hasRefusedFor(seen, refusalMs) ? 'disconnected' : 'undecided'
   }
   // In a mass failure, most members have lost their watchers.
   const isUnwatched = seen.ward === 'settled' || (seen.ward === 'new' && seen.isMassFailure)
@@ -84,5 +95,6 @@ export function verdictOn(seen: Observations): Verdict {
 
 /** A refusal counts only if a second member agrees, or if there may be none. */
 function hasRefusedFor(seen: Observations, ms: number): boolean {
-  return seen.isRefused && seen.failingForMs >= ms && (seen.witness !== 'none' || seen.isSmallCluster)
+  const isAgreed = seen.witness !== 'none' || seen.memberCount <= WATCHERS || seen.isLastMember
+  return seen.isRefused && seen.failingForMs >= ms && isAgreed
 }

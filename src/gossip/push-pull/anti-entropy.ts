@@ -167,14 +167,14 @@ export class AntiEntropy {
       }
       failure.reportAt = Number.POSITIVE_INFINITY
       if (this.#reports.allows('tcp', clock.now))
-        log('warn', `no exchange of states with ${place}, though it is alive: ${error}. Is TCP blocked?`)
+        log('warn', `no exchange of states with ${place}, though it is alive: ${error}. ${hintFor(error)}`)
     }
     this.#countFailures()
   }
 
   #countFailures(): void {
     const certain = [...this.#failures.values()].filter(
-      ({ reportAt }) => reportAt === Number.POSITIVE_INFINITY,
+      ({ reportAt, error }) => reportAt === Number.POSITIVE_INFINITY && !isOutOfFiles(error),
     )
     this.#context.counters.set('paths.without-tcp', certain.length)
   }
@@ -210,4 +210,14 @@ export class AntiEntropy {
   spreadPeriodic(now: number): void {
     if (this.#interval > 0) this.#periodicAt = now + this.#context.random.next() * this.#period
   }
+}
+
+function isOutOfFiles(error: string): boolean {
+  return error.includes('EMFILE') || error.includes('ENFILE')
+}
+
+function hintFor(error: string): string {
+  return isOutOfFiles(error)
+    ? 'This process has run out of file descriptors: look for a leak, or raise the limit (ulimit -n)'
+    : 'Is TCP blocked?'
 }

@@ -25,6 +25,10 @@ export class WatchedStreams {
     return this.#members.size
   }
 
+  get members(): Iterable<WatchedMember> {
+    return this.#members.values()
+  }
+
   has(stream: number): boolean {
     return this.#members.has(stream)
   }

@@ -102,17 +102,19 @@ test('replaces a connection only when the better one stays open', () => {
   assert.deepEqual(wires.released, ['4'])
 })
 
-test('dials a member that refuses ever more rarely', () => {
+test('retries the three best members every five seconds, and spares once a minute', () => {
   const wires = new Wires()
-  wires.want('1')
-  for (let tries = 0; tries < 600; tries++) {
-    wires.close('1', 'connect ECONNREFUSED')
+  const ips = ['agent', '1', '2', '3', 'spare']
+  wires.want(...ips)
+  wires.answer('agent')
+  wires.close('agent')
+  for (let seconds = 0; seconds < 500; seconds++) {
+    if (seconds === 200) wires.dialled.length = 0
+    for (const ip of ips) wires.close(ip, 'connect ECONNREFUSED')
     wires.advance(1_000)
   }
-  assert.ok(
-    wires.dialled.length > 12 && wires.dialled.length < 24,
-    `${wires.dialled.length} dials in ten minutes`,
-  )
+  const dials = ips.map((ip) => wires.dialled.filter((to) => to === ip).length)
+  assert.deepEqual(dials, [0, 60, 60, 60, 5])
 })
 
 test('dials a member anew at its new address, and gives up one that never answers', () => {

@@ -136,6 +136,14 @@ test('checks 64 members at once, the others after them, and none that is gone', 
   assert.equal(one.stats()['ping.pending'], 0)
 })
 
+test('tries four new ports after each probe', () => {
+  const one = new LoneDetector()
+  one.peers(10)
+  const [{ seqNo, to }] = one.nextProbe()
+  one.receive(writeAck(seqNo, null), to.split(':')[0])
+  assert.equal(new Set(one.dialled.map((dial) => dial.to)).size, 4)
+})
+
 test('tries the port of each member in a small cluster until it has answered', () => {
   const one = new LoneDetector()
   one.peers(3)
@@ -145,7 +153,9 @@ test('tries the port of each member in a small cluster until it has answered', (
     const before = one.dialled.length
     for (const { type, seqNo, to } of one.nextProbe())
       if (type === MESSAGE.ping) one.receive(writeAck(seqNo, null), to.split(':')[0])
-    if (one.dialled.length > before && !one.dialled.at(-1)?.to.startsWith(`${silent}:`)) answerOverTcp(one)
+    for (const { to, seqNo } of one.dialled.slice(before))
+      if (!to.startsWith(`${silent}:`))
+        one.mail({ type: 'ping-stream-data', seqNo, bytes: writeAck(seqNo, null) })
   }
   assert.deepEqual([silent, '10.0.0.2', '10.0.0.3'].map(dialled), [5, 1, 1])
 })

@@ -184,13 +184,13 @@ test('lets it go if it is back after two', () => {
   assert.ok(!hasFailed(lone))
 })
 
-test('needs no second witness in a cluster of two, but two seconds', () => {
+test('needs no second witness in a cluster of two, but four failed checks', () => {
   const lone = cluster({}, [])
   hold(lone)
   end(lone)
-  answerFor(lone, 1_800, 'refused')
+  answerFor(lone, 600, 'refused')
   assert.ok(!hasFailed(lone))
-  answerFor(lone, 500, 'refused')
+  answerFor(lone, 200, 'refused')
   assert.ok(hasFailed(lone))
 })
 

@@ -7,12 +7,12 @@ const WARNING = /no exchange of states with 127\.0\.0\.2:8001, though it is aliv
 const FAILING = 'paths.without-tcp'
 
 /** A node whose connections to its only peer are refused. */
-function cutOff(): LoneGossip {
+function cutOff(error = 'connect ETIMEDOUT'): LoneGossip {
   const lone = new LoneGossip({ profile: 'lan' })
   lone.receive(alive({ incarnation: 1, name: 'peer', port: 8001 }))
   for (let waited = 0; lone.dialled.length === 0 && waited < 60; waited++) lone.advance(1_000)
   const [{ stream }] = lone.dialled.splice(0)
-  lone.gossip.receive({ type: 'stream-closed', stream, error: 'connect ETIMEDOUT' }, lone.now)
+  lone.gossip.receive({ type: 'stream-closed', stream, error }, lone.now)
   return lone
 }
 
@@ -33,6 +33,14 @@ test('reports a member that is alive and cannot be reached over TCP', () => {
   }
   assert.equal(lone.logged.filter((line) => WARNING.test(line)).length, 1)
   assert.equal(lone.stats()[FAILING], 1)
+})
+
+test('does not blame the network if this process has no file descriptors left', () => {
+  const lone = cutOff('connect EMFILE 127.0.0.2:8001 - Local (undefined:undefined)')
+  lone.advance(15_000)
+  assert.match(lone.logged.join(), /EMFILE.*run out of file descriptors/)
+  assert.doesNotMatch(lone.logged.join(), /TCP blocked/)
+  assert.equal(lone.stats()[FAILING], 0)
 })
 
 test('does not report a member that has died', () => {
