@@ -176,7 +176,8 @@ class AgentProcess {
     config: AgentConfig,
     agentLog: AgentLog,
   ): Promise<boolean> {
-    this.#closing.push(telemetry(config, () => agent.metrics(false)))
+    const logError = (line: string) => agentLog.log('ERR', line)
+    this.#closing.push(telemetry(config, () => agent.metrics(false), logError))
     try {
       if (config.httpAddr !== '') {
         const http = await this.#http(config, cluster, agent)

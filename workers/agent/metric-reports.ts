@@ -21,10 +21,23 @@ const FLUSH = 1_000
 const EARLY = 50
 
 /** Starts the reports. The returned function ends them. `metrics` reads all metrics. */
-export function telemetry(config: AgentConfig, metrics: () => Promise<readonly Metric[]>): () => void {
+export function telemetry(
+  config: AgentConfig,
+  metrics: () => Promise<readonly Metric[]>,
+  logError: (line: string) => void,
+): () => void {
   const sinks: Sink[] = []
-  if (config.statsdAddr !== '') sinks.push(statsd(config.statsdAddr))
-  if (config.statsiteAddr !== '') sinks.push(statsite(config.statsiteAddr))
+  for (const [key, address, open] of [
+    ['statsd_addr', config.statsdAddr, statsd],
+    ['statsite_addr', config.statsiteAddr, statsite],
+  ] as const) {
+    try {
+      if (address !== '') sinks.push(open(address))
+    } catch (error) {
+      // Serf also runs with an invalid address.
+      logError(`agent: ${key} is ignored: ${error instanceof Error ? error.message : String(error)}`)
+    }
+  }
   const endDump = keepForDump(sinks.length === 0 ? '' : hostname(), metrics)
   const sinkMetrics = new SinkMetrics(hostname())
   const timer = setInterval(() => {
