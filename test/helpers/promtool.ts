@@ -6,15 +6,10 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { withoutProgram } from './tools.ts'
 
-const isInstalled = spawnSync('promtool', ['--version']).error === undefined
-
-/**
- * For the option `skip` of a test. CI installs `promtool`, so the test fails there if it
- * is missing.
- */
-export const withoutPromtool: string | false =
-  isInstalled || process.env.CI !== undefined ? false : 'no `promtool` on this machine'
+/** For the option `skip` of a test. */
+export const withoutPromtool: string | false = withoutProgram('promtool')
 
 /** Remarks about names that cannot change, because dashboards use them. */
 const KNOWN = [

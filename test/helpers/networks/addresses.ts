@@ -14,8 +14,12 @@ let last = 0
 /** Processes begin at different ports, since they share 127.0.0.1. */
 let lastPort = randomInt(PORTS.count)
 
-/** A loopback address that only this process uses, so that test files can run side by side. */
+/**
+ * A loopback address that only this process uses, so that test files can run side by side. macOS
+ * has only 127.0.0.1, so tests that run there must not use fixed ports.
+ */
 export function freshIp(): string {
+  if (process.platform === 'darwin') return '127.0.0.1'
   last += 1
   return `127.${1 + ((process.pid >> 8) % 250)}.${process.pid & 255}.${last}`
 }

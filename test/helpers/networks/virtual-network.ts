@@ -8,6 +8,7 @@ import {
   type Scope,
   works,
 } from '../../../harness/processes/namespaces.ts'
+import { IS_CI } from '../scale.ts'
 
 export { hasNamespaces, inNamespace, NetworkNamespace, type Place, type Scope }
 
@@ -17,7 +18,7 @@ const MISSING = 'no root, `ip netns` or `nft` here'
 
 /** For the option `skip` of a test. In CI nothing is skipped, so that the test fails there. */
 export const withoutNamespaces: string | false =
-  hasFirewalls || process.env.CI !== undefined ? false : `${MISSING}: the tests in real networks were SKIPPED`
+  hasFirewalls || IS_CI ? false : `${MISSING}: the tests in real networks were SKIPPED`
 
 /** Two connected namespaces without addresses. */
 export function pair(t: Scope, options: { ipv6?: boolean } = {}): [NetworkNamespace, NetworkNamespace] {

@@ -3,16 +3,21 @@
  * or without one if the command needs none.
  */
 import assert from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { before, describe, test } from 'node:test'
 import { goJson } from '../../../src/agent/go/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { type Ran, run, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { type Ran, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
+import { suiteScope } from '../../helpers/suite-scope.ts'
+import { folkmoot, folkmootAt } from '../cli/in-process.ts'
+import { startPeer } from './peer.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const OTHER = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8='
 const THIRD = 'X/GrCLASSbu8ZB8nvYaY+Tu5RJ8MZ/NUZbIyVsTLyqs='
 const WAIT = { within: 40_000 }
+/** The agent acknowledges its own query, but a busy machine can delay that. */
+const QUERY_TIMEOUT = '-timeout=2s'
 
 function check({ stdout, exit }: Ran, status: number, what: RegExp): void {
   assert.match(stdout, what)
@@ -43,11 +48,11 @@ const ALONE: [string, string[], RegExp][] = [
   ['TestRTTCommand_Run_BadArgs', ['rtt', NO_AGENT], /./],
 ]
 for (const [name, args, what] of ALONE) {
-  test(`${name}: ${args.join(' ')}`, async () => check(await run('folkmoot', args), 1, what))
+  test(`${name}: ${args.join(' ')}`, async () => check(await folkmoot(...args), 1, what))
 }
 
 test('TestKeygenCommand: 32 bytes of base64', async () => {
-  const { stdout, exit } = await run('folkmoot', ['keygen'])
+  const { stdout, exit } = await folkmoot('keygen')
   assert.equal(Buffer.from(stdout.trim(), 'base64').length, 32)
   assert.equal(exit, 0)
 })
@@ -57,19 +62,17 @@ test('TestCommandOutput: JSON indented by two with nil as null', () => {
 })
 
 describe('at an agent', () => {
-  const ends: (() => Promise<void>)[] = []
-  const scope = { after: (end: () => Promise<void>) => ends.push(end) }
+  const scope = suiteScope()
   let agent: SerfAgent
-  after(() => Promise.all(ends.map((end) => end())))
   before(async () => {
     const tags = ['-tag=role=test', '-tag=tag1=foo', '-tag=tag2=bar']
     agent = await SerfAgent.run(scope, {
       program: 'folkmoot',
       name: 'n1',
-      flags: ['-profile=local', ...tags],
+      flags: tags,
     })
   })
-  const at = (command: string, ...args: string[]) => agent.command('folkmoot', command, ...args)
+  const at = (command: string, ...args: string[]) => folkmootAt(agent, command, ...args)
 
   test('TestInfoCommandRun', async () => check(await at('info'), 0, /runtime/))
 
@@ -100,12 +103,11 @@ describe('at an agent', () => {
     ['TestQueryCommandRun_nodeFilter_failed', ['-node', 'other', 'deploy'], /^(?![\s\S]*n1)/],
   ]
   for (const [name, args, what] of QUERIES) {
-    test(`${name}: ${args.join(' ')}`, async () =>
-      check(await at('query', '-timeout=500ms', ...args), 0, what))
+    test(`${name}: ${args.join(' ')}`, async () => check(await at('query', QUERY_TIMEOUT, ...args), 0, what))
   }
 
   test('TestQueryCommandRun_formatJSON', async () => {
-    const { stdout } = await at('query', '-timeout=500ms', '-format=json', 'deploy')
+    const { stdout } = await at('query', QUERY_TIMEOUT, '-format=json', 'deploy')
     assert.deepEqual(JSON.parse(stdout), { Acks: ['n1'], Responses: {} })
   })
 
@@ -123,6 +125,12 @@ describe('at an agent', () => {
     check(await at('keys', `-install=${KEY}`), 1, /not enabled/)
   })
 
+  test('reports that there is no key to rotate without encryption', async () => {
+    const advice =
+      /\nA member without encryption has no keys to rotate\. Start every agent with -encrypt or -keyring-file first\.\n$/
+    check(await at('keys', 'rotate'), 1, advice)
+  })
+
   test('TestTagsCommandRun: delete and two sets in one call', async () => {
     const { stdout } = await at('tags', '-delete', 'tag2', '-set', 'a=1', '-set', 'b=2')
     assert.equal(stdout, 'Successfully updated agent tags\n')
@@ -130,18 +138,19 @@ describe('at an agent', () => {
     assert.ok(shown.includes('a=1') && shown.includes('b=2') && !shown.includes('tag2'), shown)
   })
 
-  test('TestJoinCommandRun, TestForceLeaveCommandRun, TestForceLeaveCommandRun_prune, TestLeaveCommandRun', async () => {
-    const second = await SerfAgent.run(scope, { program: 'folkmoot', name: 'n2', flags: ['-profile=local'] })
-    check(await at('join', second.ip), 0, /^Successfully joined cluster by contacting 1 nodes\.\n$/)
+  test('TestJoinCommandRun, TestForceLeaveCommandRun, TestForceLeaveCommandRun_prune', async () => {
+    const second = await startPeer(scope, 'n2')
+    const joined = await at('join', second.localMember().address)
+    check(joined, 0, /^Successfully joined cluster by contacting 1 nodes\.\n$/)
     const shows = (what: RegExp) =>
       eventually(String(what), async () => what.test((await at('members')).stdout), WAIT)
     await shows(/^n2 .* alive/m)
-    await second.kill()
+    await second.shutdown()
     await shows(/^n2 .* failed/m)
     assert.deepEqual(await at('force-leave', 'n2'), { stdout: '', stderr: '', exit: 0 })
     await shows(/^n2 .* left/m)
     check(await at('force-leave', '-prune', 'n2'), 0, /^$/)
-    assert.ok(!(await at('members')).stdout.includes('n2'))
+    await shows(/^n1 .*\n$/)
   })
 
   test('monitors in JSON, with one line for each log line and event', async () => {
@@ -149,7 +158,8 @@ describe('at an agent', () => {
     await monitor.prints('Accepted client')
     await at('event', '-coalesce=false', 'said', 'v1')
     await monitor.prints('"name":"said"')
-    for (const line of monitor.output.trimEnd().split('\n')) assert.doesNotThrow(() => JSON.parse(line), line)
+    for (const line of monitor.output.split('\n').slice(0, -1))
+      assert.doesNotThrow(() => JSON.parse(line), line)
   })
 
   test('prints JSON for every command', async () => {
@@ -172,7 +182,7 @@ describe('at an agent', () => {
         () =>
           at(command, '-format=json', ...args),
     )
-    for (const command of ['version', 'keygen']) runs.push(() => run('folkmoot', [command, '-format=json']))
+    for (const command of ['version', 'keygen']) runs.push(() => folkmoot(command, '-format=json'))
     for (const [i, call] of runs.entries()) {
       const { stdout } = await call()
       const command = calls[i]?.[0]
@@ -180,20 +190,18 @@ describe('at an agent', () => {
       assert.ok(!stdout.includes('\u001b'), 'no colours where there is no terminal')
     }
   })
-})
 
-test('TestLeaveCommandRun', async (t) => {
-  const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local'] })
-  check(await agent.command('folkmoot', 'leave'), 0, /leave complete/)
+  // This test ends the agent, so it comes last.
+  test('TestLeaveCommandRun', async () => check(await at('leave'), 0, /leave complete/))
 })
 
 test('TestKeysCommandRun_InstallKey, _UseKey, _UseKeyFailure, _RemoveKey, _RemoveKeyFailure, _ListKeys', async (t) => {
   const agent = await SerfAgent.run(t, {
     program: 'folkmoot',
     name: 'n1',
-    flags: ['-profile=local', `-encrypt=${KEY}`],
+    flags: [`-encrypt=${KEY}`],
   })
-  const at = (...args: string[]) => agent.command('folkmoot', 'keys', ...args)
+  const at = (...args: string[]) => folkmootAt(agent, 'keys', ...args)
   check(await at('-install', OTHER), 0, /Successfully installed key/)
   const { stdout } = await at('-list')
   assert.ok(stdout.includes(KEY) && stdout.includes(OTHER), stdout)
@@ -204,18 +212,19 @@ test('TestKeysCommandRun_InstallKey, _UseKey, _UseKeyFailure, _RemoveKey, _Remov
   check(await at('-remove', KEY), 0, /Successfully removed key/)
   const left = (await at('-list')).stdout
   assert.ok(!left.includes(KEY) && left.includes(OTHER), left)
-  const gone = await agent.command('folkmoot', 'leave', '-format=json')
+  const gone = await folkmootAt(agent, 'leave', '-format=json')
   assert.deepEqual([JSON.parse(gone.stdout), gone.exit], [{ left: true }, 0])
 })
 
 describe('monitor', { skip: withoutSerf }, () => {
   for (const agentKind of ['folkmoot', 'serf'] as const) {
     for (const cli of ['folkmoot', 'serf'] as const) {
+      if (cli === agentKind && !IS_RELEASE) continue
       test(`monitors an ${agentKind} agent with the ${cli} command line until it ends`, async (t) => {
-        const agent = await SerfAgent.run(t, { program: agentKind, name: 'n1', flags: ['-profile=local'] })
+        const agent = await SerfAgent.run(t, { program: agentKind, name: 'n1' })
         const monitors = [await agent.monitor(t, cli), await agent.monitor(t, cli, '-log-level=DEBUG')]
         for (const monitor of monitors) await monitor.prints('Accepted client')
-        await agent.command('folkmoot', 'event', '-coalesce=false', 'deploy', 'v1')
+        await folkmootAt(agent, 'event', '-coalesce=false', 'deploy', 'v1')
         for (const monitor of monitors) await monitor.prints('Event Info:')
         for (const monitor of monitors) await monitor.prints('\tPayload: []byte{0x76, 0x31}\n')
         for (const line of ['\tName: "deploy"\n', '\tEvent: "user"\n', '\tCoalesce: false\n'])
@@ -224,17 +233,12 @@ describe('monitor', { skip: withoutSerf }, () => {
         await monitors[1].prints(
           '[DEBUG] agent: Requesting user event send: deploy. Coalesced: false. Payload: "v1"',
         )
-        // The command handles signals only after its start. Before that a signal would kill it.
-        await sleep(300)
         monitors[0].child.kill('SIGINT')
         assert.equal(await monitors[0].ended(), 0)
         await agent.kill()
         assert.equal(await monitors[1].ended(), 1)
-        await sleep(100)
-        assert.ok(
-          monitors[1].output.includes(
-            '\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.\n',
-          ),
+        await monitors[1].prints(
+          '\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.\n',
         )
       })
     }

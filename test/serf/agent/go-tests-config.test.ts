@@ -3,18 +3,18 @@
  * the log, and syslog.
  */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { configure } from '../../../src/agent/config/config.ts'
 import { agentFlags } from '../../../src/agent/config/settings.ts'
 import { parseFlags, tagsOf } from '../../../src/agent/go/flags.ts'
 import { AgentLog } from '../../../src/agent/log.ts'
 import { Console } from '../../../workers/agent/console.ts'
 import { syslog } from '../../../workers/agent/syslog.ts'
+import { eventually } from '../../helpers/eventually.ts'
+import { folderOf } from '../../helpers/local.ts'
+import { withoutProgram } from '../../helpers/tools.ts'
 
 function config(args: string[], text?: string) {
   const files = {
@@ -135,25 +135,12 @@ test('TestLogWriter: the last lines are replayed, as many as are remembered, the
   assert.match(received.at(-1) ?? '', /live$/)
 })
 
-const withoutLogger =
-  spawnSync('logger', ['--version']).error === undefined ? false : 'no `logger` on this machine'
+const withoutLogger = withoutProgram('logger')
 
 test('TestSyslogFilter: lines of the level go to `logger` with priority and text, others do not; a facility must exist', {
   skip: withoutLogger,
 }, async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-syslog-'))
-  const written = join(folder, 'written')
-  // The real `logger`, with a flag to print what it would send.
-  writeFileSync(
-    join(folder, 'logger'),
-    `#!/bin/sh\nPATH="${process.env.PATH}" exec logger --no-act --stderr --socket-errors=off "$@" 2>"${written}"\n`,
-  )
-  chmodSync(join(folder, 'logger'), 0o755)
-  const before = process.env.PATH
-  process.env.PATH = `${folder}${delimiter}${before}`
-  t.after(() => {
-    process.env.PATH = before
-  })
+  const written = printingLogger(t)
   const book = new AgentLog('INFO', () => new Date(0))
   assert.throws(() => syslog(book, 'LOCAL9'), /^Error: Syslog setup failed: invalid syslog facility: LOCAL9$/)
   const end = syslog(book, 'LOCAL0')
@@ -161,13 +148,9 @@ test('TestSyslogFilter: lines of the level go to `logger` with priority and text
   book.log('INFO', 'agent: Serf agent starting')
   book.log('WARN', 'serf: two\nlines')
   book.log('ERR', 'agent.ipc: bad')
-  end()
-  const lines = () => (existsSync(written) ? readFileSync(written, 'utf8').trim().split('\n') : [])
-  for (let waited = 0; lines().length < 3; waited += 20) {
-    assert.ok(waited < 20_000, lines().join('\n'))
-    await sleep(20)
-  }
-  const records = lines().map((line) => line.replace(/^(<\d+>).*?(serf\[\d+\]: )/, '$1$2'))
+  await end()
+  const lines = await linesOf(written, 3)
+  const records = lines.map((line) => line.replace(/^(<\d+>).*?(serf\[\d+\]: )/, '$1$2'))
   assert.deepEqual(records, [
     `<133>serf[${process.pid}]: agent: Serf agent starting`,
     `<132>serf[${process.pid}]: serf: two lines`,
@@ -179,7 +162,7 @@ test('TestSyslogFilter: lines of the level go to `logger` with priority and text
  * Puts a script before the real `logger`, and returns a function that reads what it has written.
  */
 function loggerIn(t: TestContext, program: (written: string) => string): () => string {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-syslog-'))
+  const folder = folderOf(t)
   const written = join(folder, 'written')
   writeFileSync(join(folder, 'logger'), `#!/bin/sh\n${program(written)}\n`, { mode: 0o755 })
   const before = process.env.PATH
@@ -190,30 +173,40 @@ function loggerIn(t: TestContext, program: (written: string) => string): () => s
   return () => (existsSync(written) ? readFileSync(written, 'utf8') : '')
 }
 
+/** The real `logger`, with flags to print what it would send. */
+function printingLogger(t: TestContext): () => string {
+  const logger = `PATH="${process.env.PATH}" exec logger --no-act --stderr --socket-errors=off "$@"`
+  return loggerIn(t, (file) => `${logger} 2>"${file}"`)
+}
+
+/** Waits for at least `count` complete lines that contain `text`. */
+function linesOf(written: () => string, count: number, text = ''): Promise<string[]> {
+  return eventually(written, () => {
+    const complete = written().split('\n').slice(0, -1)
+    const lines = complete.filter((line) => line.includes(text))
+    return lines.length >= count && lines
+  })
+}
+
 // Otherwise a member could choose the priority of a second record.
 test('sends a long line to syslog as one record', {
   skip: withoutLogger,
 }, async (t) => {
-  const path = process.env.PATH
-  const quiet = 'logger --no-act --stderr --socket-errors=off "$@"'
-  const written = loggerIn(t, (file) => `PATH="${path}" exec ${quiet} 2>"${file}"`)
+  const written = printingLogger(t)
   const book = new AgentLog('INFO', () => new Date(0))
   const end = syslog(book, 'LOCAL0')
   for (const length of [900, 1_000, 1_020, 8_180, 20_000]) {
     book.log('INFO', `${'C'.repeat(length)}${'<8>the system goes down: log out now '.repeat(60)}`)
   }
   await end()
-  const lines = written().trim().split('\n')
+  const lines = await linesOf(written, 5)
   assert.equal(lines.length, 5)
   for (const line of lines) assert.match(line, /^<133>/)
 })
 
-const withoutBusybox =
-  spawnSync('busybox', ['true']).error === undefined ? false : 'no `busybox` on this machine'
-
 // That program has one priority for all its input.
 test('gives each line its own priority with the logger of BusyBox', {
-  skip: process.env.CI === undefined && withoutBusybox,
+  skip: withoutProgram('busybox'),
 }, async (t) => {
   const written = loggerIn(t, (file) => `exec busybox logger -s "$@" 2>&1 | sed "s/^/$4 /" >>"${file}"`)
   const book = new AgentLog('DEBUG', () => new Date(0))
@@ -221,10 +214,7 @@ test('gives each line its own priority with the logger of BusyBox', {
   for (const level of ['INFO', 'WARN', 'ERR', 'DEBUG', 'INFO'] as const)
     book.log(level, `agent: a line of ${level}`)
   await end()
-  const records = written()
-    .split('\n')
-    .filter((line) => line.includes('a line of'))
-    .sort()
+  const records = (await linesOf(written, 5, 'a line of')).sort()
   const from = `serf[${process.pid}]: agent: a line of`
   assert.deepEqual(records, [
     `local3.err ${from} ERR`,
@@ -244,16 +234,10 @@ test('starts logger again after it ended, with the lines that wait', async (t) =
   const received: string[] = []
   book.follow('ERR', (line) => received.push(line))
   const end = syslog(book, 'LOCAL0')
-  for (let waited = 0; received.length === 0; waited += 20) {
-    assert.ok(waited < 20_000, 'the failure is in the log')
-    await sleep(20)
-  }
+  t.after(end)
+  await eventually('the failure is in the log', () => received.length > 0)
   book.log('INFO', 'agent: it waits')
-  for (let waited = 0; !written().includes('agent: it waits'); waited += 20) {
-    assert.ok(waited < 20_000, 'it is written in the end')
-    await sleep(20)
-  }
-  await end()
+  await linesOf(written, 1, 'agent: it waits')
   assert.deepEqual(
     received.map((line) => line.slice(20)),
     ['[ERR] agent: syslog: `logger` ended: no syslog here. The console has all lines'],

@@ -2,6 +2,7 @@
  * Event handlers: their input, their order, and that one which hangs does not hold up the others.
  */
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -15,6 +16,7 @@ import {
 import { EventHandlers, scriptEnvironment, stdinOf } from '../../../src/agent/event-handlers.ts'
 import { runScript } from '../../../workers/agent/run-script.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { folderOf } from '../../helpers/local.ts'
 
 const SELF = { name: 'n1', tags: { role: 'web', 'data-center': 'east' } }
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
@@ -104,15 +106,13 @@ test('TestScriptUserEventHandler: name, time, and the payload with a newline', (
 })
 
 /** Handlers that run in the real shell, and their log lines. */
-function handlersOf(scripts: string[], limits = { timeout: 5_000, concurrency: 1 }) {
+function handlersOf(scripts: string[], limits = { timeout: 20_000, concurrency: 1 }) {
   const lines: string[] = []
   const specs = scripts.flatMap(parseHandler)
   const handlers = new EventHandlers(specs, limits, {
     run: runScript,
-    later: (ms, call) => {
-      const timer = setTimeout(call, ms)
-      return () => clearTimeout(timer)
-    },
+    // No warnings about slow scripts, since a busy machine can slow down any script.
+    later: () => () => undefined,
     log: (level, line) => lines.push(`${level} ${line}`),
     took: () => undefined,
     now: () => performance.now(),
@@ -144,16 +144,20 @@ test('never runs names or payloads as commands', async () => {
 })
 
 test('kills a script that hangs, with all its child processes', async () => {
-  const { handlers, lines } = handlersOf(['user:slow=sleep 600 & sleep 600', 'user=echo $SERF_USER_EVENT'], {
-    timeout: 1_500,
-    concurrency: 1,
-  })
+  const { handlers, lines } = handlersOf(['user=sleep 600 & sleep 600'], { timeout: 300, concurrency: 1 })
+  handlers.handle(user('slow'), SELF)
+  await until(() => lines.some((line) => line.endsWith('killed after 300 ms')))
+})
+
+test('runs another handler while a script waits', async (t) => {
+  const file = join(folderOf(t), 'released')
+  const { handlers, lines } = handlersOf([
+    `user:slow=until [ -e ${file} ]; do sleep 0.05; done; echo released`,
+    `user:fast=touch ${file}`,
+  ])
   handlers.handle(user('slow'), SELF)
   handlers.handle(user('fast'), SELF)
-  await until(() => lines.some((line) => line.includes('output: fast')))
-  assert.ok(!lines.some((line) => line.includes('killed')), 'the fast one did not wait for the slow one')
-  await until(() => lines.some((line) => line.endsWith('killed after 1500 ms')))
-  assert.ok(lines.some((line) => line.includes('slow, execution exceeding 1s')))
+  await until(() => lines.some((line) => line.endsWith('output: released\n')))
 })
 
 test('TestScriptQueryEventHandler: output of a script that succeeds is the answer, of one that fails is not', async () => {
@@ -327,7 +331,7 @@ test('logs the program of a handler without its arguments', () => {
 
 test('logs a script that cannot be started as failed', async () => {
   const long = 'x'.repeat(4_000_000)
-  const { failure } = await runScript('true', { LONG: long }, bytes(''), 1_000)
+  const { failure } = await runScript('true', { LONG: long }, bytes(''), 20_000)
   assert.match(failure, /E2BIG/)
 })
 

@@ -5,21 +5,17 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { after, before, describe, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { before, describe, test } from 'node:test'
 import { Packr } from 'msgpackr'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
+import { eventually } from '../../helpers/eventually.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { suiteScope } from '../../helpers/suite-scope.ts'
+import { folkmootAt } from '../cli/in-process.ts'
 
 const packr = new Packr({ useRecords: false, variableMapSize: true })
 const pack = (...values: unknown[]) => Buffer.concat(values.map((value) => packr.pack(value)))
 const HANDSHAKE = pack({ Command: 'handshake', Seq: 1 }, { Version: 1 })
-/**
- * Long enough for an answer on a busy machine. A command that is always answered follows, so that
- * silence differs from slowness.
- */
-const LONGEST_WAIT = 15_000
-
 /** The errors that an agent answered with, and whether it hung up. */
 interface Answers {
   errors: string[]
@@ -51,8 +47,7 @@ async function exchange(agent: SerfAgent, bytes: Uint8Array, last: number): Prom
   })
   await once(socket, 'connect')
   socket.write(Buffer.concat([HANDSHAKE, bytes]))
-  for (let waited = 0; !isClosed && !isAnswered && waited < LONGEST_WAIT; waited += 10) await sleep(10)
-  assert.ok(isClosed || isAnswered, 'neither hung up nor answered')
+  await eventually('the agent hangs up or answers', () => isClosed || isAnswered, { every: 5 })
   socket.destroy()
   return { errors, isClosed }
 }
@@ -96,18 +91,18 @@ const NO_RECORDS: unknown[] = [42, -1, 'text', true, 1.5, new Uint8Array([1, 2, 
 const BODILESS = ['members', 'leave', 'list-keys', 'stats']
 
 describe('bodies that are none', { skip: withoutSerf }, () => {
-  const ends: (() => Promise<void>)[] = []
-  const scope = { after: (end: () => Promise<void>) => ends.push(end) }
+  const scope = suiteScope()
   const agents = new Map<Program, SerfAgent>()
   const at = (kind: Program): SerfAgent => {
     const agent = agents.get(kind)
     assert.ok(agent !== undefined)
     return agent
   }
-  after(() => Promise.all(ends.map((end) => end())))
   before(async () => {
     for (const kind of ['folkmoot', 'serf'] as const)
-      agents.set(kind, await SerfAgent.run(scope, { program: kind, name: 'n1', flags: ['-profile=local'] }))
+      agents.set(kind, await SerfAgent.run(scope, { program: kind, name: 'n1' }))
+    // An agent's own join is held back for a second, and must not appear in a stream.
+    for (const agent of agents.values()) await agent.prints('Received event: member-join')
   })
   // The command that follows each body shows that the connection still works.
   const following = pack({ Command: 'stop', Seq: 99 }, { Stop: 7 })
@@ -157,7 +152,7 @@ describe('bodies that are none', { skip: withoutSerf }, () => {
 
   test('leaves both agents running', async () => {
     for (const agent of agents.values()) {
-      const { stdout, exit } = await agent.command('folkmoot', 'members')
+      const { stdout, exit } = await folkmootAt(agent, 'members')
       assert.equal(exit, 0)
       assert.match(stdout, /^n1 .* alive/)
     }

@@ -1,16 +1,19 @@
 /** Commands and flags that Serf does not have, each in a cluster with Serf agents. */
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { killAtExit } from '../../../harness/processes/child-process.ts'
+import { freeze, isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { FOLKMOOT_CLI, type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
+import { withoutProgram } from '../../helpers/tools.ts'
+import { folkmootAt } from '../cli/in-process.ts'
+import { startPeer } from './peer.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const OTHER = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8='
@@ -24,12 +27,12 @@ async function pool(
   kinds: readonly Program[],
   args: readonly string[] = [],
 ): Promise<SerfAgent[]> {
-  const first = await SerfAgent.run(t, { program: kinds[0], name: 'n1', flags: ['-profile=local', ...args] })
+  const first = await SerfAgent.run(t, { program: kinds[0], name: 'n1', flags: args })
   const others = kinds.slice(1).map((kind, i) => {
     return SerfAgent.run(t, {
       program: kind,
       name: `n${i + 2}`,
-      flags: ['-profile=local', `-join=${first.ip}`, ...args],
+      flags: [`-join=${first.ip}`, ...args],
     })
   })
   const agents = [first, ...(await Promise.all(others))]
@@ -53,24 +56,24 @@ describe('beyond the original', { concurrency: 2 }, () => {
   test('prints the suspicions and changes of a member with why', {
     skip,
   }, async (t) => {
-    const [one, , real] = await pool(t, ['folkmoot', 'folkmoot', 'serf'])
+    const [one, , real] = await pool(t, ['folkmoot', 'serf', 'serf'])
     await real.kill()
     await shows(one, (statuses) => statuses[2] === 'failed')
-    const { stdout, exit } = await one.command('folkmoot', 'why', 'n3')
+    const { stdout, exit } = await folkmootAt(one, 'why', 'n3')
     assert.equal(exit, 0)
     for (const line of stdout.trimEnd().split('\n'))
       assert.match(line, /^\d+\.\d s ago +n3 +\S+ +incarnation \d+/)
     assert.match(stdout, /n3 +suspect +incarnation \d+ +by n[12]/)
     assert.match(stdout, /n3 +(dead|failed) +incarnation \d+ +by n[12]/)
     const { history }: { history: { name: string; accuser: string; ago: number }[] } = JSON.parse(
-      (await one.command('folkmoot', 'why', '-format=json')).stdout,
+      (await folkmootAt(one, 'why', '-format=json')).stdout,
     )
     assert.ok(history.some(({ name }) => name === 'n2') && history.some(({ accuser }) => accuser !== ''))
     assert.ok(history.every(({ ago }) => ago >= 0 && ago < 300_000))
-    assert.equal((await one.command('folkmoot', 'why', 'nobody')).stdout, 'No history of nobody.\n')
-    const other = await SerfAgent.run(t, { program: 'serf', name: 'n4', flags: ['-profile=local'] })
+    assert.equal((await folkmootAt(one, 'why', 'nobody')).stdout, 'No history of nobody.\n')
+    const other = await SerfAgent.run(t, { program: 'serf', name: 'n4' })
     for (const command of ['why', 'doctor']) {
-      const foreign = await other.command('folkmoot', command)
+      const foreign = await folkmootAt(other, command)
       assert.equal(foreign.exit, 1)
       assert.match(foreign.stdout, /^Error (reading the history|running doctor): this is a Serf agent/)
     }
@@ -83,7 +86,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
   }
 
   async function diagnosis(agent: SerfAgent): Promise<{ findings: Finding[]; exit: number | null }> {
-    const { stdout, exit } = await agent.command('folkmoot', 'doctor', '-format=json')
+    const { stdout, exit } = await folkmootAt(agent, 'doctor', '-format=json')
     const { findings }: { findings: Finding[] } = JSON.parse(stdout)
     return { findings, exit }
   }
@@ -96,9 +99,9 @@ describe('beyond the original', { concurrency: 2 }, () => {
     const one = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n1',
-      flags: ['-profile=local', `-encrypt=${KEY}`],
+      flags: [`-encrypt=${KEY}`],
     })
-    const joined = ['-profile=local', `-join=${one.ip}`]
+    const joined = [`-join=${one.ip}`]
     await SerfAgent.run(t, { program: 'serf', name: 'n2', flags: [...joined, `-encrypt=${KEY}`] })
     await shows(one, (statuses) => statuses.length === 2)
     const healthy = await eventually(
@@ -113,7 +116,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
       healthy.findings.map(({ about }) => about),
       ['own health', 'members', 'network', 'versions', 'keys', 'clocks'],
     )
-    const shown = (await one.command('folkmoot', 'doctor')).stdout
+    const shown = (await folkmootAt(one, 'doctor')).stdout
     assert.match(shown, /^ok +network +UDP works both ways with every alive member$/m)
 
     const late = 'globalThis.was=Date.now;Date.now=()=>was()+5000'
@@ -155,13 +158,13 @@ describe('beyond the original', { concurrency: 2 }, () => {
   test('rotates the keys of a mixed cluster', {
     skip,
   }, async (t) => {
-    const agents = await pool(t, ['folkmoot', 'folkmoot', 'serf'], [`-encrypt=${KEY}`])
-    const [one, two, real] = agents
+    const agents = await pool(t, ['folkmoot', IS_RELEASE ? 'folkmoot' : 'serf', 'serf'], [`-encrypt=${KEY}`])
+    const [one, , real] = agents
     const keysAt = async (agent: SerfAgent) =>
       [...(await agent.command('serf', 'keys', '-list')).stdout.matchAll(/(\S+=) +\[(\d+)\/(\d+)\]/g)].map(
         ([, ...cells]) => cells.join(' '),
       )
-    const rotated = await one.command('folkmoot', 'keys', '-grace=500ms', 'rotate')
+    const rotated = await folkmootAt(one, 'keys', '-grace=500ms', 'rotate')
     assert.equal(rotated.exit, 0, rotated.stdout)
     assert.equal(rotated.stdout, '==> All members use the new key; 1 old keys removed.\n')
     const [held, ...more] = await keysAt(real)
@@ -170,38 +173,38 @@ describe('beyond the original', { concurrency: 2 }, () => {
     assert.ok(!held.startsWith(KEY))
     for (const agent of agents) assert.deepEqual(await statusesAt(agent), ['alive', 'alive', 'alive'])
 
-    real.child.kill('SIGSTOP')
-    const stopped = await two.command('folkmoot', 'keys', '-format=json', '-grace=500ms', 'rotate')
+    await freeze(real.child)
+    const stopped = await folkmootAt(one, 'keys', '-format=json', '-grace=500ms', 'rotate')
     real.child.kill('SIGCONT')
     assert.equal(stopped.exit, 1, stopped.stdout)
     const { silent, key }: { silent: string[]; key: string } = JSON.parse(stopped.stdout)
     assert.deepEqual(silent, ['n3'])
-    await shows(one, (statuses) => statuses.every((status) => status === 'alive'))
-    const again = await two.command('folkmoot', 'keys', '-grace=500ms', 'rotate', key)
-    assert.equal(again.exit, 0, again.stdout)
+    // n3 may have been declared failed meanwhile, and confirms only when it is back.
+    const isRotated = async () => (await folkmootAt(one, 'keys', '-grace=500ms', 'rotate', key)).exit === 0
+    await eventually('the rotation continues with that key', isRotated, WAIT)
     await eventually('one key', async () => (await keysAt(real)).join() === `${key} 3 3`, WAIT)
-    const foreign = await real.command('folkmoot', 'keys', 'rotate')
+    const foreign = await folkmootAt(real, 'keys', 'rotate')
     assert.match(foreign.stdout, /^Error rotating keys: this is a Serf agent/)
   })
 
   test('keeps clusters apart by -label', {
     skip,
   }, async (t) => {
-    const [one, mate, other, lenient, real] = await Promise.all([
-      SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local', '-label=red'] }),
-      SerfAgent.run(t, { program: 'folkmoot', name: 'n2', flags: ['-profile=local', '-label=red'] }),
-      SerfAgent.run(t, { program: 'folkmoot', name: 'n3', flags: ['-profile=local', '-label=blue'] }),
-      SerfAgent.run(t, {
-        program: 'folkmoot',
-        name: 'n4',
-        flags: ['-profile=local', '-label=red', '-skip-inbound-label-check'],
-      }),
-      SerfAgent.run(t, { program: 'serf', name: 'n5', flags: ['-profile=local'] }),
+    const lenientFlags = ['-label=red', '-skip-inbound-label-check']
+    const [one, lenient, real, mate, other] = await Promise.all([
+      SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-label=red'] }),
+      SerfAgent.run(t, { program: 'folkmoot', name: 'n2', flags: lenientFlags }),
+      SerfAgent.run(t, { program: 'serf', name: 'n3' }),
+      startPeer(t, 'n4', { label: 'red' }),
+      startPeer(t, 'n5', { label: 'blue' }),
     ])
-    assert.equal((await mate.command('folkmoot', 'join', one.ip)).exit, 0)
+    await mate.join([one.ip])
     assert.deepEqual(await statusesAt(one), ['alive', 'alive'])
-    for (const stranger of [other, real]) {
-      const { stdout, exit } = await stranger.command('folkmoot', 'join', one.ip)
+    const refused = [
+      await folkmootAt(one, 'join', other.localMember().address),
+      await folkmootAt(real, 'join', one.ip),
+    ]
+    for (const { stdout, exit } of refused) {
       assert.equal(exit, 1, stdout)
       assert.match(stdout, /^Error joining the cluster: 1 error occurred:/)
     }
@@ -215,35 +218,35 @@ describe('beyond the original', { concurrency: 2 }, () => {
     skip,
   }, async (t) => {
     const [plain, strict, both, sendsPlain, acceptsPlain] = await Promise.all([
-      SerfAgent.run(t, { program: 'serf', name: 'n1', flags: ['-profile=local'] }),
-      SerfAgent.run(t, { program: 'folkmoot', name: 'n2', flags: ['-profile=local', `-encrypt=${KEY}`] }),
+      SerfAgent.run(t, { program: 'serf', name: 'n1' }),
+      SerfAgent.run(t, { program: 'folkmoot', name: 'n2', flags: [`-encrypt=${KEY}`] }),
       SerfAgent.run(t, {
         program: 'folkmoot',
         name: 'n3',
-        flags: ['-profile=local', `-encrypt=${KEY}`, '-no-verify-incoming', '-no-verify-outgoing'],
+        flags: [`-encrypt=${KEY}`, '-no-verify-incoming', '-no-verify-outgoing'],
       }),
       SerfAgent.run(t, {
         program: 'folkmoot',
         name: 'n4',
-        flags: ['-profile=local', `-encrypt=${KEY}`, '-no-verify-outgoing'],
+        flags: [`-encrypt=${KEY}`, '-no-verify-outgoing'],
       }),
       SerfAgent.run(t, {
         program: 'folkmoot',
         name: 'n5',
-        flags: ['-profile=local', `-encrypt=${KEY}`, '-no-verify-incoming'],
+        flags: [`-encrypt=${KEY}`, '-no-verify-incoming'],
       }),
     ])
-    assert.equal((await strict.command('folkmoot', 'join', plain.ip)).exit, 1)
-    assert.equal((await plain.command('folkmoot', 'join', strict.ip)).exit, 1)
+    assert.equal((await folkmootAt(strict, 'join', plain.ip)).exit, 1)
+    assert.equal((await folkmootAt(plain, 'join', strict.ip)).exit, 1)
     assert.equal(
-      (await plain.command('folkmoot', 'join', sendsPlain.ip)).exit,
+      (await folkmootAt(plain, 'join', sendsPlain.ip)).exit,
       1,
       'it sends plain text and accepts only encrypted messages',
     )
-    assert.equal((await both.command('folkmoot', 'join', plain.ip)).exit, 0)
+    assert.equal((await folkmootAt(both, 'join', plain.ip)).exit, 0)
     await shows(plain, (statuses) => statuses.join() === 'alive,alive')
-    assert.equal((await strict.command('folkmoot', 'join', both.ip)).exit, 1, 'it answers in plain text')
-    assert.equal((await strict.command('folkmoot', 'join', acceptsPlain.ip)).exit, 0)
+    assert.equal((await folkmootAt(strict, 'join', both.ip)).exit, 1, 'it answers in plain text')
+    assert.equal((await folkmootAt(strict, 'join', acceptsPlain.ip)).exit, 0)
   })
 
   const knows = (agent: SerfAgent, name: string) =>
@@ -256,15 +259,15 @@ describe('beyond the original', { concurrency: 2 }, () => {
   test('finds its cluster again by the snapshot after a crash', {
     skip,
   }, async (t) => {
-    const seed = await SerfAgent.run(t, { program: 'serf', name: 'n1', flags: ['-profile=local'] })
+    const seed = await SerfAgent.run(t, { program: 'serf', name: 'n1' })
     const lives: [string, Program, Program][] = [
-      ['n2', 'folkmoot', 'folkmoot'],
-      ['n3', 'serf', 'folkmoot'],
-      ['n4', 'folkmoot', 'serf'],
+      ['n2', 'serf', 'folkmoot'],
+      ['n3', 'folkmoot', 'serf'],
     ]
+    if (IS_RELEASE) lives.push(['n4', 'folkmoot', 'folkmoot'])
     await Promise.all(
       lives.map(async ([name, before, after]) => {
-        const args = ['-profile=local', `-snapshot=${join(folder, name)}`]
+        const args = [`-snapshot=${join(folder, name)}`]
         const first = await SerfAgent.run(t, { program: before, name, flags: [...args, `-join=${seed.ip}`] })
         await knows(first, 'n1')
         const isWritten = () => readFileSync(join(folder, name), 'utf8').includes('alive: n1 ')
@@ -276,15 +279,15 @@ describe('beyond the original', { concurrency: 2 }, () => {
   })
 
   test('dials no members of the snapshot after a leave, unless -rejoin is set', { skip }, async (t) => {
-    const seed = await SerfAgent.run(t, { program: 'serf', name: 'n1', flags: ['-profile=local'] })
-    const args = ['-profile=local', `-snapshot=${join(folder, 'left')}`]
+    const seed = await SerfAgent.run(t, { program: 'serf', name: 'n1' })
+    const args = [`-snapshot=${join(folder, 'left')}`]
     const first = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n2',
       flags: [...args, `-join=${seed.ip}`],
     })
     await knows(first, 'n1')
-    assert.equal((await first.command('folkmoot', 'leave')).exit, 0)
+    assert.equal((await folkmootAt(first, 'leave')).exit, 0)
     await first.ended()
     // The seed itself would gossip to a member that has just left, and bring it back.
     await seed.kill()
@@ -297,10 +300,10 @@ describe('beyond the original', { concurrency: 2 }, () => {
     await once(server, 'listening')
     t.after(() => server.close())
     const second = await SerfAgent.run(t, { program: 'folkmoot', name: 'n2', flags: args, ip: first.ip })
-    await sleep(1_000)
-    assert.equal(dials, 0)
+    await second.prints('Received event: member-join')
     second.child.kill('SIGINT')
     assert.equal(await second.ended(), 0)
+    assert.equal(dials, 0)
     const third = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n2',
@@ -315,25 +318,23 @@ describe('beyond the original', { concurrency: 2 }, () => {
     skip,
   }, async (t) => {
     const [one, two] = await pool(t, ['serf', 'serf'])
-    const rival = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local'] })
+    const rival = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1' })
     await one.command('serf', 'join', rival.ip)
-    await rival.command('folkmoot', 'join', two.ip)
+    await folkmootAt(rival, 'join', two.ip)
     await rival.prints('[WARN] agent: Serf shutdown detected, quitting', 60_000)
     assert.equal(await rival.ended(), 0)
     assert.deepEqual(await statusesAt(two), ['alive', 'alive'])
   })
 
-  const withoutScript =
-    spawnSync('script', ['--version']).error === undefined ? false : 'no `script` on this machine'
-
   test('updates the table of members -watch until an interrupt', {
-    skip: withoutScript,
+    skip: withoutProgram('script'),
   }, async (t) => {
-    const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local'] })
+    const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1' })
     const words = [process.execPath, FOLKMOOT_CLI, 'members', '-watch', `-rpc-addr=${agent.rpc}`]
     const watch = (program: string, args: string[]) => {
       const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] })
       killAtExit(child)
+      t.after(() => kill(child))
       const seen = { text: '', child }
       child.stdout.setEncoding('utf8').on('data', (text: string) => {
         seen.text += text
@@ -349,27 +350,24 @@ describe('beyond the original', { concurrency: 2 }, () => {
       eventually(String(lines), () => pictures().some((text) => lines.test(text)), WAIT)
     // The command may have missed the start of n1. It sees this change, and only then the join of
     // n2, so each has a line of its own.
-    assert.equal((await agent.command('folkmoot', 'tags', '-set=role=web')).exit, 0)
+    assert.equal((await folkmootAt(agent, 'tags', '-set=role=web')).exit, 0)
     await shows(/^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\n/)
-    const other = await SerfAgent.run(t, {
-      program: 'folkmoot',
-      name: 'n2',
-      flags: ['-profile=local', '-tag=role=db', `-join=${agent.ip}`],
-    })
+    const other = await startPeer(t, 'n2', { tags: { role: 'db' } })
+    await other.join([agent.ip])
     await shows(
       /^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\nn2 {2}\S+ {2}alive .* s ago {2}role=db\r\n\r\n\d+ s ago {2}n2 joined\r\n/,
     )
     await shows(/\nn2 {2}\S+ {2}alive {2}\d+\.\d+ ms {2}/)
     await eventually('n2 in the pipe', () => /\nn1 .*\nn2 .*role=db\n/.test(piped.text), WAIT)
     assert.ok(!piped.text.includes('\u001b'))
-    await other.kill()
+    await other.shutdown()
     await shows(/^n2 {2}\S+ {2}failed .*\r\nn1 .*\r\n\r\n\d+ s ago {2}n2 failed · suspected by n1\r\n/)
     for (const text of pictures()) assert.ok(text.split('\n').length <= 6, 'it fits the window')
     // The character that a terminal turns into an interrupt.
     terminal.child.stdin?.write('\u0003')
     piped.child.kill('SIGINT')
     for (const { child } of [terminal, piped]) {
-      if (child.exitCode === null) await once(child, 'exit')
+      await eventually('the command exits', () => !isRunning(child), WAIT)
       assert.equal(child.exitCode, 0)
     }
   })

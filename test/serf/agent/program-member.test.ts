@@ -13,13 +13,15 @@ import { type ServeOptions, serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf, folderOf } from '../../helpers/local.ts'
+import { freshIp } from '../../helpers/networks/addresses.ts'
 import { type Program, Running, run, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { folkmoot } from '../cli/in-process.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const textOf = (payload: Uint8Array) => new TextDecoder().decode(payload)
 
 async function memberOf(t: TestContext, nodeName: string, options?: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', profile: 'local', ...options })
+  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', ...options })
   t.after(() => cluster.shutdown())
   return cluster
 }
@@ -29,7 +31,8 @@ async function served(t: TestContext, options: ServeOptions = {}, own?: ClusterO
   const cluster = await memberOf(t, 'web', own)
   const agent = await serveAgent(cluster, { address: '127.0.0.1:0', ...options })
   const command = async (program: Program, name: string, ...args: string[]) => {
-    const { stdout, stderr, exit } = await run(program, [name, `-rpc-addr=${agent.address}`, ...args])
+    const words = [name, `-rpc-addr=${agent.address}`, ...args]
+    const { stdout, stderr, exit } = await (program === 'serf' ? run('serf', words) : folkmoot(...words))
     return { text: stdout + stderr, exit }
   }
   return { cluster, agent, command }
@@ -47,7 +50,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
   for (const program of ['serf', 'folkmoot'] as const) {
     const skip = program === 'serf' && withoutSerf
     test(`obeys the command line of ${program}`, { skip }, async (t) => {
-      const { cluster, agent, command } = await served(t, {}, { encryptionKeys: [KEY] })
+      const { cluster, agent, command } = await served(t, {}, { encryptionKeys: [KEY], threads: 'per-actor' })
       const other = await memberOf(t, 'db', { encryptionKeys: [KEY] })
       const succeeds = async (name: string, ...args: string[]) => {
         const { text, exit } = await command(program, name, ...args)
@@ -67,7 +70,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
       await monitor.prints('Received event: user-event: deploy')
 
       cluster.on('query', ({ respond }) => respond('0.25'))
-      assert.match(await succeeds('query', '-timeout=2s', '-no-ack', 'load'), /Response from 'web': 0\.25/)
+      assert.match(await succeeds('query', '-timeout=3s', '-no-ack', 'load'), /Response from 'web': 0\.25/)
       await succeeds('tags', '-set', 'role=web')
       assert.equal(cluster.localMember().tags.role, 'web')
       assert.match(await succeeds('keys', '-list'), /T9jncgl9.* \[2\/2\]/)
@@ -88,8 +91,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
     const { cluster, command } = await served(t)
     await cluster.join([addressOf(await memberOf(t, 'db'))])
     assert.match((await command('folkmoot', 'why', 'db')).text, /db +alive/)
-    const { text, exit } = await command('folkmoot', 'doctor')
-    assert.equal(exit, 0, text)
+    await eventually('doctor finds no problem', async () => (await command('folkmoot', 'doctor')).exit === 0)
   })
 
   test('gives a client the events of the program, and lets it answer', async (t) => {
@@ -155,9 +157,10 @@ describe('the member of a program', { concurrency: 2 }, () => {
   })
 
   test('is served until it is shut down, or until the program ends the service', async (t) => {
-    const { cluster, agent } = await served(t)
-    const before = await Cluster.create({ nodeName: 'plain', bind: '127.0.0.1:0', threads: 'one' })
-    t.after(() => before.shutdown())
+    // No other process takes a port of this address while it is free.
+    const ip = freshIp()
+    const { cluster, agent } = await served(t, { address: `${ip}:0` })
+    const before = await memberOf(t, 'plain')
     const client = await connect(agent.address)
     t.after(() => client.shutdown())
     await agent.close()
@@ -168,15 +171,10 @@ describe('the member of a program', { concurrency: 2 }, () => {
     assert.equal(again.address, agent.address)
     await cluster.shutdown()
     await eventually('the port is free', async () => {
-      const server = createServer()
-      const [event] = await Promise.race([
-        once(server.listen(Number(agent.address.split(':')[1]), '127.0.0.1'), 'listening').then(() => [
-          'free',
-        ]),
-        once(server, 'error').then(() => ['taken']),
-      ])
+      const server = createServer().listen(Number(agent.address.split(':')[1]), ip)
+      const [{ status }] = await Promise.allSettled([once(server, 'listening')])
       server.close()
-      return event === 'free'
+      return status === 'fulfilled'
     })
     await assert.rejects(serveAgent(cluster), { code: 'ERR_CLUSTER_CLOSED' })
   })

@@ -11,7 +11,7 @@ import { type Place, VirtualNetwork, withoutNamespaces } from '../../helpers/net
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { allAlive } from '../../helpers/processes/test-member.ts'
 
-const WAIT = { within: 60_000, every: 200 }
+const WAIT = { within: 60_000, every: 50 }
 const script = join(import.meta.dirname, '..', '..', 'helpers', 'programs', 'address-lengths.js')
 
 function lengthsAt({ namespace }: Place): unknown {
@@ -29,7 +29,7 @@ describe('beside real agents', { concurrency: 2 }, () => {
     const places = names.map(() => network.add())
     const agents: SerfAgent[] = []
     for (const [i, name] of names.entries()) {
-      const flags = ['-profile=local', `-retry-join=${places[0].ip}`, '-retry-interval=1s']
+      const flags = i === 0 ? [] : [`-join=${places[0].ip}`]
       if (name.endsWith('all')) flags.push('-bind=0.0.0.0')
       const program = name.startsWith('folkmoot') ? 'folkmoot' : 'serf'
       agents.push(await SerfAgent.run(t, { program, name, ...places[i], flags }))
@@ -46,19 +46,17 @@ describe('beside real agents', { concurrency: 2 }, () => {
   })
 
   test('logs both the failure and the return of a member', async (t) => {
-    const one = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local'] })
+    const one = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1' })
     const two = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n2',
-      flags: ['-profile=local', `-join=${one.ip}`],
+      flags: [`-join=${one.ip}`],
     })
     await one.prints('EventMemberJoin: n2')
     await one.prints('Received event: member-join')
     const before = one.output.length
     two.child.kill('SIGSTOP')
-    const failed = async () =>
-      (await one.command('folkmoot', 'members', '-status=failed')).stdout.includes('n2')
-    await eventually('it is called failed', failed, { ...WAIT, every: 50 })
+    await one.prints('EventMemberFailed: n2')
     two.child.kill('SIGCONT')
     const later = () => one.output.slice(before)
     await eventually('it is back', () => later().includes('EventMemberJoin: n2'), WAIT)

@@ -6,18 +6,18 @@
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { after, before, describe, test } from 'node:test'
+import { dirname, join } from 'node:path'
+import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
+import { eventually } from '../../helpers/eventually.ts'
+import { folderOf } from '../../helpers/local.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { suiteScope } from '../../helpers/suite-scope.ts'
 import { bytesOf, type Step, type Transcript, transcripts } from '../../helpers/transcripts.ts'
-
-/** A record that does not come within this time is missing. */
-const LONGEST_WAIT = 20_000
+import { folkmootAt } from '../cli/in-process.ts'
 
 /** Fields whose texts must be equal. All others are compared by type. */
 const EXACT_FIELDS = new Set(['Error', 'Event', 'Type', 'Name'])
@@ -81,20 +81,16 @@ class Connection {
   }
 
   async read(): Promise<unknown> {
-    for (let waited = 0; waited < LONGEST_WAIT; waited += 5) {
+    const hasRecord = () => {
       const next = this.#reader.next()
-      if (next !== undefined) return next.value
-      if (this.#isClosed) throw new Error('the agent hung up')
-      await sleep(5)
+      if (next === undefined && this.#isClosed) throw new Error('the agent hung up')
+      return next
     }
-    throw new Error('the agent is silent')
+    return (await eventually('a record from the agent', hasRecord, { every: 5 })).value
   }
 
   async closed(): Promise<void> {
-    for (let waited = 0; !this.#isClosed; waited += 5) {
-      assert.ok(waited < LONGEST_WAIT, 'the agent hangs up')
-      await sleep(5)
-    }
+    await eventually('the agent hangs up', () => this.#isClosed, { every: 5 })
   }
 
   end(): void {
@@ -106,12 +102,13 @@ function isLog(step: Step): boolean {
   return JSON.stringify(step.decoded).includes('"Log"')
 }
 
-async function replay(
-  agent: SerfAgent,
-  { sequence }: Transcript,
-  meanwhile: () => Promise<void>,
-): Promise<void> {
+/** Causes a recorded event of a stream. */
+type Cause = () => Promise<unknown>
+
+/** Each of the `causes` runs when the record before its event has arrived. */
+async function replay(agent: SerfAgent, { sequence }: Transcript, causes: readonly Cause[]): Promise<void> {
   const connection = await Connection.open(agent)
+  const caused: Promise<unknown>[] = []
   try {
     for (const [i, step] of sequence.entries()) {
       if (step.close) {
@@ -120,9 +117,8 @@ async function replay(
       }
       if (step.from === 'client') {
         connection.write(bytesOf(step))
-        if (step.hex?.includes(Buffer.from('stream').toString('hex'))) void meanwhile()
         // A request that was recorded in several pieces is sent in several pieces.
-        await sleep(20)
+        if (sequence[i + 1]?.from === 'client') await sleep(20)
         continue
       }
       if (sequence[i - 1]?.from === 'agent') continue
@@ -137,12 +133,14 @@ async function replay(
       )
       const received: string[] = []
       for (const one of recorded) {
+        if (JSON.stringify(one.decoded).includes('"Event"')) caused.push(causes[caused.length]())
         const values: unknown[] = []
         while (values.length < valuesOf(bytesOf(one)).length) values.push(shapeOf(await connection.read()))
         received.push(JSON.stringify(values))
       }
       assert.deepEqual(received.sort(), wanted.sort())
     }
+    await Promise.all(caused)
   } finally {
     connection.end()
   }
@@ -161,32 +159,27 @@ const SKIPPED: Record<string, string> = {
 }
 
 describe('recordings', { skip: withoutSerf }, () => {
-  const ends: (() => Promise<void>)[] = []
-  const scope = { after: (end: () => Promise<void>) => ends.push(end) }
+  const scope = suiteScope()
   const agents: Record<string, SerfAgent> = {}
-  after(() => Promise.all(ends.map((end) => end())))
+  let charlie: Promise<SerfAgent>
 
   before(async () => {
     const key = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
-    const auth = join(tmpdir(), `folkmoot-auth-${process.pid}.json`)
+    const auth = join(folderOf(scope), 'agent.json')
     writeFileSync(auth, '{"rpc_auth":"open-sesame"}')
-    const handlers = ['-event-handler', 'query:load=echo 1.02', '-event-handler', 'user:deploy=true']
+    const joined = join(dirname(auth), 'joined')
+    const handlers = ['query:load=echo 1.02', `member-join=grep ^bravo && touch ${joined}`].map(
+      (handler) => `-event-handler=${handler}`,
+    )
     agents.alpha = await SerfAgent.run(scope, {
       program: 'folkmoot',
       name: 'alpha',
-      flags: ['-profile=local', '-tag', 'role=web', '-tag', 'dc=east', ...handlers],
+      flags: ['-tag', 'role=web', '-tag', 'dc=east', ...handlers],
     })
     agents.bravo = await SerfAgent.run(scope, {
       program: 'serf',
       name: 'bravo',
-      flags: [
-        '-profile=local',
-        '-tag',
-        'role=db',
-        '-event-handler',
-        'query:load=echo 2.04',
-        `-join=${agents.alpha.ip}`,
-      ],
+      flags: ['-tag', 'role=db', '-event-handler', 'query:load=echo 2.04', `-join=${agents.alpha.ip}`],
     })
     agents.auth = await SerfAgent.run(scope, {
       program: 'folkmoot',
@@ -196,33 +189,29 @@ describe('recordings', { skip: withoutSerf }, () => {
     agents.vault = await SerfAgent.run(scope, {
       program: 'folkmoot',
       name: 'vault',
-      flags: ['-profile=local', `-encrypt=${key}`],
+      flags: [`-encrypt=${key}`],
     })
-    await sleep(3_000)
+    const isMeasured = async () => (await folkmootAt(agents.alpha, 'rtt', 'bravo')).exit === 0
+    await eventually('alpha has the coordinate of bravo', isMeasured)
+    // Joins are held back for a second, and must not appear in a stream.
+    await eventually('alpha has passed on the join of bravo', () => existsSync(joined))
   })
 
-  const other = (): Promise<void> => Promise.resolve()
-  const MEANWHILE: Record<string, () => Promise<void>> = {
-    'stream-user-filter': async () => {
-      await agents.alpha.command('serf', 'event', '-coalesce=false', 'deploy', 'build-77')
-      await agents.alpha.command('serf', 'event', 'deploy', '9c45b87')
-    },
-    'stream-query-respond': async () => {
-      await sleep(300)
-      await agents.bravo.command('serf', 'query', '-timeout=3s', 'uptime', 'since boot')
-    },
-    'stream-member-events': async () => {
-      await sleep(300)
-      const charlie = await SerfAgent.run(scope, {
-        program: 'serf',
-        name: 'charlie',
-        flags: ['-profile=local', '-tag', 'role=cache', `-join=${agents.alpha.ip}`],
-      })
-      await sleep(4_500)
-      await charlie.command('serf', 'tags', '-set', 'role=proxy')
-      await sleep(4_500)
-      await charlie.command('serf', 'leave')
-    },
+  const CAUSES: Record<string, Cause[]> = {
+    'stream-user-filter': [
+      () => agents.alpha.event('deploy', 'build-77', { coalesce: false }),
+      () => agents.alpha.event('deploy', '9c45b87', { coalesce: true }),
+    ],
+    'stream-query-respond': [() => agents.bravo.query('-timeout=4s', 'uptime', 'since boot')],
+    'stream-member-events': [
+      async () => {
+        const flags = ['-tag', 'role=cache', `-join=${agents.alpha.ip}`]
+        charlie = SerfAgent.run(scope, { program: 'serf', name: 'charlie', flags })
+        await charlie
+      },
+      async () => (await charlie).setTag('role', 'proxy'),
+      async () => (await charlie).leave(),
+    ],
   }
 
   for (const transcript of transcripts) {
@@ -230,22 +219,22 @@ describe('recordings', { skip: withoutSerf }, () => {
     if (name in SKIPPED || name.includes('doomed') || /doomed|delta/.test(how)) continue
     const who = how.includes('open-sesame') ? 'auth' : how.includes('agent vault') ? 'vault' : 'alpha'
     test(`answers the recording ${name}`, { timeout: 60_000 }, () => {
-      const joinable = swapped(transcript, agents.bravo.ip)
-      return replay(agents[who], joinable, MEANWHILE[name] ?? other)
+      return replay(agents[who], adapted(transcript, agents.bravo.ip), CAUSES[name] ?? [])
     })
   }
 })
 
-/** The recording with the address of the second member here in place of the recorded one. */
-function swapped(transcript: Transcript, ip: string): Transcript {
-  if (transcript.name !== 'join-ok') return transcript
+/**
+ * The recording with the address of the second member here, and with query timeouts of 3 s in
+ * place of 300 and 400 ms, which a busy machine would miss.
+ */
+function adapted(transcript: Transcript, ip: string): Transcript {
   const text = (value: string) => Buffer.from([0xa0 | value.length, ...Buffer.from(value)]).toString('hex')
-  const sequence = transcript.sequence.map((step) => ({
-    ...step,
-    hex: step.hex?.replace(text('127.0.2.32'), text(ip)) ?? step.hex,
-  }))
-  return {
-    ...transcript,
-    sequence: sequence.map(({ hex, ...step }) => (hex === undefined ? step : { ...step, hex })),
-  }
+  const shortTimeout = new RegExp(`(?<=${text('Timeout')})(ce|d2)(11e1a300|17d78400)`)
+  const sequence = transcript.sequence.map((step) => {
+    if (step.from === 'agent' || step.hex === undefined) return step
+    const hex = step.hex.replace(text('127.0.2.32'), text(ip)).replace(shortTimeout, 'ceb2d05e00')
+    return { ...step, hex }
+  })
+  return { ...transcript, sequence }
 }

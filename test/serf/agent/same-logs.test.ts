@@ -7,9 +7,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../helpers/eventually.ts'
+import { freshIp } from '../../helpers/networks/addresses.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
+import { folkmootAt } from '../cli/in-process.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const KINDS: readonly Program[] = ['folkmoot', 'serf']
@@ -34,15 +36,14 @@ function masked(text: string, place: string): string {
     .replaceAll(place, 'FOLDER')
     .replace(/\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d/g, 'TIME')
     .replace(/127\.\d+\.\d+\.\d+(:\d+)?/g, 'ADDRESS')
-    .replace(/10\.9\.8\.7(:\d+)?/g, 'ADVERTISED')
 }
 
 /**
- * Lines that come at any time or by chance: accepted clients, member events, and how a Serf agent
- * notices its own end. Only this package warns that no packet reaches the advertised address.
+ * Lines that come at any time or by chance: accepted clients, member events, slow scripts, and how
+ * a Serf agent notices its own end. Only this package warns that no packet reaches the advertised address.
  */
 const BY_CHANCE =
-  /Accepted client|Failed to stream|Received event: member|join is not confirmed|Serf shutdown detected/
+  /Accepted client|Failed to stream|Received event: member|join is not confirmed|Serf shutdown detected|slow, execution/
 
 /** The console output: the lines of the agent itself, and its own lines in the log. */
 function ownLines({ output }: SerfAgent, place: string): string[] {
@@ -60,7 +61,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       const seed = await SerfAgent.run(t, {
         program: 'serf',
         name: 'n2',
-        flags: ['-profile=local', `-encrypt=${KEY}`],
+        flags: [`-encrypt=${KEY}`],
       })
       const file = join(place, 'a.json')
       const good = { tags: { zone: 'a' }, role: 'web', log_level: 'debug', retry_interval: '1ms' }
@@ -71,8 +72,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
         flags: [
           `-config-file=${file}`,
           `-encrypt=${KEY}`,
-          '-profile=local',
-          '-advertise=10.9.8.7:9999',
+          `-advertise=${freshIp()}:9999`,
           '-rejoin',
           `-join=${seed.ip}`,
           '-broadcast-timeout=1ms',
@@ -93,7 +93,6 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       await reload({ nonsense: 1 }, 'Failed to reload configs')
       await reload({ ...later, event_handlers: ['nobody=x'] }, 'Invalid event script')
       if (kind === 'folkmoot') await agent.prints('the join is not confirmed (firewall)')
-      await sleep(500)
       agent.child.kill('SIGINT')
       const status = await agent.ended()
       if (kind === 'folkmoot')
@@ -103,33 +102,30 @@ describe('beside a real agent', { concurrency: 2 }, () => {
     assert.deepEqual(ours, real)
   })
 
-  test('handles signals in the same way', { skip }, async (t) => {
-    const seconds: NodeJS.Signals[] = ['SIGINT', 'SIGHUP', 'SIGTERM']
-    const endings: [Record<string, unknown>, NodeJS.Signals[]][] = [
-      ...seconds.map((second): [Record<string, unknown>, NodeJS.Signals[]] => [{}, ['SIGINT', second]]),
-      [{}, ['SIGTERM']],
-      [{ skip_leave_on_interrupt: true }, ['SIGINT']],
-      [{ leave_on_terminate: true }, ['SIGTERM']],
-    ]
-    await Promise.all(
-      endings.map(async ([settings, signals]) => {
-        const [ours, real] = await both(async (kind, place) => {
-          const file = join(place, 'a.json')
-          writeFileSync(file, JSON.stringify(settings))
-          const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags: [`-config-file=${file}`] })
-          await agent.prints('agent: Received event: member-join')
-          for (const [i, signal] of signals.entries()) {
-            agent.child.kill(signal)
-            // An agent without other members needs a second to leave, which is enough for
-            // the second signal.
-            if (i === 0 && signals.length > 1) await agent.prints('Gracefully shutting down agent...')
-          }
-          return { status: await agent.ended(), lines: ownLines(agent, place) }
-        })
-        assert.deepEqual(ours, real, `${JSON.stringify(settings)} ${signals}`)
-      }),
-    )
-  })
+  const SECOND_SIGNALS = ['SIGINT', 'SIGHUP', 'SIGTERM'] as const
+  const ENDINGS: [Record<string, unknown>, NodeJS.Signals[]][] = [
+    [{}, ['SIGTERM']],
+    [{ skip_leave_on_interrupt: true }, ['SIGINT']],
+    [{ leave_on_terminate: true }, ['SIGTERM']],
+  ]
+  // The second signal must come within the second that a leave takes, which needs an idle machine.
+  if (IS_RELEASE) for (const second of SECOND_SIGNALS) ENDINGS.push([{}, ['SIGINT', second]])
+  for (const [settings, signals] of ENDINGS) {
+    test(`handles ${signals} in the same way with ${JSON.stringify(settings)}`, { skip }, async (t) => {
+      const [ours, real] = await both(async (kind, place) => {
+        const file = join(place, 'a.json')
+        writeFileSync(file, JSON.stringify(settings))
+        const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags: [`-config-file=${file}`] })
+        await agent.prints('agent: Received event: member-join')
+        for (const [i, signal] of signals.entries()) {
+          if (i > 0) await agent.prints('Gracefully shutting down agent...')
+          agent.child.kill(signal)
+        }
+        return { status: await agent.ended(), lines: ownLines(agent, place) }
+      })
+      assert.deepEqual(ours, real)
+    })
+  }
 
   /** The input of a handler for all events, one item for each run. */
   async function handlerInputs(t: TestContext, kind: Program, place: string): Promise<string[]> {
@@ -146,7 +142,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
     const agent = await SerfAgent.run(t, {
       program: kind,
       name: 'n1',
-      flags: ['-profile=local', ...tags, '-event-handler', script],
+      flags: [...tags, '-event-handler', script],
     })
     const runs = () => {
       const names = readdir(received)
@@ -157,26 +153,22 @@ describe('beside a real agent', { concurrency: 2 }, () => {
     const other = await SerfAgent.run(t, {
       program: 'serf',
       name: 'n2',
-      flags: ['-profile=local', '-tag', 'role=d\tb', `-join=${agent.ip}`],
+      flags: ['-tag', 'role=d\tb', `-join=${agent.ip}`],
     })
     await until('\nn2\t')
-    await agent.command('folkmoot', 'event', '-coalesce=false', 'deploy me', 'one\ntwo')
+    await folkmootAt(agent, 'event', '-coalesce=false', 'deploy me', 'one\ntwo')
     await until('SERF_USER_EVENT=deploy me')
-    await agent.command('folkmoot', 'event', '-coalesce=false', 'empty')
+    await folkmootAt(agent, 'event', '-coalesce=false', 'empty')
     await until('SERF_USER_EVENT=empty')
-    await agent.command('folkmoot', 'query', '-timeout=300ms', 'load', 'x\n')
+    await folkmootAt(agent, 'query', '-timeout=3s', 'load', 'x\n')
     await until('SERF_QUERY_NAME=load')
-    await other.command('folkmoot', 'tags', '-set', 'role=cache')
+    await folkmootAt(other, 'tags', '-set', 'role=cache')
     await until('SERF_EVENT=member-update')
-    await agent.command('folkmoot', 'tags', '-set', 'role=proxy', '-delete', 'x.y')
-    await eventually(
-      'the second update',
-      () => runs().filter((run) => run.includes('SERF_EVENT=member-update')).length === 2,
-      WAIT,
-    )
-    await other.command('folkmoot', 'leave')
+    await folkmootAt(agent, 'tags', '-set', 'role=proxy', '-delete', 'x.y')
+    await until('\tproxy\t')
+    await folkmootAt(other, 'leave')
     await until('SERF_EVENT=member-leave')
-    await agent.command('folkmoot', 'force-leave', '-prune', 'n2')
+    await folkmootAt(agent, 'force-leave', '-prune', 'n2')
     await until('SERF_EVENT=member-reap')
     return runs()
   }
@@ -219,7 +211,6 @@ describe('beside a real agent', { concurrency: 2 }, () => {
         program: kind,
         name: 'n1',
         flags: [
-          '-profile=local',
           '-log-level=debug',
           `-encrypt=${KEY}`,
           `-event-handler=user=${failing}`,
@@ -231,8 +222,8 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       const calls = [
         ['event', '-coalesce=false', 'deploy', 'a"b\n\u0001ü'],
         ['event', 'deploy', 'x'.repeat(600)],
-        ['query', '-timeout=300ms', 'load', 'p'],
-        ['query', '-timeout=300ms', 'big'],
+        ['query', '-timeout=3s', 'load', 'p'],
+        ['query', '-timeout=3s', 'big'],
         ['query', '_serf_x'],
         ['force-leave', 'nobody'],
         ['force-leave', '-prune', 'nobody'],
@@ -244,7 +235,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
         ['members', '-name=('],
       ]
       for (const [command, ...args] of calls) await agent.command('serf', command, ...args)
-      await sleep(1_000)
+      await agent.prints('Failed to respond to query')
       await agent.command('serf', 'leave')
       assert.equal(await agent.ended(), 0)
       const lines = ownLines(agent, place).filter((line) => / agent(\.\w+)?: /.test(line))

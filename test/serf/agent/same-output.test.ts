@@ -4,11 +4,13 @@
  * one other Serf agent.
  */
 import assert from 'node:assert/strict'
-import { after, before, describe, type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { before, describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
 import { type Program, type Ran, run, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
+import { suiteScope } from '../../helpers/suite-scope.ts'
 import { inAnyOrder } from '../../helpers/transcripts.ts'
+import { folkmoot, folkmootAt } from '../cli/in-process.ts'
 
 const WAIT = { within: 60_000, every: 250 }
 const KINDS: readonly Program[] = ['folkmoot', 'serf']
@@ -34,6 +36,13 @@ function masked(text: string): string[] {
 /** Removes the help, whose text differs. What precedes it is compared. */
 function withoutHelp(text: string): string {
   return text.replace(/Usage: [\s\S]*$/, '')
+}
+
+/** Only a release starts a process for each of Folkmoot's commands. */
+function commandAt(agent: SerfAgent, cli: Program, command: string, ...args: string[]): Promise<Ran> {
+  return cli === 'folkmoot' && !IS_RELEASE
+    ? folkmootAt(agent, command, ...args)
+    : agent.command(cli, command, ...args)
 }
 
 const COMMANDS: string[][] = [
@@ -63,11 +72,11 @@ const COMMANDS: string[][] = [
   ['event', 'deploy', 'x'.repeat(490)],
   ['event'],
   ['event', 'a', 'b', 'c'],
-  ['query', '-timeout=600ms', 'load', 'x'],
-  ['query', '-timeout=600ms', '-format=json', 'load'],
-  ['query', '-timeout=600ms', '-no-ack', '-node=n1', 'load'],
-  ['query', '-timeout=600ms', '-tag', 'role=nothing', 'load'],
-  ['query', '-timeout=600ms', 'nobody-handles-this'],
+  ['query', '-timeout=3s', 'load', 'x'],
+  ['query', '-timeout=3s', '-format=json', 'load'],
+  ['query', '-timeout=3s', '-no-ack', '-node=n1', 'load'],
+  ['query', '-timeout=100ms', '-tag', 'role=nothing', 'load'],
+  ['query', '-timeout=3s', 'nobody-handles-this'],
   ['query', 'load', 'y'.repeat(1100)],
   ['query', '_serf_secret'],
   ['query', '-relay-factor=300', 'load'],
@@ -101,21 +110,12 @@ const COMMANDS: string[][] = [
 ]
 
 /** The flags of both agents. */
-const AGENT_ARGS = [
-  '-tag',
-  'role=web',
-  '-profile=local',
-  `-encrypt=${KEY}`,
-  '-event-handler',
-  'query:load=echo 1.02',
-]
+const AGENT_ARGS = ['-tag', 'role=web', `-encrypt=${KEY}`, '-event-handler', 'query:load=echo 1.02']
 
 describe('the matrix', { skip: withoutSerf }, () => {
   const agents = new Map<Program, SerfAgent>()
 
-  const ends: (() => Promise<void>)[] = []
-  const scope = { after: (end: () => Promise<void>) => ends.push(end) }
-  after(() => Promise.all(ends.map((end) => end())))
+  const scope = suiteScope()
 
   before(async () => {
     for (const kind of KINDS) {
@@ -124,16 +124,14 @@ describe('the matrix', { skip: withoutSerf }, () => {
       const args = [
         '-tag',
         'role=db',
-        '-profile=local',
         `-encrypt=${KEY}`,
         '-event-handler',
         'query:load=echo 2.04',
         `-join=${agent.ip}`,
       ]
       await SerfAgent.run(scope, { program: 'serf', name: 'n2', flags: args })
+      await agent.sees('n2', 'alive')
     }
-    // Time for both members to learn each other's names and coordinates.
-    await sleep(3_000)
   })
 
   for (const words of COMMANDS) {
@@ -141,10 +139,16 @@ describe('the matrix', { skip: withoutSerf }, () => {
     test(`prints the same for ${command.join(' ')}`, async () => {
       const [command, ...args] = words
       const outputs = new Map<string, Ran>()
-      for (const [agentKind, agent] of agents) {
-        for (const cli of KINDS)
-          outputs.set(`${cli} command line, ${agentKind} agent`, await agent.command(cli, command, ...args))
-      }
+      // Serf can give concurrent queries the same Lamport time, so each agent gets one at a time.
+      await Promise.all(
+        [...agents].map(async ([agentKind, agent]) => {
+          for (const cli of KINDS)
+            outputs.set(
+              `${cli} command line, ${agentKind} agent`,
+              await commandAt(agent, cli, command, ...args),
+            )
+        }),
+      )
       const reference = outputs.get('serf command line, serf agent')
       assert.ok(reference !== undefined)
       for (const [pair, { stdout, stderr, exit }] of outputs) {
@@ -165,36 +169,28 @@ async function runMembershipCommands(
   cli: Program,
   kind: Program,
 ): Promise<{ outputs: string[][]; statuses: (number | null)[] }> {
-  const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags: ['-profile=local'] })
+  const agent = await SerfAgent.run(t, { program: kind, name: 'n1' })
   const other = await SerfAgent.run(t, {
     program: 'serf',
     name: 'n2',
-    flags: ['-profile=local', '-tag', 'role=db'],
+    flags: ['-tag', 'role=db'],
   })
   const outputs: string[][] = []
   const statuses: (number | null)[] = []
   const command = async (...words: string[]) => {
     const [command, ...args] = words
-    const { stdout, stderr, exit } = await agent.command(cli, command, ...args)
+    const { stdout, stderr, exit } = await commandAt(agent, cli, command, ...args)
     outputs.push([...words, ...masked(stdout), ...masked(stderr)])
     statuses.push(exit)
   }
   await command('join', other.ip)
   await command('join', '-replay', `n2/${other.ip}:7946`, '127.255.255.253')
-  await eventually(
-    'two',
-    async () => /n2 .*alive/.test((await agent.command('serf', 'members')).stdout),
-    WAIT,
-  )
+  await agent.sees('n2', 'alive')
   await eventually('acks of both', async () => (await agent.command('serf', 'reachability')).exit === 0, WAIT)
   await command('reachability', '-verbose')
   await command('force-leave', 'nobody')
   await other.kill()
-  await eventually(
-    'failed',
-    async () => /n2 .*failed/.test((await agent.command('serf', 'members')).stdout),
-    WAIT,
-  )
+  await agent.sees('n2', 'failed', WAIT.within)
   await command('members', '-status=failed')
   await command('reachability')
   await command('force-leave', 'n2')
@@ -255,7 +251,11 @@ test('prints the same version, keys, help and errors without an agent', {
       .map((command) => [command, '-h']),
   ]
   for (const words of lines) {
-    const [ours, real] = await Promise.all(KINDS.map((kind) => run(kind, words)))
+    const isInProcess = !IS_RELEASE && words[1] === '-h' && !['agent', 'nonsense'].includes(words[0])
+    const [ours, real] = await Promise.all([
+      isInProcess ? folkmoot(...words) : run('folkmoot', words),
+      run('serf', words),
+    ])
     // Requested help goes to standard output here, so that it can be piped.
     const isHelp = ours.exit === 0 && words.some((word) => word === '-h' || word === '--help')
     const [own, wanted] = [form(ours), form(real)]

@@ -9,6 +9,7 @@ import { test } from 'node:test'
 import { folderOf } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { Running, run } from '../../helpers/processes/serf-agent.ts'
+import { folkmoot } from '../cli/in-process.ts'
 
 const [KEY, OTHER] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 
@@ -30,10 +31,10 @@ test('reads files with a byte order mark, UTF-16 or CRLF', async (t) => {
   const agent = new Running('folkmoot', ['agent', `-config-file=${config}`, `-bind=${ip}:0`, rpc])
   t.after(() => agent.kill())
   await agent.prints('Log data will now stream in')
-  const installed = await run('folkmoot', ['keys', rpc, '-install', `${OTHER}\n`])
+  const installed = await folkmoot('keys', rpc, '-install', `${OTHER}\n`)
   assert.match(installed.stdout, /Successfully installed key!/)
-  assert.match((await run('folkmoot', ['keys', rpc, '-list'])).stdout, /\[1\/1\][\s\S]*\[1\/1\]/)
-  assert.match((await run('folkmoot', ['members', rpc])).stdout, /^Zürich .* role=web\n$/)
+  assert.match((await folkmoot('keys', rpc, '-list')).stdout, /\[1\/1\][\s\S]*\[1\/1\]/)
+  assert.match((await folkmoot('members', rpc)).stdout, /^Zürich .* role=web\n$/)
 })
 
 test('accepts a key with a line feed in -encrypt', async (t) => {

@@ -1,12 +1,16 @@
 /** How an agent starts, fails to start, reacts to signals, reloads its configuration, and ends. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { run, SerfAgent } from '../../helpers/processes/serf-agent.ts'
+import { folkmootAt } from '../cli/in-process.ts'
+import { startPeer } from './peer.ts'
 
 const fresh = () => mkdtempSync(join(tmpdir(), 'folkmoot-agent-'))
 
@@ -42,7 +46,7 @@ test('prints the same banner as Serf', async (t) => {
 
 test('TestRPCClientLeave: a leave by RPC is answered, and the agent ends with status 0', async (t) => {
   const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1' })
-  const { stdout, exit } = await agent.command('folkmoot', 'leave')
+  const { stdout, exit } = await folkmootAt(agent, 'leave')
   assert.deepEqual([stdout, exit], ['Graceful leave complete\n', 0])
   assert.equal(await agent.ended(), 0)
 })
@@ -73,13 +77,13 @@ test('swaps both signals by leave_on_terminate and skip_leave_on_interrupt', asy
   assert.deepEqual([await one.ended(), await other.ended()], [1, 0])
 })
 
-test('keeps tags that were set at run time during a reload', async (t) => {
+test('keeps run-time tags during a reload, and its configuration if the file is invalid', async (t) => {
   const folder = fresh()
   const file = join(folder, 'a.json')
   const received = join(folder, 'heard')
   writeFileSync(file, JSON.stringify({ tags: { role: 'web', zone: 'a' }, log_level: 'INFO' }))
   const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: [`-config-file=${file}`] })
-  await agent.command('folkmoot', 'tags', '-set', 'by=hand')
+  await folkmootAt(agent, 'tags', '-set', 'by=hand')
   writeFileSync(
     file,
     JSON.stringify({
@@ -91,11 +95,11 @@ test('keeps tags that were set at run time during a reload', async (t) => {
   agent.child.kill('SIGHUP')
   await agent.prints('==> Reloading configuration...')
   await until(async () =>
-    (await agent.command('folkmoot', 'members', '-tag', 'role=db', '-tag', 'by=hand')).stdout.includes('n1'),
+    (await folkmootAt(agent, 'members', '-tag', 'role=db', '-tag', 'by=hand')).stdout.includes('n1'),
   )
-  const { stdout } = await agent.command('folkmoot', 'members')
+  const { stdout } = await folkmootAt(agent, 'members')
   assert.ok(!stdout.includes('zone'), stdout)
-  await agent.command('folkmoot', 'event', '-coalesce=false', 'x')
+  await folkmootAt(agent, 'event', '-coalesce=false', 'x')
   await until(() => {
     try {
       return readFileSync(received, 'utf8') === 'heard\n'
@@ -104,16 +108,11 @@ test('keeps tags that were set at run time during a reload', async (t) => {
     }
   })
   await agent.prints('[DEBUG]')
-})
 
-test('keeps its configuration when a reload finds an invalid file', async (t) => {
-  const file = join(fresh(), 'a.json')
-  writeFileSync(file, '{"tags":{"role":"web"}}')
-  const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: [`-config-file=${file}`] })
   writeFileSync(file, '{"tagz":1}')
   agent.child.kill('SIGHUP')
   await agent.prints('==> Failed to reload configs')
-  assert.match((await agent.command('folkmoot', 'members')).stdout, /role=web/)
+  assert.match((await folkmootAt(agent, 'members')).stdout, /role=db/)
 })
 
 test('TestCommandRun_joinFail: who joins nobody at start ends with status 1', async () => {
@@ -154,9 +153,10 @@ test('TestCommandRun_retry_join: retry-join finds a member that comes later', as
     name: 'n1',
     flags: [`-retry-join=${late}`, '-retry-interval=1s'],
   })
-  await SerfAgent.run(t, { program: 'folkmoot', name: 'n2', ip: late })
+  await first.prints('Join failed')
+  await startPeer(t, 'n2', { bind: `${late}:7946` })
   await first.prints('Join completed. Synced with 1 initial agents')
-  await until(async () => (await first.command('folkmoot', 'members')).stdout.includes('n2'))
+  await until(async () => (await folkmootAt(first, 'members')).stdout.includes('n2'))
 })
 
 const FAILURES: [string, string[], RegExp][] = [
@@ -176,8 +176,13 @@ const FAILURES: [string, string[], RegExp][] = [
 for (const [what, args, line] of FAILURES) {
   test(`does not start with ${what}`, async (t) => {
     const ip = freshIp()
-    const taken = args.length === 0 ? await SerfAgent.run(t, { program: 'folkmoot', name: 'n0' }) : undefined
-    const rpc = taken?.rpc ?? `${ip}:${await freePort(ip)}`
+    const port = await freePort(ip)
+    const rpc = `${ip}:${port}`
+    if (args.length === 0) {
+      const holder = createServer().listen(port, ip)
+      t.after(() => holder.close())
+      await once(holder, 'listening')
+    }
     const { stdout, exit } = await run('folkmoot', ['agent', `-bind=${ip}:7946`, `-rpc-addr=${rpc}`, ...args])
     assert.equal(exit, 1)
     assert.match(stdout, line)

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { type Program, run, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-starts-'))
@@ -26,38 +27,42 @@ for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, nam
 mkdirSync(join(folder, 'folder'))
 const at = (name: string) => join(folder, name)
 
+/** One failure of each step of the start. Resolvers reject `no@host` without asking a name server. */
 const FAILURES: string[][] = [
-  ['-encrypt=zz!'],
   ['-encrypt=YWJj'],
+  ['-iface=nosuch'],
+  ['-bind=no@host'],
+  ['-event-handler=foo=bar.sh'],
+  [`-tags-file=${at('bad.json')}`],
+  [`-keyring-file=${at('short-key.json')}`],
+  ['-snapshot=/nowhere/s'],
+  [`-config-file=${at('unknown.json')}`],
+  ['-nosuchflag'],
+]
+
+const RELEASE_FAILURES: string[][] = [
+  ['-encrypt=zz!'],
   ['-protocol=6'],
   ['-protocol=1'],
   ['-profile=bogus'],
-  ['-iface=nosuch'],
   ['-iface=lo'],
   ['-bind=127.0.0.1:99999'],
-  ['-bind=nosuchhost.invalid'],
-  ['-advertise=nosuchhost.invalid'],
+  ['-advertise=no@host'],
   ['-advertise=1.2.3.4:x'],
-  ['-event-handler=foo=bar.sh'],
   ['-log-level=bogus'],
   ['-tag=foo'],
   ['-retry-interval=x'],
   ['-rpc-addr=127.0.0.1'],
-  ['-rpc-addr=nosuchhost.invalid:1'],
+  ['-rpc-addr=no@host:1'],
   [`-tags-file=${at('tags.json')}`, '-role=b'],
-  [`-tags-file=${at('bad.json')}`],
   [`-tags-file=${at('folder')}`],
   [`-keyring-file=${at('none')}`],
   [`-keyring-file=${at('bad-key.json')}`],
   [`-keyring-file=${at('bad.json')}`],
-  [`-keyring-file=${at('short-key.json')}`],
-  ['-snapshot=/nowhere/s'],
   [`-snapshot=${at('folder')}`],
   [`-config-file=${at('none')}`],
   [`-config-file=${at('bad.json')}`],
-  [`-config-file=${at('unknown.json')}`],
   [`-config-file=${at('protocol.json')}`],
-  ['-nosuchflag'],
 ]
 
 /** Cases with a name in Serf's own tests. */
@@ -93,6 +98,6 @@ async function failsAlike(args: readonly string[]): Promise<void> {
 
 describe('starts that fail', { skip: withoutSerf }, () => {
   for (const [name, args] of NAMED) test(`${name}: as with a Serf agent`, () => failsAlike(args))
-  for (const args of FAILURES)
+  for (const args of [...FAILURES, ...(IS_RELEASE ? RELEASE_FAILURES : [])])
     test(`fails like Serf with ${args.join(' ').replaceAll(folder, '')}`, () => failsAlike(args))
 })

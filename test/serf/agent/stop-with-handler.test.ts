@@ -6,19 +6,20 @@ import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
 import { folderOf } from '../../helpers/local.ts'
 import { SerfAgent } from '../../helpers/processes/serf-agent.ts'
+import { folkmootAt } from '../cli/in-process.ts'
 
 /** An agent that hangs ends itself after 6 s. */
 const LONGEST_END = 5_000
 
 test('an agent ends while a handler runs, and the handler goes on', {
-  skip: process.platform === 'win32',
+  skip: process.platform === 'win32' && 'the handler needs a POSIX shell',
 }, async (t) => {
   const folder = folderOf(t)
   const [started, gone] = ['started', 'gone'].map((name) => join(folder, name))
   const script = `echo $PPID > ${started}; while kill -0 $PPID 2>/dev/null; do sleep 0.05; done; echo gone > ${gone}`
-  const flags = ['-profile=local', `-event-handler=user:upgrade=${script}`]
+  const flags = [`-event-handler=user:upgrade=${script}`]
   const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'solo', flags })
-  await agent.command('folkmoot', 'event', 'upgrade')
+  await folkmootAt(agent, 'event', 'upgrade')
   await eventually('the handler runs', () => existsSync(started) && readFileSync(started, 'utf8') !== '')
   agent.child.kill('SIGTERM')
   await agent.prints('shutdown complete')

@@ -3,7 +3,7 @@
  * taken ports, and idle clients.
  */
 import assert from 'node:assert/strict'
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
   chmodSync,
@@ -20,15 +20,18 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { killAtExit } from '../../../harness/processes/child-process.ts'
+import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI, run, SerfAgent } from '../../helpers/processes/serf-agent.ts'
+import { withoutProgram } from '../../helpers/tools.ts'
+import { folkmoot } from '../cli/in-process.ts'
 
 const WAIT = { within: 40_000, every: 100 }
 const fresh = () => mkdtempSync(join(tmpdir(), 'folkmoot-surroundings-'))
-const isLinux = process.platform === 'linux'
+const withoutLinux = process.platform !== 'linux' && 'this test needs Linux'
+const withoutPosix = process.platform === 'win32' && 'these tests need POSIX signals'
 
 interface Place {
   rpc: string
@@ -42,10 +45,10 @@ async function placed(...flags: string[]): Promise<Place> {
   return { rpc, args: [FOLKMOOT_CLI, 'agent', '-node=n1', `-bind=${ip}:7946`, `-rpc-addr=${rpc}`, ...flags] }
 }
 
-function ended(child: ChildProcess): Promise<unknown[]> {
-  return child.exitCode === null && child.signalCode === null
-    ? once(child, 'exit')
-    : Promise.resolve([child.exitCode, child.signalCode])
+/** Waits until the process has exited and its output is complete. Returns its status and signal. */
+async function ended(child: ChildProcess): Promise<unknown[]> {
+  await eventually('the process exits', () => !isRunning(child) && child.stdout?.closed !== false, WAIT)
+  return [child.exitCode, child.signalCode]
 }
 
 function started(t: TestContext, child: ChildProcess): () => string {
@@ -54,35 +57,32 @@ function started(t: TestContext, child: ChildProcess): () => string {
   child.stdout?.setEncoding('utf8').on('data', (text: string) => {
     output += text
   })
-  t.after(async () => {
-    child.kill('SIGKILL')
-    await ended(child)
-  })
+  t.after(() => kill(child))
   return () => output
 }
 
-const isServed = async (rpc: string) => (await run('folkmoot', ['members', `-rpc-addr=${rpc}`])).exit === 0
-const event = (rpc: string, name: string) =>
-  run('folkmoot', ['event', `-rpc-addr=${rpc}`, '-coalesce=false', name])
+const isServed = async (rpc: string) => (await folkmoot('members', `-rpc-addr=${rpc}`)).exit === 0
+const event = (rpc: string, name: string) => folkmoot('event', `-rpc-addr=${rpc}`, '-coalesce=false', name)
 
-describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' }, () => {
-  test('keeps running when its terminal closes', { skip: !isLinux }, async (t) => {
+describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
+  test('keeps running when its terminal closes', {
+    skip: withoutLinux || withoutProgram('script'),
+  }, async (t) => {
     const { rpc, args } = await placed()
     const status = join(fresh(), 'status')
     const command = `trap "" HUP; '${process.execPath}' ${args.join(' ')}; echo $? >${status}`
     const terminal = spawn('script', ['-qfc', command, '/dev/null'], { stdio: ['pipe', 'pipe', 'ignore'] })
     const output = started(t, terminal)
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
-    terminal.kill('SIGKILL')
-    await ended(terminal)
+    await kill(terminal)
     for (const name of ['a', 'b', 'c']) assert.equal((await event(rpc, name)).exit, 0, name)
-    assert.equal((await run('folkmoot', ['leave', `-rpc-addr=${rpc}`])).exit, 0)
-    const exitStatus = () => existsSync(status) && readFileSync(status, 'utf8').trim()
+    assert.equal((await folkmoot('leave', `-rpc-addr=${rpc}`)).exit, 0)
+    const exitStatus = () => (existsSync(status) && readFileSync(status, 'utf8').trim()) || false
     assert.equal(await eventually('its exit status', exitStatus, WAIT), '0')
   })
 
   test('keeps running when its log cannot be written', {
-    skip: !isLinux,
+    skip: withoutLinux,
   }, async (t) => {
     const full = await placed('-log-level=debug')
     started(
@@ -97,7 +97,7 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
     for (const { rpc } of [full, piped]) {
       await eventually('it serves', () => isServed(rpc), WAIT)
       for (const name of ['a', 'b', 'c']) assert.equal((await event(rpc, name)).exit, 0, name)
-      assert.equal((await run('folkmoot', ['leave', `-rpc-addr=${rpc}`])).exit, 0)
+      assert.equal((await folkmoot('leave', `-rpc-addr=${rpc}`)).exit, 0)
     }
     assert.deepEqual(await ended(reader), [0, null])
   })
@@ -122,7 +122,7 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
     assert.match(left.output(), /==> Caught signal: interrupt\n==> Gracefully shutting down agent/)
   })
 
-  test('ends at once despite an idle client', async (t) => {
+  test('exits despite an idle client', async (t) => {
     const { rpc, args } = await placed()
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
     const output = started(t, child)
@@ -133,13 +133,13 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
     await once(idle, 'connect')
     await eventually('the client', () => output().includes('Accepted client'), WAIT)
     child.kill('SIGTERM')
-    // An open connection must not delay the end.
+    // After 10 s the agent would close the connection for lack of a handshake.
     const outcome = await Promise.race([ended(child), sleep(8_000, 'still there', { ref: false })])
     assert.deepEqual(outcome, [1, null])
   })
 
   test('runs handlers although silent clients hold many connections', {
-    skip: !isLinux,
+    skip: withoutLinux,
   }, async (t) => {
     const folder = fresh()
     const config = join(folder, 'a.json')
@@ -160,13 +160,7 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
       for (const client of clients) client.destroy()
     })
     await eventually('the clients', () => clients.every(({ connecting }) => !connecting), WAIT)
-    const sent = await run('folkmoot', [
-      'event',
-      `-rpc-addr=${rpc}`,
-      '-rpc-auth=a-token',
-      '-coalesce=false',
-      'x',
-    ])
+    const sent = await folkmoot('event', `-rpc-addr=${rpc}`, '-rpc-auth=a-token', '-coalesce=false', 'x')
     assert.equal(sent.exit, 0, sent.stdout)
     await eventually('the handler ran', () => existsSync(received), WAIT)
   })
@@ -221,7 +215,7 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
     const output = started(t, spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] }))
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
     await event(rpc, 'x\n2026/01/01 00:00:00 [ERR] agent: forged\u001b[2J')
-    await eventually('the event', () => output().includes('user-event: x'), WAIT)
+    await eventually('the event', () => /user-event: x.*\n/.test(output()), WAIT)
     const line = output()
       .split('\n')
       .find((text) => text.includes('user-event: x'))
@@ -229,7 +223,7 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
   })
 
   test('writes the last log lines to syslog after Ctrl-C', {
-    skip: !isLinux,
+    skip: withoutLinux,
   }, async (t) => {
     const folder = fresh()
     const written = join(folder, 'written')
@@ -246,7 +240,8 @@ describe('surroundings', { concurrency: 3, skip: process.platform === 'win32' },
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
     process.kill(-(child.pid ?? 0), 'SIGINT')
     await ended(child)
-    assert.match(readFileSync(written, 'utf8'), /<133>agent: shutdown complete\n$/)
+    const log = () => readFileSync(written, 'utf8')
+    await eventually(log, () => log().endsWith('<133>agent: shutdown complete\n'))
   })
 })
 
@@ -270,7 +265,7 @@ describe('surroundings that need root', { concurrency: 2, skip: withoutNamespace
   test('reports an interface without an address', async (t) => {
     const place = new VirtualNetwork(t).add()
     const add = ['-n', place.namespace, 'link', 'add', 'vpn0', 'type', 'veth', 'peer', 'name', 'far0']
-    await ended(spawn('ip', add))
+    execFileSync('ip', add)
     assert.match(
       (await run('folkmoot', ['agent', '-iface=vpn0'], place)).stdout,
       /^==> Interface 'vpn0' has no addresses\n$/,
@@ -325,13 +320,13 @@ describe('surroundings that need root', { concurrency: 2, skip: withoutNamespace
         const [first] = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').split(' ')
         process.kill(Number(first), 'SIGTERM')
         // A signal that comes sooner is a copy of the first.
-        await sleep(600)
-        // The first signal may have ended it already.
-        if (existsSync(`/proc/${first}`)) process.kill(Number(first), 'SIGTERM')
-        assert.deepEqual(await Promise.race([ended(child), sleep(10_000, 'still there', { ref: false })]), [
-          status,
-          null,
-        ])
+        await sleep(1_500)
+        try {
+          process.kill(Number(first), 'SIGTERM')
+        } catch {
+          // The first signal has ended it already.
+        }
+        assert.deepEqual(await ended(child), [status, null])
       }),
     )
   })

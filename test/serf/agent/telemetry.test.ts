@@ -21,6 +21,8 @@ import { eventually } from '../../helpers/eventually.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { checkPrometheusText, withoutPromtool } from '../../helpers/promtool.ts'
+import { folkmootAt } from '../cli/in-process.ts'
+import { startPeer } from './peer.ts'
 
 const WAIT = { within: 40_000 }
 
@@ -40,7 +42,7 @@ function valuesOf(lines: readonly string[], name: string): number[] {
 }
 const sum = (values: readonly number[]) => values.reduce((all, value) => all + value, 0)
 
-describe('telemetry', { concurrency: 4 }, () => {
+describe('telemetry', { concurrency: 2 }, () => {
   test('sends the same metrics to statsd and to statsite', async (t) => {
     const udp = createSocket('udp4')
     udp.bind(0, '127.0.0.1')
@@ -68,23 +70,31 @@ describe('telemetry', { concurrency: 4 }, () => {
     const agent = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n1',
-      flags: ['-profile=local', `-config-file=${configFile(settings)}`],
+      flags: [`-config-file=${configFile(settings)}`],
     })
     for (let i = 0; i < 3; i++)
-      assert.equal((await agent.command('folkmoot', 'event', '-coalesce=false', 'x:y z')).exit, 0)
+      assert.equal((await folkmootAt(agent, 'event', '-coalesce=false', 'x:y z')).exit, 0)
     const byTcp = () => streamed.split('\n').slice(0, -1)
     const script = 'agent.invoke.sleep_0.3;_exit_0'
     for (const lines of [() => byUdp, byTcp]) {
-      await eventually('three events', () => sum(valuesOf(lines(), 'serf.events')) === 3, WAIT)
-      await eventually('a run', () => valuesOf(lines(), script).length > 0, WAIT)
+      // A report can be split into several packets.
+      const totals = {
+        'serf.events': 3,
+        'serf.events.x_y_z': 3,
+        'agent.ipc.accept': 3,
+        'agent.ipc.command': 6,
+      }
+      for (const [name, total] of Object.entries(totals))
+        await eventually(`${name} is ${total}`, () => sum(valuesOf(lines(), name)) === total, WAIT)
+      const [alive, bytes] = ['memberlist.node.instances.alive', 'runtime.sys_bytes'].map(
+        (name) => `${hostname()}.${name}`,
+      )
+      for (const name of [script, alive, bytes])
+        await eventually(name, () => valuesOf(lines(), name).length > 0, WAIT)
       for (const line of lines()) assert.match(line, LINE)
-      assert.equal(sum(valuesOf(lines(), 'serf.events.x_y_z')), 3, 'names with blanks and colons')
-      assert.equal(sum(valuesOf(lines(), 'agent.ipc.accept')), 3)
-      assert.equal(sum(valuesOf(lines(), 'agent.ipc.command')), 6)
       for (const took of valuesOf(lines(), script)) assert.ok(took >= 300 && took < 30_000, `${took} ms`)
-      const [alive] = valuesOf(lines(), `${hostname()}.memberlist.node.instances.alive`)
-      assert.equal(alive, 1)
-      assert.ok(valuesOf(lines(), `${hostname()}.runtime.sys_bytes`)[0] > 1e6)
+      assert.equal(valuesOf(lines(), alive)[0], 1)
+      assert.ok(valuesOf(lines(), bytes)[0] > 1e6)
     }
     assert.ok(largest > 0 && largest <= 1_400, `a packet of ${largest} bytes`)
   })
@@ -92,10 +102,12 @@ describe('telemetry', { concurrency: 4 }, () => {
   test('keeps running when statsite does not read, or starts late', async (t) => {
     const silent = createServer((socket) => socket.pause())
     silent.listen(0, '127.0.0.1')
+    t.after(() => silent.close())
     await once(silent, 'listening')
     const address = silent.address()
     const place = typeof address === 'object' && address !== null ? address.port : 0
-    const port = await freePort('127.0.0.1')
+    const ip = freshIp()
+    const port = await freePort(ip)
     const [slow, withoutReceiver] = await Promise.all([
       SerfAgent.run(t, {
         program: 'folkmoot',
@@ -106,24 +118,29 @@ describe('telemetry', { concurrency: 4 }, () => {
         program: 'folkmoot',
         name: 'n2',
         flags: [
-          `-config-file=${configFile({ statsite_addr: `127.0.0.1:${port}`, statsd_addr: 'nobody.invalid:8125' })}`,
+          `-config-file=${configFile({ statsite_addr: `${ip}:${port}`, statsd_addr: 'no@host:8125' })}`,
         ],
       }),
     ])
     for (const agent of [slow, withoutReceiver])
-      assert.match((await agent.command('folkmoot', 'members')).stdout, /alive/)
+      assert.match((await folkmootAt(agent, 'members')).stdout, /alive/)
     let received = ''
     const late = createServer((socket) => socket.on('data', (bytes) => (received += bytes.toString())))
-    late.listen(port, '127.0.0.1')
-    t.after(() => {
-      late.close()
-      silent.close()
-    })
+    late.listen(port, ip)
+    t.after(() => late.close())
     await eventually('lines for who came late', () => received.includes('|g\n'), WAIT)
     for (const agent of [slow, withoutReceiver]) {
       agent.child.kill('SIGINT')
       assert.equal(await agent.ended(), 0)
     }
+  })
+
+  test('keeps running with an invalid address of statsd or statsite, as Serf does', async (t) => {
+    const file = configFile({ statsd_addr: '127.0.0.1:0', statsite_addr: '127.0.0.1:99999' })
+    const agent = await SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: [`-config-file=${file}`] })
+    await agent.prints('[ERR] agent: statsd_addr is ignored: ')
+    await agent.prints('[ERR] agent: statsite_addr is ignored: address 99999: invalid port')
+    assert.equal((await folkmootAt(agent, 'members')).exit, 0)
   })
 
   /** The form of a line in the dump: numbers are «0», and times are «T». */
@@ -141,49 +158,44 @@ describe('telemetry', { concurrency: 4 }, () => {
   }, async (t) => {
     const handler = '-event-handler=user=true'
     const [ours, real] = await Promise.all([
-      SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: ['-profile=local', handler] }),
-      SerfAgent.run(t, { program: 'serf', name: 'n2', flags: ['-profile=local', handler] }),
+      SerfAgent.run(t, { program: 'folkmoot', name: 'n1', flags: [handler] }),
+      SerfAgent.run(t, { program: 'serf', name: 'n2', flags: [handler] }),
     ])
-    const dumps = new Map<SerfAgent, string[]>()
-    for (const agent of [ours, real]) {
-      const lines: string[] = []
-      dumps.set(agent, lines)
-      agent.child.stderr?.on('data', (text: string) => lines.push(...text.trimEnd().split('\n')))
-      for (let i = 0; i < 2; i++) await agent.command('folkmoot', 'event', '-coalesce=false', 'x y')
-    }
-    ours.child.kill('SIGUSR1')
-    for (const [agent, lines] of dumps) {
-      await eventually(
-        'an interval that is over',
-        () => {
-          agent.child.kill('SIGUSR1')
-          // The two dumps may fall on both sides of the end of an interval.
-          const readings = new Set(
-            lines.filter((line) => line.includes("'serf-agent.serf.events.x_y': Count: ")),
-          )
-          return sum([...readings].map((line) => Number(/Count: (\d+)/.exec(line)?.[1]))) === 2
-        },
-        { within: 40_000, every: 1_000 },
+    const [ourDump, realDump] = [ours, real].map((agent) => {
+      let text = ''
+      agent.child.stderr?.on('data', (part: string) => (text += part))
+      // Each dump repeats the earlier intervals.
+      return () => [...new Set(text.split('\n').slice(0, -1))]
+    })
+    for (const agent of [ours, real])
+      for (let i = 0; i < 2; i++) await folkmootAt(agent, 'event', '-coalesce=false', 'x y')
+    const nameOf = (line: string) => /'(.*)'/.exec(line)?.[1] ?? ''
+    const eventsIn = (lines: string[]) =>
+      sum(lines.map((line) => Number(/'serf-agent\.serf\.events\.x_y': Count: (\d+)/.exec(line)?.[1] ?? 0)))
+    const differences = () => {
+      const counts = [ourDump(), realDump()].map(eventsIn)
+      // A sample whose values are all equal has a short form, which need not appear in Serf's dump.
+      const forms = new Set(realDump().map(formOf)).add(
+        "[T +0000 UTC][S] 'N': Count: 0 Sum: 0.000 LastUpdated: T +0000 UTC M",
       )
+      const names = new Set(ourDump().map(nameOf))
+      return [
+        ...counts.filter((count) => count !== 2).map((count) => `${count} events`),
+        ...(forms.size < 4 ? [`only ${forms.size} forms`] : []),
+        ...ourDump().filter((line) => !forms.has(formOf(line))),
+        // The metrics of Go's runtime have no counterpart here.
+        ...realDump()
+          .map(nameOf)
+          .filter((name) => !names.has(name) && !name.startsWith('serf-agent.runtime.')),
+      ]
     }
-    const forms = (agent: SerfAgent) => new Set((dumps.get(agent) ?? []).map(formOf))
-    // A sample whose values are all equal has a short form, which need not appear in the
-    // dump of the Serf agent.
-    const allowed = forms(real).add("[T +0000 UTC][S] 'N': Count: 0 Sum: 0.000 LastUpdated: T +0000 UTC M")
-    assert.ok(allowed.size >= 4, [...allowed].join('\n'))
-    for (const form of forms(ours)) assert.ok(allowed.has(form), form)
-    const names = (agent: SerfAgent) =>
-      new Set((dumps.get(agent) ?? []).map((line) => /'(.*)'/.exec(line)?.[1] ?? ''))
-    const said = names(ours)
-    // The metrics of Go's runtime have no counterpart here.
-    const missing = [...names(real)].filter(
-      (name) => !said.has(name) && !name.startsWith('serf-agent.runtime.'),
-    )
-    assert.deepEqual(missing, [])
-    assert.ok(
-      dumps.get(ours)?.every((line) => /^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d0 \+0000 UTC\]/.test(line)),
-      'whole tens of seconds',
-    )
+    // A dump has only finished intervals of 10 s, and the first one can be too short for some metrics.
+    const isSame = () => {
+      for (const { child } of [ours, real]) child.kill('SIGUSR1')
+      return differences().length === 0
+    }
+    await eventually(() => differences().join('\n'), isSame, { ...WAIT, every: 1_000 })
+    for (const line of ourDump()) assert.match(line, /^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d0 \+0000 UTC\]/)
   })
 
   const bound = (le: string) => (le === '+Inf' ? Number.POSITIVE_INFINITY : Number(le))
@@ -206,7 +218,7 @@ describe('telemetry', { concurrency: 4 }, () => {
     const agent = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n1',
-      flags: ['-profile=local', '-expect=2', `-http-addr=:${port}`, `-event-handler=member-join=${script}`],
+      flags: ['-expect=2', `-http-addr=:${port}`, `-event-handler=member-join=${script}`],
     })
     const at = (path: string, method?: string) => fetched(`http://127.0.0.1:${port}${path}`, method)
     assert.deepEqual(
@@ -260,11 +272,7 @@ describe('telemetry', { concurrency: 4 }, () => {
     for (const { name, metrics } of families) assert.ok(metrics.length > 0, name)
     if (withoutPromtool === false) checkPrometheusText(body)
 
-    await SerfAgent.run(t, {
-      program: 'folkmoot',
-      name: 'n2',
-      flags: ['-profile=local', `-join=${agent.ip}`],
-    })
+    await (await startPeer(t, 'n2')).join([agent.ip])
     await eventually('ready with two', async () => (await at('/readyz')).status === 200, WAIT)
   })
 

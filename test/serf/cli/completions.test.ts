@@ -8,14 +8,9 @@ import { test } from 'node:test'
 import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { run } from '../../helpers/processes/serf-agent.ts'
+import { withoutProgram } from '../../helpers/tools.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-completions-'))
-
-/** The reason to skip a test if its shell is missing. In CI no test is skipped. */
-function without(program: string): string | false {
-  const isThere = spawnSync(program, ['--version']).error === undefined
-  return isThere || process.env.CI !== undefined ? false : `no \`${program}\` on this machine`
-}
 
 async function scriptFor(shell: string): Promise<string> {
   const { stdout, exit } = await run('folkmoot', ['completion', shell])
@@ -35,7 +30,7 @@ const LINES: [string, string[]][] = [
   ['folkmoot completion z', ['zsh']],
 ]
 
-test('completes commands in bash', async () => {
+test('completes commands in bash', { skip: withoutProgram('bash') }, async () => {
   const file = await scriptFor('bash')
   for (const [line, wanted] of LINES) {
     const words = line.split(' ')
@@ -45,7 +40,7 @@ test('completes commands in bash', async () => {
   }
 })
 
-test('completes commands in fish', { skip: without('fish') }, async () => {
+test('completes commands in fish', { skip: withoutProgram('fish') }, async () => {
   const file = await scriptFor('fish')
   for (const [line, wanted] of LINES) {
     const { stdout } = spawnSync('fish', ['--no-config', '-c', `source ${file}; complete -C '${line}'`], {
@@ -60,7 +55,7 @@ test('completes commands in fish', { skip: without('fish') }, async () => {
 })
 
 test('completes commands in zsh with the Tab key', {
-  skip: without('zsh') || without('script'),
+  skip: withoutProgram('zsh') || withoutProgram('script'),
 }, async (t) => {
   const file = await scriptFor('zsh')
   const child = spawn('script', ['-qefc', 'zsh -f -i', '/dev/null'], {

@@ -1,18 +1,16 @@
 /** `decode`: recorded packets in hexadecimal, in a capture file, and from a live port. */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCapture } from '../../../src/cli/pcap.ts'
-import { freePort } from '../../helpers/networks/addresses.ts'
-import { run } from '../../helpers/processes/serf-agent.ts'
+import { eventually } from '../../helpers/eventually.ts'
+import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
+import { Running } from '../../helpers/processes/serf-agent.ts'
 import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
-
-const CLI = join(import.meta.dirname, '..', '..', '..', 'workers', 'cli', 'main.js')
+import { folkmoot } from './in-process.ts'
 
 function udpFrame(payload: Uint8Array, port: number): Buffer {
   const frame = Buffer.alloc(14 + 20 + 8 + payload.length)
@@ -94,12 +92,12 @@ test('prints the packets of a capture file, and rejects other files', async () =
       'little',
     ),
   )
-  const { stdout, stderr, exit } = await run('folkmoot', ['decode', `-file=${file}`])
+  const { stdout, stderr, exit } = await folkmoot('decode', `-file=${file}`)
   assert.equal(exit, 0)
   assert.equal(stdout.match(/^packet 127\.0\.0\.1:7946 -> 127\.0\.0\.2:7946/gm)?.length, 5)
   assert.match(stderr, /^5 shown, 0 of other ports, 0 frames/)
   writeFileSync(file, 'rubbish that is no capture at all, really')
-  const wrong = await run('folkmoot', ['decode', `-file=${file}`])
+  const wrong = await folkmoot('decode', `-file=${file}`)
   assert.deepEqual([wrong.exit, /no pcap file/.test(wrong.stdout)], [1, true])
 })
 
@@ -108,29 +106,24 @@ test('decrypts a packet with its key', async () => {
   assert.ok(sealed?.key !== undefined)
   const key = Buffer.from(sealed.key.hex, 'hex').toString('base64')
   const label = sealed.label === undefined ? [] : [`-label=${sealed.label}`]
-  const opened = await run('folkmoot', ['decode', `-key=${key}`, ...label, sealed.hex])
+  const opened = await folkmoot('decode', `-key=${key}`, ...label, sealed.hex)
   assert.match(opened.stdout, /type: encrypt/)
   const other = Buffer.alloc(16, 7).toString('base64')
-  const closed = await run('folkmoot', ['decode', `-key=${other}`, ...label, sealed.hex])
+  const closed = await folkmoot('decode', `-key=${other}`, ...label, sealed.hex)
   assert.match(closed.stdout, /dropped at .*none of 1 keys opens it/)
 })
 
-test('prints the packets of a live port as they come', async () => {
-  const port = await freePort('127.0.0.1')
-  const child = spawn(process.execPath, [CLI, 'decode', `-listen=127.0.0.1:${port}`, '-format=json'])
-  let out = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => {
-    out += text
-  })
+test('prints the packets of a live port as they come', async (t) => {
+  const ip = freshIp()
+  const port = await freePort(ip)
+  const decode = new Running('folkmoot', ['decode', `-listen=${ip}:${port}`, '-format=json'])
+  t.after(() => decode.kill())
   const socket = createSocket('udp4')
-  const timer = setInterval(() => socket.send(fromHex(packets[0].hex), port, '127.0.0.1'), 100)
-  for (let waited = 0; !out.includes('"tree"'); waited += 50) {
-    assert.ok(waited < 20_000)
-    await new Promise((resolve) => setTimeout(resolve, 50))
-  }
-  clearInterval(timer)
-  socket.close()
-  child.kill('SIGINT')
-  const [exit] = await once(child, 'close')
-  assert.equal(exit, 0)
+  t.after(() => socket.close())
+  await eventually('a decoded packet', () => {
+    socket.send(fromHex(packets[0].hex), port, ip)
+    return decode.output.includes('"tree"')
+  })
+  decode.child.kill('SIGINT')
+  assert.equal(await decode.ended(), 0)
 })

@@ -5,15 +5,16 @@
  */
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { printableJson, safeTable, textOfBytes } from '../../../src/cli/printable.ts'
 import { printable } from '../../../src/util/printable.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { folderOf } from '../../helpers/local.ts'
 import { FOLKMOOT_CLI, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { withoutProgram } from '../../helpers/tools.ts'
 
 const run = promisify(execFile)
 const FORGED = 'web\u001b[2J|failed\nforged  10.0.0.9:7946  alive\u202e'
@@ -56,7 +57,7 @@ function onTerminal(command: string): string {
 }
 
 test('escapes a forged name in a terminal, and prints it like Serf in a pipe', {
-  skip: withoutSerf,
+  skip: withoutSerf || withoutProgram('script'),
 }, async (t) => {
   const agent = await SerfAgent.run(t, { program: 'serf', name: FORGED })
   const command = `'${process.execPath}' '${FOLKMOOT_CLI}' members -rpc-addr=${agent.rpc}`
@@ -68,42 +69,26 @@ test('escapes a forged name in a terminal, and prints it like Serf in a pipe', {
   assert.equal(ours.stdout, real.stdout)
 })
 
-test('passes payloads and responses that are not UTF-8 unchanged', {
-  skip: withoutSerf,
-}, async (t) => {
-  const file = join(mkdtempSync(join(tmpdir(), 'folkmoot-bytes-')), 'payload')
-  const handlers = [
-    `-event-handler=user:bin=cat >>${file}`,
-    "-event-handler=query:bin=printf 'caf\\351 \\377\\n'",
-  ]
-  const bytes = Buffer.from('caf\u00e9 \u00ff', 'latin1')
+describe('bytes that are not UTF-8', { concurrency: 2, skip: withoutSerf }, () => {
+  const bytes = Buffer.from('caf\u00e9 \u00ff\n', 'latin1')
   for (const kind of ['serf', 'folkmoot'] as const) {
-    const agent = await SerfAgent.run(t, { program: kind, name: `bytes-${kind}`, flags: handlers })
-    for (const program of ['serf', `'${process.execPath}' '${FOLKMOOT_CLI}'`]) {
-      const before = sizeOf(file)
+    test(`pass unchanged in payloads and responses of a ${kind} agent`, async (t) => {
+      const file = join(folderOf(t), 'payload')
+      const flags = [
+        `-event-handler=user:bin=cat >>${file}`,
+        "-event-handler=query:bin=printf 'caf\\351 \\377\\n'",
+      ]
+      const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags })
       const rpc = `-rpc-addr=${agent.rpc}`
-      await run('sh', ['-c', `${program} event ${rpc} -coalesce=false bin "$(printf 'caf\\351 \\377')"`])
-      const received = await eventually(
-        'the handler has the payload',
-        () => (sizeOf(file) > before ? readFileSync(file).subarray(before) : undefined),
-        {
-          within: 30_000,
-          every: 50,
-        },
-      )
-      assert.deepEqual(received.subarray(0, bytes.length), bytes, `${program} to ${kind}`)
-      const { stdout } = await run('sh', ['-c', `${program} query ${rpc} -timeout=1s -no-ack bin`], {
-        encoding: 'buffer',
-      })
-      assert.ok(stdout.includes(bytes), `${program} at ${kind}: ${stdout}`)
-    }
+      for (const program of ['serf', `'${process.execPath}' '${FOLKMOOT_CLI}'`]) {
+        writeFileSync(file, '')
+        await run('sh', ['-c', `${program} event ${rpc} -coalesce=false bin "$(printf 'caf\\351 \\377')"`])
+        await eventually('the handler has the payload', () => readFileSync(file).includes('\n'))
+        assert.deepEqual(readFileSync(file), bytes, program)
+        const query = `${program} query ${rpc} -timeout=3s -no-ack bin`
+        const { stdout } = await run('sh', ['-c', query], { encoding: 'buffer' })
+        assert.ok(stdout.includes(bytes), `${program}: ${stdout}`)
+      }
+    })
   }
 })
-
-function sizeOf(file: string): number {
-  try {
-    return readFileSync(file).length
-  } catch {
-    return 0
-  }
-}

@@ -4,24 +4,25 @@
  * with the same status.
  */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
-import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { RpcReader } from '../../../src/agent/rpc/reader.ts'
+import { eventually } from '../../helpers/eventually.ts'
 import { bytesOf, inAnyOrder, type Step, type Transcript, transcripts } from '../../helpers/transcripts.ts'
+import { InProcessCommand } from './in-process.ts'
 
-const CLI = join(import.meta.dirname, '..', '..', '..', 'workers', 'cli', 'main.js')
 const STOP = Buffer.from('stop').toString('hex')
-/** The pause before `done`, in which an agent waits for the deadline of a query. */
-const PAUSE = 50
 
 /**
  * Replays the steps of the agent, and compares each request as soon as all its bytes are here.
  * Returns the differences.
  */
-async function play(socket: Socket, steps: readonly Step[], interrupt: () => void): Promise<string[]> {
+async function play(
+  socket: Socket,
+  steps: readonly Step[],
+  interrupt: () => Promise<void>,
+): Promise<string[]> {
   const wrong: string[] = []
   const chunks = socket[Symbol.asyncIterator]()
   let held = Buffer.alloc(0)
@@ -29,11 +30,9 @@ async function play(socket: Socket, steps: readonly Step[], interrupt: () => voi
     if (step.from === 'agent') {
       if (step.close) socket.destroy()
       else {
-        if (JSON.stringify(step.decoded).includes('"done"'))
-          await new Promise((resolve) => setTimeout(resolve, PAUSE))
         socket.write(bytesOf(step))
         // The recorded client was interrupted after the last answer of the agent.
-        if (steps[i + 1]?.hex?.includes(STOP)) interrupt()
+        if (steps[i + 1]?.hex?.includes(STOP)) await interrupt()
       }
       continue
     }
@@ -64,34 +63,27 @@ function sameRequest(sent: Uint8Array, wanted: Uint8Array): boolean {
   return Buffer.from(sent).equals(wanted) || shown(sent) === shown(wanted)
 }
 
-async function replay({ cli, sequence }: Transcript): Promise<void> {
+async function replay(t: TestContext, { cli, sequence }: Transcript): Promise<void> {
   assert.ok(cli !== undefined)
   const server = createServer()
+  t.after(() => server.close())
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   const address = server.address()
   assert.ok(typeof address === 'object' && address !== null)
   const [, command, ...rest] = cli.argv
-  const args = [CLI, command, `-rpc-addr=127.0.0.1:${address.port}`, ...rest]
-  const { SERF_RPC_ADDR: _addr, SERF_RPC_AUTH: _auth, ...env } = process.env
-  const child = spawn(process.execPath, args, { env: { ...env, ...cli.env } })
-  let stdout = ''
-  let stderr = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => {
-    stdout += text
-  })
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    stderr += text
-  })
+  const running = new InProcessCommand([command, `-rpc-addr=127.0.0.1:${address.port}`, ...rest], cli.env)
   const [socket] = await once(server, 'connection')
-  server.close()
-  const isMonitor = command === 'monitor' && cli.exit === 0
-  const played = play(socket, sequence, () => {
-    if (isMonitor && !child.killed) setTimeout(() => child.kill('SIGINT'), 300)
+  t.after(() => socket.destroy())
+  let isInterrupted = false
+  const differences = await play(socket, sequence, async () => {
+    if (command !== 'monitor' || isInterrupted) return
+    isInterrupted = true
+    await eventually('the recorded output', () => running.stdout.length >= cli.stdout.length)
+    running.interrupt()
   })
-  const [exit] = await once(child, 'close')
-  assert.deepEqual(await played, [])
-  socket.destroy()
+  assert.deepEqual(differences, [])
+  const { stdout, stderr, exit } = await running.ended
   assert.equal(stderr, cli.stderr)
   assert.deepEqual(inAnyOrder(stdout), inAnyOrder(cli.stdout))
   assert.equal(exit, cli.exit)
@@ -101,7 +93,7 @@ for (const transcript of transcripts) {
   if (transcript.cli !== undefined)
     test(
       `replays ${transcript.name}: ${transcript.cli.argv.slice(1, 3).join(' ')}`,
-      { timeout: 20_000 },
-      () => replay(transcript),
+      { timeout: 60_000 },
+      (t) => replay(t, transcript),
     )
 }

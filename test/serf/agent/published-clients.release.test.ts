@@ -56,7 +56,7 @@ describe('published clients', { skip: (await withoutRegistry()) || withoutSerf }
       const file = join(folder, `${name}.cjs`)
       writeFileSync(file, program)
       const received = async (kind: Program) => {
-        const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags: ['-profile=local'] })
+        const agent = await SerfAgent.run(t, { program: kind, name: 'n1' })
         const said = await runProgram(process.execPath, [file, agent.rpc], { cwd: folder, timeout: 60_000 })
         return said.replaceAll(agent.ip, 'ADDRESS').trim().split('\n')
       }
