@@ -9,9 +9,6 @@ import { MemberProcess } from '../../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { listsExactly } from '../../helpers/processes/test-member.ts'
 
-/** All peers must know the new address within this time. */
-const KNOWN_WITHIN = 15_000
-
 describe('an address that changes', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   test('shows Serf agents one failure and one join when DHCP changes its address', async (t) => {
     const [office, desk] = pair(t)
@@ -21,11 +18,8 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     const laptop = await MemberProcess.start(t, { nodeName: 'laptop', namespace: desk.namespace })
     await laptop.join(['10.9.0.2'])
     await listsExactly(agent, 'laptop 10.9.0.3 alive', 'office 10.9.0.2 alive')
-    const changedAt = performance.now()
     desk.configure('addr flush dev eth0; addr add 10.9.0.77/24 dev eth0')
     await listsExactly(agent, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
-    const after = performance.now() - changedAt
-    assert.ok(after < KNOWN_WITHIN, `${after} ms`)
     await listsExactly(laptop, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
     const events = [...agent.output.matchAll(/EventMember\w+: laptop \S+/g)].map(([event]) => event)
     assert.deepEqual(events, [

@@ -8,6 +8,7 @@ import type { ClusterOptions } from 'folkmoot'
 import { pair, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
 import { listsExactly } from '../../helpers/processes/test-member.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
 
 interface Case {
   what: string
@@ -21,6 +22,8 @@ interface Case {
   /** The addresses that both members advertise. */
   advertised: [string, string]
   warning?: RegExp
+  /** A variant of another case, which only a release runs. */
+  isVariant?: true
 }
 
 const BOTH = { bind: '[::]:7946' }
@@ -43,6 +46,7 @@ const CASES: Case[] = [
   },
   {
     what: 'a private network, and a public one with the seed',
+    isVariant: true,
     setUp: PUBLIC_AND_PRIVATE,
     seed: '51.15.20.7',
     advertised: ['51.15.20.7', '51.15.20.8'],
@@ -79,6 +83,7 @@ const CASES: Case[] = [
   },
   {
     what: 'both families wanted, IPv4 and link-local IPv6 there',
+    isVariant: true,
     setUp: ['addr add 172.30.7.2/24 dev eth0', 'addr add 172.30.7.3/24 dev eth0'],
     options: BOTH,
     seed: '172.30.7.2',
@@ -86,6 +91,7 @@ const CASES: Case[] = [
   },
   {
     what: 'both families wanted, both on the first host and IPv4 alone on the second',
+    isVariant: true,
     setUp: [
       'addr add 172.30.7.2/24 dev eth0; addr add fd00::2/64 dev eth0',
       'addr flush dev eth0; addr add 172.30.7.3/24 dev eth0',
@@ -107,6 +113,7 @@ const CASES: Case[] = [
   },
   {
     what: 'both families wanted, IPv6 alone there',
+    isVariant: true,
     setUp: ['addr add fd00::2/64 dev eth0', 'addr add fd00::3/64 dev eth0'],
     options: BOTH,
     seed: '[fd00::2]:7946',
@@ -133,7 +140,7 @@ async function start(t: TestContext, { ipv6, setUp, docker, options, seed }: Cas
 }
 
 describe('the advertised address', { concurrency: 2, skip: withoutNamespaces }, () => {
-  for (const one of CASES) {
+  for (const one of CASES.filter(({ isVariant }) => IS_RELEASE || !isVariant)) {
     test(`is reachable with ${one.what}`, async (t) => {
       const members = await start(t, one)
       const wanted = one.advertised.map((ip, i) => `m${i} ${ip} alive`)

@@ -15,7 +15,7 @@ test('reports members that are alive and cannot be reached over TCP', {
 }, async (t) => {
   const network = new VirtualNetwork(t)
   const [one, two] = [network.add(), network.add()]
-  const options = { profile: 'local', pushPullInterval: 500, tcpTimeout: 500, threads: 'none' } as const
+  const options = { pushPullInterval: 500, tcpTimeout: 2_000, suspicionMult: 100, threads: 'none' } as const
   const [member, real] = await Promise.all([
     MemberProcess.start(t, { nodeName: 'ours', namespace: one.namespace, ...options }),
     SerfAgent.run(t, { name: 'real', namespace: two.namespace }),

@@ -14,15 +14,13 @@ test('joins and replaces Serf agents without a name conflict', {
 }, async (t) => {
   const network = new VirtualNetwork(t)
   const [first, second, third] = [network.addRouted(), network.addRouted(), network.addRouted()]
-  const [one, two] = await Promise.all([
-    SerfAgent.run(t, { name: 'one', namespace: first.namespace }),
-    SerfAgent.run(t, {
-      program: 'folkmoot',
-      name: 'two',
-      namespace: second.namespace,
-      flags: [`-join=${first.ip}`],
-    }),
-  ])
+  const one = await SerfAgent.run(t, { name: 'one', namespace: first.namespace })
+  const two = await SerfAgent.run(t, {
+    program: 'folkmoot',
+    name: 'two',
+    namespace: second.namespace,
+    flags: [`-join=${first.ip}`],
+  })
   const three = await SerfAgent.run(t, {
     name: 'three',
     namespace: third.namespace,

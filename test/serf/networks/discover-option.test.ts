@@ -10,10 +10,12 @@ import { Cluster, InvalidOption } from '../../../src/index.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
-import { SerfAgent } from '../../helpers/processes/serf-agent.ts'
+import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { allAlive } from '../../helpers/processes/test-member.ts'
 
-test('finds members and agents of the same name without seeds', { skip: withoutNamespaces }, async (t) => {
+test('finds members and agents of the same name without seeds', {
+  skip: withoutNamespaces || withoutSerf,
+}, async (t) => {
   const network = new VirtualNetwork(t)
   const places = [network.add(), network.add(), network.add()]
   for (const place of places) place.configure('-4 route add 224.0.0.0/4 dev eth0')
@@ -22,8 +24,7 @@ test('finds members and agents of the same name without seeds', { skip: withoutN
       nodeName,
       namespace,
       bind: `${ip}:0`,
-      profile: 'local',
-      threads: 'one',
+      threads: nodeName === 'one' ? 'one' : 'none',
       discover,
     })
   const one = await member('one', 'clu')
@@ -33,7 +34,7 @@ test('finds members and agents of the same name without seeds', { skip: withoutN
     program: 'folkmoot',
     name: 'agent',
     ...places[2],
-    flags: ['-profile=local', '-discover=clu'],
+    flags: ['-discover=clu'],
   })
   await allAlive([one, two, agent])
   assert.deepEqual(await stranger.listed('alive'), ['stranger'])

@@ -11,6 +11,7 @@ import { eventually } from '../../helpers/eventually.ts'
 import { type Place, VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { allAlive } from '../../helpers/processes/test-member.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const WAIT = { within: 30_000, every: 500 }
 const skip = withoutNamespaces || withoutSerf
@@ -33,18 +34,22 @@ async function addPlace(network: VirtualNetwork): Promise<Place> {
 }
 
 function startAgent(t: TestContext, program: Program, place: Place, name: string, flags: readonly string[]) {
-  return SerfAgent.run(t, { program, name, ...place, flags: ['-profile=local', ...flags] })
+  return SerfAgent.run(t, { program, name, ...place, flags })
 }
 
 const IPV6_ALONE = '-mdns-disable-ipv4'
 const PAIRS: [string, Program, Program, string[]][] = [
-  ['TestCommandRun_mDNS', 'folkmoot', 'folkmoot', []],
   ['is found by a Serf agent', 'folkmoot', 'serf', []],
   ['finds a Serf agent', 'serf', 'folkmoot', []],
-  ['is found by a Serf agent over IPv6 only', 'folkmoot', 'serf', [IPV6_ALONE]],
   ['finds a Serf agent over IPv6 only', 'serf', 'folkmoot', [IPV6_ALONE]],
 ]
-describe('discovery', { concurrency: 3 }, () => {
+if (IS_RELEASE)
+  PAIRS.push(
+    ['TestCommandRun_mDNS', 'folkmoot', 'folkmoot', []],
+    ['is found by a Serf agent over IPv6 only', 'folkmoot', 'serf', [IPV6_ALONE]],
+  )
+
+describe('discovery', { concurrency: 2 }, () => {
   for (const [what, first, second, flags] of PAIRS) {
     const flagsOf = (kind: Program) => ['-discover=clu', ...(kind === 'folkmoot' ? flags : [])]
     test(`${what}: ${second} asks, ${first} answers`, { skip }, async (t) => {
@@ -143,17 +148,15 @@ if (questions.length > 0) setInterval(() => {
     const received = listen(t, three, QUESTION, unicast)
     await eventually('the listener', () => received().includes('heard'), WAIT)
     await startAgent(t, 'folkmoot', one, 'md1', ['-discover=clu'])
+    const asked = () => [...received().matchAll(/^heard (?!db41)(\S+)\n/gm)].map(([, hex]) => hex)
     await eventually(
-      'two answers',
-      () => received().includes('answer 0000') && received().includes('answer db41'),
+      'a question and two answers',
+      () =>
+        asked().length > 0 &&
+        [/^answer 0000.*\n/m, /^answer db41.*\n/m].every((line) => line.test(received())),
       WAIT,
     )
-    const asked = received()
-      .split('\n')
-      .filter((line) => line.startsWith('heard ') && !line.startsWith('heard db41'))
-      .map((line) => line.slice('heard '.length))
-    assert.ok(asked.length > 0)
-    for (const question of asked) assert.equal(question.slice(4), QUESTION.slice(4))
+    for (const question of asked()) assert.equal(question.slice(4), QUESTION.slice(4))
 
     const ip = Buffer.from(one.ip.split('.').map(Number)).toString('hex')
     const here = (hex: string) => {
@@ -168,18 +171,17 @@ if (questions.length > 0) setInterval(() => {
         ),
       }
     }
-    const answers = () => [...received().matchAll(/^answer (\S+)$/gm)].map(([, hex]) => recordsOf(hex))
+    const answers = () => [...received().matchAll(/^answer (\S+)\n/gm)].map(([, hex]) => recordsOf(hex))
     const byHead = (head: string) => answers().find((answer) => answer.head.startsWith(head))
     assert.deepEqual(byHead('0000'), here(ANSWER))
     assert.deepEqual(byHead('db41'), here(ANSWER_TO_UNICAST))
 
     // The Serf agent in the same cluster gets the same question.
-    const before = answers().length
     await startAgent(t, 'serf', two, 'md2', ['-discover=clu'])
     const named = (answer: { records: string[] }) =>
       answer.records.some((record) => record.startsWith('md2.'))
-    await eventually('an answer of the real one', () => answers().slice(before).some(named), WAIT)
-    const theirs = answers().find((answer) => named(answer) && answer.head.startsWith('0000'))
+    const isTheirs = (answer: ReturnType<typeof recordsOf>) => named(answer) && answer.head.startsWith('0000')
+    const theirs = await eventually('an answer of the real one', () => answers().find(isTheirs), WAIT)
     const ours = byHead('0000')
     const other = Buffer.from(two.ip.split('.').map(Number)).toString('hex')
     assert.deepEqual(theirs, {

@@ -8,8 +8,9 @@ import { eventually } from '../../helpers/eventually.ts'
 import { type Place, VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { allAlive } from '../../helpers/processes/test-member.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
 
-const WAIT = { within: 60_000, every: 1_000 }
+const WAIT = { within: 60_000, every: 2_000 }
 const skip = withoutNamespaces || withoutSerf
 
 interface Finding {
@@ -32,8 +33,7 @@ async function three(t: TestContext, places: readonly Place[], kind: Program): P
   const programs: Program[] = ['folkmoot', 'serf', kind]
   const agents: SerfAgent[] = []
   for (const [i, place] of places.entries()) {
-    const join = i === 0 ? [] : [`-join=${places[0].ip}`]
-    const flags = ['-profile=local', ...join]
+    const flags = i === 0 ? [] : [`-join=${places[0].ip}`]
     agents.push(await SerfAgent.run(t, { program: programs[i], name: `n${i + 1}`, ...place, flags }))
   }
   await allAlive(agents)
@@ -42,9 +42,16 @@ async function three(t: TestContext, places: readonly Place[], kind: Program): P
 
 const WAYS: [string, Program, 'in' | 'out', RegExp][] = [
   ['from a real agent to us', 'serf', 'in', /^UDP from it to us is blocked, or both ways/],
-  ['from us to a real agent', 'serf', 'out', /^UDP from us to it is blocked, from it to us it works/],
 ]
-describe('one way', { concurrency: true }, () => {
+if (IS_RELEASE)
+  WAYS.push([
+    'from us to a real agent',
+    'serf',
+    'out',
+    /^UDP from us to it is blocked, from it to us it works/,
+  ])
+
+describe('one way', { concurrency: 2 }, () => {
   for (const [what, kind, way, text] of WAYS) {
     test(`reports with doctor that UDP ${what} is blocked`, { skip }, async (t) => {
       const network = new VirtualNetwork(t)
@@ -62,20 +69,19 @@ describe('one way', { concurrency: true }, () => {
       network.drop(
         way === 'in' ? { from: other, to: one, protocol: 'udp' } : { from: one, to: other, protocol: 'udp' },
       )
-      const found = await eventually(
-        'the way that is blocked',
+      await eventually(
+        'doctor names the blocked direction, and does not blame n2',
         async () => {
           const { findings, exit } = await diagnosisAt(agent)
           const about = findings.filter((finding) => finding.about === 'n3')
           return (
             exit === 1 &&
             about.some((finding) => finding.level === 'problem' && text.test(finding.text)) &&
-            findings
+            !findings.some(({ about }) => about === 'n2')
           )
         },
         WAIT,
       )
-      assert.ok(!found.some(({ about }) => about === 'n2'), 'the other one is not blamed')
       assert.deepEqual(await agent.listed('alive'), ['n1', 'n2', 'n3'])
     })
   }

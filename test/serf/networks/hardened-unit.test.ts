@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import { freePort } from '../../helpers/networks/addresses.ts'
 import { FOLKMOOT_CLI } from '../../helpers/processes/serf-agent.ts'
+import { IS_CI } from '../../helpers/scale.ts'
 
 /** Installs the filter of system calls that systemd would, and then runs its arguments. */
 const RESTRICTED = `
@@ -29,7 +30,7 @@ function runRestricted(...args: string[]): { status: number | null; output: stri
 }
 
 const isAble = process.platform === 'linux' && runRestricted('-e', '').status === 0
-const skip = !isAble && process.env.CI === undefined && 'no Python, or no filters of system calls here'
+const skip = !isAble && !IS_CI && 'no Python, or no filters of system calls here'
 
 const ADVICE = /RestrictAddressFamilies needs AF_NETLINK/
 

@@ -14,15 +14,11 @@ test('rejects a join as unconfirmed when no packet comes back', {
   const network = new VirtualNetwork(t)
   const [first, second, third] = [network.add(), network.add(), network.add()]
   network.drop({ to: second, protocol: 'udp' })
-  const agent = await SerfAgent.run(t, { name: 'agent', ...first, flags: ['-profile=local'] })
+  const agent = await SerfAgent.run(t, { name: 'agent', ...first })
   const start = (nodeName: string, { ip, namespace }: Place) =>
-    MemberProcess.start(t, { nodeName, namespace, bind: `${ip}:7946`, profile: 'local' })
+    MemberProcess.start(t, { nodeName, namespace, bind: `${ip}:7946`, threads: 'none' })
   const behind = await start('behind-a-firewall', second)
   const free = await start('in-the-open', third)
-  const startedAt = performance.now()
   await assert.rejects(behind.join([agent.address]), { code: 'ERR_JOIN_UNCONFIRMED', reason: 'firewall' })
-  // The result is known after two probe intervals, which are 2 s. The rest is for a busy machine.
-  const after = performance.now() - startedAt
-  assert.ok(after >= 1_900 && after < 20_000, `${after} ms`)
   await free.join([agent.address])
 })

@@ -29,13 +29,12 @@ test('does not join another cluster at the address of a failed or remembered mem
     nodeName: 'x1',
     namespace: one.namespace,
     threads: 'none',
-    profile: 'local',
     reconnectInterval: 500,
     snapshotPath: join(folder, 'snapshot'),
   } as const
   const [x1, x2, y1] = await Promise.all([
     MemberProcess.start(t, options),
-    MemberProcess.start(t, { nodeName: 'x2', namespace: two.namespace, threads: 'none', profile: 'local' }),
+    MemberProcess.start(t, { nodeName: 'x2', namespace: two.namespace, threads: 'none' }),
     SerfAgent.run(t, { name: 'y1', namespace: three.namespace }),
   ])
   await x2.join([one.ip])
@@ -57,19 +56,20 @@ test('sends no news of its cluster to a stranger at the address of a failed memb
 }, async (t) => {
   const network = new VirtualNetwork(t)
   const [one, two, three] = [network.add(), network.add(), network.add()]
-  const options = { threads: 'none', profile: 'local' } as const
+  const options = { threads: 'none' } as const
   const [x1, x2, x3] = await Promise.all([
-    SerfAgent.run(t, { program: 'folkmoot', name: 'x1', ...one, flags: ['-profile=local'] }),
+    SerfAgent.run(t, { program: 'folkmoot', name: 'x1', ...one }),
     MemberProcess.start(t, { nodeName: 'x2', namespace: two.namespace, ...options }),
     MemberProcess.start(t, { nodeName: 'x3', namespace: three.namespace, ...options }),
   ])
   await Promise.all([x2.join([one.ip]), x3.join([one.ip])])
   await allAlive([x1, x2, x3])
   await x2.kill()
-  await listsExactly(x1, `x1 ${one.ip} alive`, `x2 ${two.ip} failed`, `x3 ${three.ip} alive`)
+  for (const member of [x1, x3])
+    await listsExactly(member, `x1 ${one.ip} alive`, `x2 ${two.ip} failed`, `x3 ${three.ip} alive`)
   const stranger = await SerfAgent.run(t, { name: 'y1', ...two })
   // Each command waits until its news was sent as often as it is to be sent.
-  for (const role of ['web', 'db', 'cache']) await x1.command('folkmoot', 'tags', '-set', `role=${role}`)
+  for (const role of ['web', 'db', 'cache']) await x1.setTag('role', role)
   assert.deepEqual(await stranger.listed('alive'), ['y1'])
   assert.deepEqual(await x1.listed('alive'), ['x1', 'x3'])
 })

@@ -14,6 +14,7 @@ import {
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { listsExactly } from '../../helpers/processes/test-member.ts'
+import { IS_RELEASE } from '../../helpers/scale.ts'
 
 /**
  * A second network behind the default route, in which each machine has the same address. It
@@ -28,7 +29,7 @@ function addOwnGateway(host: NetworkNamespace, network: string): void {
 describe('the routes of a machine', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   for (const [what, gateway] of [
     ['Docker Swarm, with docker_gwbridge', '172.18.0'],
-    ['virtual machines behind NAT', '10.0.2'],
+    ...(IS_RELEASE ? [['virtual machines behind NAT', '10.0.2']] : []),
   ])
     test(`lead to the seeds, and not to the internet: ${what}`, async (t) => {
       const network = new VirtualNetwork(t, '10.0.3')
@@ -83,8 +84,7 @@ describe('the routes of a machine', { concurrency: 2, skip: withoutNamespaces ||
     one.configure('addr del 10.0.0.100/32 dev eth0')
     two.configure('addr add 10.0.0.100/32 dev eth0')
     const real = await SerfAgent.run(t, { name: 'b', namespace: two.namespace })
-    await listsExactly(first, 'a0 10.0.0.1 alive', 'b 10.0.0.2 alive')
-    assert.deepEqual(await real.listed('alive'), ['a0', 'b'])
+    for (const member of [first, real]) await listsExactly(member, 'a0 10.0.0.1 alive', 'b 10.0.0.2 alive')
     assert.deepEqual(await fixed.listed('alive'), ['a1'], 'its seed has another port')
   })
 

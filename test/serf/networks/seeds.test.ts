@@ -22,7 +22,7 @@ test('joins three machines with the same list of seeds', {
   const binds = [`${places[0].ip}:7946`, `${places[1].ip}:7946`, `${places[2].ip}:0`]
   const members = await Promise.all(
     places.map(({ namespace }, i) =>
-      MemberProcess.start(t, { nodeName: `host-${i}`, namespace, bind: binds[i], seeds, profile: 'local' }),
+      MemberProcess.start(t, { nodeName: `host-${i}`, namespace, bind: binds[i], seeds, threads: 'none' }),
     ),
   )
   await allAlive(members)
@@ -33,20 +33,21 @@ test('does not join another cluster at the address of a seed that left', {
 }, async (t) => {
   const network = new VirtualNetwork(t)
   const [first, second] = [network.add(), network.add()]
-  const startAgent = (name: string) => SerfAgent.run(t, { name, ...first, flags: ['-profile=local'] })
+  const startAgent = (name: string) => SerfAgent.run(t, { name, ...first })
   const seed = await startAgent('seed')
   const member = await MemberProcess.start(t, {
     nodeName: 'member',
     namespace: second.namespace,
     bind: `${second.ip}:7946`,
-    profile: 'local',
+    threads: 'none',
     seeds: [first.ip],
+    reconnectInterval: 1_000,
   })
   await seed.sees('member', 'alive', 60_000)
   await seed.leave()
   await eventually('it has left', async () => (await member.listed('alive')).length === 1, WAIT)
   const other = await startAgent('another-pool')
-  const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries']
+  const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries'] ?? 0
   const before = await tries()
   await eventually('the member looks for its cluster', async () => (await tries()) >= before + 2, WAIT)
   assert.deepEqual(await member.listed('alive'), ['member'])

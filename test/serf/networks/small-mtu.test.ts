@@ -41,7 +41,7 @@ test('delivers a burst of events where long packets are lost, and reports it', {
   const [one, two, three] = [network.add(), network.add(), network.add()]
   dropLong(network)
   // Nothing brings lost events later.
-  const options = { threads: 'none', pushPullInterval: 0 } as const
+  const options = { threads: 'none', pushPullInterval: 0, suspicionMult: 100 } as const
   const host = await MemberHost.start(() => undefined, one.namespace)
   t.after(() => host.kill())
   const [ours, real] = await Promise.all([
