@@ -9,11 +9,15 @@ export const STAGES = {
     'cluster/query.test',
     'cluster/start-and-stop.test',
     'dashboard/http-interface.test',
+    'dashboard/http2.test',
     'docs/cluster.test',
     'docs/examples.test',
     'docs/links.test',
     'docs/tables.test',
     'docs/ways.test',
+    'serf/agent/answers.test',
+    'serf/cli/loading.test',
+    'serf/cli/transcripts.test',
     'share/attach.test',
     'simulator/api.test',
     'simulator/go-tests/',
@@ -31,7 +35,16 @@ export const STAGES = {
 export type Stage = keyof typeof STAGES
 
 /** These files mostly wait for timers, so they start before the others of their stage. */
-const LONG_RUNNING = ['packaging/checkout', 'consul/', 'etcd/', 'serf/networks/', 'serf/brief-absences']
+const LONG_RUNNING = [
+  'packaging/checkout',
+  'consul/',
+  'etcd/',
+  'serf/agent/go-tests-commands',
+  'serf/agent/recorded-rpc',
+  'serf/agent/same-output',
+  'serf/networks/',
+  'serf/brief-absences',
+]
 
 export function isStage(name: string): name is Stage {
   return Object.hasOwn(STAGES, name)

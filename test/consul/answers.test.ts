@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import { Cluster, InvalidOption } from 'folkmoot'
 import { type ConsulOptions, consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
@@ -30,7 +30,7 @@ function model(): (asked: Asked) => ReturnType<ConsulModel['answer']> {
   }
 }
 
-describe('answers of Consul', { concurrency: true }, () => {
+describe('answers of Consul', { concurrency: 2 }, () => {
   test('429 means later ("Limit traffic rates" in its documentation)', async (t) => {
     const answer = model()
     let refusals = 4
@@ -47,7 +47,7 @@ describe('answers of Consul', { concurrency: true }, () => {
     ]
     for (const body of wrong) {
       const node = await nodeOf(t, { url: await standIn(t, () => ({ status: 500, body, index: 0 })) })
-      const refused = node.lead('nightly report', () => 'led', { signal: AbortSignal.timeout(5_000) })
+      const refused = node.lead('nightly report', () => 'led', { signal: AbortSignal.timeout(20_000) })
       await assert.rejects(refused, { code: 'ERR_STORE_REFUSED', detail: body })
     }
   })
@@ -105,7 +105,7 @@ test('a token loses its line end, and one that no header can carry is refused at
   for (const token of ['a-text\n', () => 'a-function\n', undefined])
     await (await nodeOf(t, { url, ...(token !== undefined && { token }) })).lead('job', () => 'led')
   assert.deepEqual([...tokens], ['a-text', 'a-function', 'from-a-file'])
-  const isSilent = (error: Error) => !error.message.includes('words')
+  const isSilent = (error: Error) => error instanceof InvalidOption && !error.message.includes('words')
   await assert.rejects(nodeOf(t, { url, token: 'two words' }), isSilent)
   const later = await nodeOf(t, { url, token: () => 'two words' })
   await assert.rejects(

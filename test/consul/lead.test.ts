@@ -41,7 +41,7 @@ test('the next node leads after a leave, and after a stop', { skip: without('con
   const server = await ConsulAgent.start(t)
   const start = async (nodeName: string) => {
     const member = await StoreMember.start(t)
-    await member.call('start', { bind: `${freshIp()}:8301` }, { datacenter: 'dc1', nodeName })
+    await member.call('start', { bind: `${freshIp()}:8301`, threads: 'one' }, { datacenter: 'dc1', nodeName })
     await member.call('join', [server.ip])
     await member.call('useConsul', { url: server.url })
     await member.call('registered')

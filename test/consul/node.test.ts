@@ -4,32 +4,39 @@
  */
 import assert from 'node:assert/strict'
 import { Resolver } from 'node:dns/promises'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { Cluster } from 'folkmoot'
-import { consul, consulPool } from 'folkmoot/consul'
+import { consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
+import { startNode } from './start-node.ts'
 
 const datacenter = 'dc1'
 
-describe('a node of Consul', { concurrency: true, skip: without('consul') }, () => {
+describe('a node of Consul', { concurrency: 2, skip: without('consul') }, () => {
   test('is passing until it is killed, also after setTags(), and gone after a leave', async (t) => {
     const server = await ConsulAgent.start(t)
     const bind = `${freshIp()}:8301`
     const services = [{ name: 'shop', port: 8080, tags: ['v2'] }]
     const start = async () => {
       const member = await StoreMember.start(t)
-      await member.call('start', { bind }, { datacenter, nodeName: 'web-1', tags: { zone: 'a' } })
+      await member.call(
+        'start',
+        { bind, threads: 'one' },
+        { datacenter, nodeName: 'web-1', tags: { zone: 'a' } },
+      )
       await member.call('join', [server.ip])
       await member.call('useConsul', { url: server.url, services })
       await member.call('registered')
       return member
     }
     const first = await start()
-    assert.match(server.run('members'), /^web-1 .* alive .* client /m)
+    assert.match(await server.run('members'), /^web-1 .* alive .* client /m)
     assert.deepEqual(await server.passing('shop'), ['web-1'])
     const dns = new Resolver()
     dns.setServers([`${server.ip}:8600`])
@@ -47,7 +54,7 @@ describe('a node of Consul', { concurrency: true, skip: without('consul') }, () 
     assert.equal((await server.nodeOf('web-1')).id, id)
     assert.deepEqual(await server.passing('shop'), ['web-1'])
     const leaving = second.call('end', 'leave')
-    const left = await server.hasHealth('web-1', 'absent', 5_000)
+    const left = await server.hasHealth('web-1', 'absent')
     t.diagnostic(`absent ${(left / 1_000).toFixed(1)} s after the beginning of a leave`)
     await leaving
   })
@@ -58,9 +65,11 @@ describe('a node of Consul', { concurrency: true, skip: without('consul') }, () 
     await member.call('start', { bind: `${freshIp()}:8301` }, { datacenter, nodeName: 'web-1' })
     await member.call('join', [server.ip])
     await server.hasHealth('web-1', 'passing')
-    const blocked = member.call('block', 25_000)
-    const took = await server.hasHealth('web-1', 'critical', 25_000)
+    const released = join(folderOf(t), 'released')
+    const blocked = member.call('blockUntil', released)
+    const took = await server.hasHealth('web-1', 'critical')
     t.diagnostic(`critical ${(took / 1_000).toFixed(1)} s after the beginning`)
+    writeFileSync(released, '')
     await blocked
     await server.hasHealth('web-1', 'passing')
   })
@@ -70,13 +79,7 @@ describe('a node of Consul', { concurrency: true, skip: without('consul') }, () 
     const names = ['a', 'b', 'c', 'd', 'e'].map((letter) => `node-${letter}`)
     const members = await Promise.all(
       names.map(async (nodeName) => {
-        const bind = `${freshIp()}:8301`
-        const cluster = await Cluster.create({
-          ...consulPool({ datacenter, nodeName }),
-          bind,
-          threads: 'one',
-        })
-        t.after(() => cluster.shutdown())
+        const cluster = await startNode(t, nodeName)
         await cluster.join([server.ip])
         return cluster
       }),
@@ -89,9 +92,7 @@ describe('a node of Consul', { concurrency: true, skip: without('consul') }, () 
 
   test('keeps its services in the catalog over a restart of the servers, and takes out what is stale', async (t) => {
     const server = await ConsulAgent.start(t)
-    const bind = `${freshIp()}:8301`
-    const cluster = await Cluster.create({ ...consulPool({ datacenter, nodeName: 'web-1' }), bind })
-    t.after(() => cluster.shutdown())
+    const cluster = await startNode(t, 'web-1')
     await cluster.join([server.ip])
     const node = consul(cluster, {
       url: server.url,
@@ -114,6 +115,6 @@ describe('a node of Consul', { concurrency: true, skip: without('consul') }, () 
       until: () => eventually('it is critical', async () => (await server.passing('new')).length === 0),
     })
     assert.equal((await drained).how, 'done')
-    await server.hasHealth('web-1', 'absent', 5_000)
+    await server.hasHealth('web-1', 'absent')
   })
 })

@@ -6,8 +6,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { Cluster } from 'folkmoot'
-import { type ConsulOptions, consul, consulPool } from 'folkmoot/consul'
+import { type ConsulOptions, consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
@@ -15,19 +14,15 @@ import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { runServerTool, type Scope, without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
+import { startNode } from './start-node.ts'
 
 async function node(t: Scope, nodeName: string, server: ConsulAgent, options: ConsulOptions, key?: string) {
-  const cluster = await Cluster.create({
-    ...consulPool({ datacenter: 'dc1', nodeName }),
-    bind: `${freshIp()}:8301`,
-    ...(key !== undefined && { encryptionKeys: [key] }),
-  })
-  t.after(() => cluster.shutdown())
+  const cluster = await startNode(t, nodeName, key === undefined ? {} : { encryptionKeys: [key] })
   await cluster.join([server.ip])
   return { cluster, node: consul(cluster, { url: server.url, ...options }) }
 }
 
-describe("Consul's own tools", { concurrency: true, skip: without('consul') }, () => {
+describe("Consul's own tools", { concurrency: 2, skip: without('consul') }, () => {
   test('rotate the keys, send events to some nodes, and measure round trips', async (t) => {
     const [first, second] = [0, 1].map(() => randomBytes(32).toString('base64'))
     const server = await ConsulAgent.start(t, { encrypt: first })
@@ -35,9 +30,12 @@ describe("Consul's own tools", { concurrency: true, skip: without('consul') }, (
     const two = await node(t, 'db-1', server, { services: [{ name: 'store' }] }, first)
     await Promise.all([one.node.registered(), two.node.registered()])
 
-    for (const step of ['install', 'use']) server.run('keyring', `-${step}=${second}`)
-    server.run('keyring', `-remove=${first}`)
-    assert.match(server.run('keyring', '-list'), new RegExp(`${second.replace(/[+/]/g, '\\$&')} +\\[3/3\\]`))
+    for (const step of ['install', 'use']) await server.run('keyring', `-${step}=${second}`)
+    await server.run('keyring', `-remove=${first}`)
+    assert.match(
+      await server.run('keyring', '-list'),
+      new RegExp(`${second.replace(/[+/]/g, '\\$&')} +\\[3/3\\]`),
+    )
 
     const heard: string[] = []
     for (const { cluster, node: listener } of [one, two]) {
@@ -47,37 +45,38 @@ describe("Consul's own tools", { concurrency: true, skip: without('consul') }, (
           heard.push(`${name} ${event.name} ${Buffer.from(event.payload)}`)
       })()
     }
-    server.run('event', '-name=all', 'a')
-    server.run('event', '-name=by-node', '-node=^db', 'b')
-    server.run('event', '-name=by-service', '-service=shop', '-tag=v2', 'c')
-    server.run('event', '-name=by-tag', '-service=shop', '-tag=v3', 'd')
-    server.run('event', '-name=last', 'e')
-    const isOver = () => heard.filter((line) => line.includes('last')).length === 2
-    await eventually(() => `all events: ${heard}`, isOver)
-    assert.deepEqual(heard.sort(), [
+    await server.run('event', '-name=all', 'a')
+    await server.run('event', '-name=by-node', '-node=^db', 'b')
+    await server.run('event', '-name=by-service', '-service=shop', '-tag=v2', 'c')
+    await server.run('event', '-name=by-tag', '-service=shop', '-tag=v3', 'd')
+    await server.run('event', '-name=last', 'e')
+    const expected = [
       'db-1 all a',
       'db-1 by-node b',
       'db-1 last e',
       'web-1 all a',
       'web-1 by-service c',
       'web-1 last e',
-    ])
+    ]
+    // Events of Consul can overtake each other.
+    await eventually(
+      () => `all events: ${heard}`,
+      () => expected.every((line) => heard.includes(line)),
+    )
+    assert.deepEqual(heard.sort(), expected)
 
-    const rtt = () => {
-      try {
-        return server.run('rtt', 'web-1', 'db-1')
-      } catch {
-        return undefined
-      }
-    }
-    assert.match(await eventually('both have a coordinate', rtt, { within: 40_000 }), /rtt: [\d.]+ ms/)
+    const rtt = () => server.run('rtt', 'web-1', 'db-1').catch(() => undefined)
+    assert.match(
+      await eventually('both have a coordinate', rtt, { within: 60_000, every: 1_000 }),
+      /rtt: [\d.]+ ms/,
+    )
   })
 
   test('set address, token and certificates by the environment, also for this package', async (t) => {
     const folder = folderOf(t)
     const create = (...args: string[]) => runServerTool('consul', ['tls', ...args], { cwd: folder })
-    create('ca', 'create')
-    create('cert', 'create', '-server')
+    await create('ca', 'create')
+    await create('cert', 'create', '-server')
     const file = (name: string) => join(folder, name)
     const server = await ConsulAgent.start(t, {
       settings: {
@@ -93,7 +92,11 @@ describe("Consul's own tools", { concurrency: true, skip: without('consul') }, (
       CONSUL_CACERT: file('consul-agent-ca.pem'),
       CONSUL_TLS_SERVER_NAME: 'server.dc1.consul',
     })
-    await member.call('start', { bind: `${freshIp()}:8301` }, { datacenter: 'dc1', nodeName: 'web-1' })
+    await member.call(
+      'start',
+      { bind: `${freshIp()}:8301`, threads: 'one' },
+      { datacenter: 'dc1', nodeName: 'web-1' },
+    )
     await member.call('join', [server.ip])
     await member.call('useConsul', { services: [{ name: 'shop' }] })
     await member.call('registered')

@@ -7,13 +7,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { type ConsulNode, type ConsulOptions, consul, consulPool, StoreRefused } from 'folkmoot/consul'
+import { type ConsulNode, type ConsulOptions, consul, StoreRefused } from 'folkmoot/consul'
 import { blocksOf, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
-import { freshIp } from '../helpers/networks/addresses.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
-import { without } from '../helpers/servers/programs.ts'
+import { isDefaultVersion, without } from '../helpers/servers/programs.ts'
+import { startNode } from './start-node.ts'
 
 const MASTER = '11111111-2222-3333-4444-555555555555'
 
@@ -70,20 +70,17 @@ async function nodeOf(
   { agent }: GuardedConsul,
   options: ConsulOptions,
 ): Promise<{ cluster: Cluster; node: ConsulNode }> {
-  const cluster = await Cluster.create({
-    ...consulPool({ datacenter: 'dc1', nodeName: 'web-1' }),
-    bind: `${freshIp()}:8301`,
-  })
-  t.after(() => cluster.shutdown())
+  const cluster = await startNode(t, 'web-1')
   await cluster.join([agent.ip])
   return { cluster, node: consul(cluster, { url: agent.url, ...options }) }
 }
 
-describe('with ACLs', { concurrency: true, skip: without('consul') }, () => {
+describe('with ACLs', { concurrency: 2, skip: without('consul') }, () => {
   test('the rights in the guide are enough for a node, and none is left over', async (t) => {
     const server = await GuardedConsul.start(t)
     const tested = /Tested with (Consul) ([\d.]+\d)/.exec(textOf(guide)) ?? []
-    assert.ok(server.agent.run('version').startsWith(`${tested[1]} v${tested[2]}`))
+    if (isDefaultVersion('consul'))
+      assert.ok((await server.agent.run('version')).startsWith(`${tested[1]} v${tested[2]}`))
     const { SecretID: token } = await server.tokenFor('web', NODE)
     const { cluster, node } = await nodeOf(t, server, { services: [{ name: 'shop' }], token })
     await node.registered()
@@ -97,8 +94,10 @@ describe('with ACLs', { concurrency: true, skip: without('consul') }, () => {
       return 'done'
     })
     assert.equal(result, 'done')
-    await eventually('a coordinate', async () =>
-      JSON.stringify(await server.ask('GET', '/v1/coordinate/nodes')).includes('web-1'),
+    await eventually(
+      'a coordinate',
+      async () => JSON.stringify(await server.ask('GET', '/v1/coordinate/nodes')).includes('web-1'),
+      { within: 60_000, every: 500 },
     )
     await assert.rejects(node.setServices([{ name: 'bank' }]), (error: StoreRefused) => {
       assert.ok(error instanceof StoreRefused, String(error))

@@ -3,11 +3,11 @@
  * where there is none.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
@@ -16,12 +16,12 @@ const FORWARDED = { 'x-forwarded-for': '10.0.0.9' }
 const WITH_TOKEN = { authorization: 'Bearer secret' }
 
 test('asks everybody for http_token, and is open on the same machine without one', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-dashboard-'))
+  const folder = folderOf(t)
   writeFileSync(join(folder, 'token.json'), JSON.stringify({ http_token: 'secret' }))
   const start = async (name: string, ...args: string[]) => {
     const ip = freshIp()
     const port = await freePort(ip)
-    const flags = ['-profile=local', `-http-addr=${ip}:${port}`, ...args]
+    const flags = [`-http-addr=${ip}:${port}`, ...args]
     const agent = await SerfAgent.run(t, { program: 'folkmoot', name, ip, flags })
     await eventually('it says who can look', () => agent.output.includes('a proxy on it') === (name === 'n1'))
     return async (path: string, headers: Record<string, string> = {}) =>

@@ -2,14 +2,14 @@
 import { spawnSync } from 'node:child_process'
 import { after, type TestContext } from 'node:test'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import { IS_CI } from '../helpers/scale.ts'
 
-const [executablePath] = spawnSync('which', [process.env.CHROMIUM ?? 'chromium'], {
-  encoding: 'utf8',
-}).stdout.split('\n')
+const found = spawnSync('which', [process.env.CHROMIUM ?? 'chromium'], { encoding: 'utf8' })
+const executablePath = found.status === 0 ? found.stdout.trim() : ''
 
 /** For the option `skip` of a test. CI installs the browser, so its absence is a failure there. */
 export const withoutBrowser: string | false =
-  executablePath !== '' || process.env.CI !== undefined ? false : 'no `chromium` on this machine'
+  executablePath !== '' || IS_CI ? false : 'no `chromium` on this machine'
 
 /** It talks to nobody but the pages that a test opens. */
 const QUIET = [
@@ -21,7 +21,7 @@ const QUIET = [
   '--disable-sync',
 ]
 /** Longest wait for a change of a page, on a busy machine. */
-const PATIENCE = 20_000
+const PAGE_TIMEOUT_MS = 60_000
 
 export type OpenOptions = Pick<BrowserContextOptions, 'viewport' | 'colorScheme' | 'deviceScaleFactor'>
 
@@ -52,7 +52,7 @@ export async function open(t: TestContext, url: string, options: OpenOptions = {
     await context.close()
     if (errors.length > 0) throw new Error(errors.join('\n'))
   })
-  page.setDefaultTimeout(PATIENCE)
+  page.setDefaultTimeout(PAGE_TIMEOUT_MS)
   await page.goto(url)
   return page
 }

@@ -3,7 +3,7 @@
  * an answer from it.
  */
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +12,8 @@ import { kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { withoutProgram } from '../helpers/tools.ts'
+import { folkmootAt } from '../serf/cli/in-process.ts'
 
 interface Panel {
   title: string
@@ -21,8 +23,7 @@ interface Panel {
 const file = join(import.meta.dirname, '..', '..', '..', 'docs', 'reference', 'grafana-dashboard.json')
 const { panels }: { panels: Panel[] } = JSON.parse(readFileSync(file, 'utf8'))
 
-const isInstalled = spawnSync('prometheus', ['--version']).error === undefined
-const skip = isInstalled || process.env.CI !== undefined ? false : 'no `prometheus` on this machine'
+const skip = withoutProgram('prometheus')
 
 /** As Grafana fills in the variables for "All". */
 const queryOf = (expr: string) =>
@@ -36,7 +37,7 @@ test('every panel for Grafana has data from three agents', { skip }, async (t) =
     const ip = freshIp()
     const http = `${ip}:${await freePort(ip)}`
     targets.push(http)
-    const all = ['-profile=local', `-http-addr=${http}`, '-event-handler=user:deploy=true', ...flags]
+    const all = [`-http-addr=${http}`, '-event-handler=user:deploy=true', ...flags]
     return SerfAgent.run(t, { program: 'folkmoot', name, ip, flags: all })
   }
   const one = await start('one')
@@ -76,18 +77,19 @@ test('every panel for Grafana has data from three agents', { skip }, async (t) =
   await eventually(
     'scrapes of all agents',
     async () => (await resultsOf('folkmoot_connection == 2')).length === 3,
+    { within: 60_000, every: 500 },
   )
   for (const { title, targets } of panels) {
     for (const { expr } of targets) {
       const hasNumbers = async () => {
         // Handlers, for one, are only measured when there is something to handle.
-        await one.command('folkmoot', 'event', 'deploy')
+        await folkmootAt(one, 'event', 'deploy')
         const results = await resultsOf(expr)
         return results.length > 0 && results.every(({ value: [, text] }) => Number.isFinite(Number(text)))
       }
       await eventually(`${title}: ${expr}`, hasNumbers, { within: 30_000, every: 500 })
     }
   }
-  const [alive] = await resultsOf(panels[0].targets[0].expr)
-  assert.equal(alive.value[1], '3')
+  const alive = async () => (await resultsOf(panels[0].targets[0].expr))[0]?.value[1]
+  await eventually('three members are alive', async () => (await alive()) === '3')
 })

@@ -10,7 +10,7 @@ import { dashboard, type HttpHandler, health } from 'folkmoot/dashboard'
 import { eventually } from '../helpers/eventually.ts'
 
 async function member(t: TestContext, nodeName: string, seed?: Cluster): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', profile: 'local', threads: 'none' })
+  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none' })
   t.after(() => cluster.shutdown())
   if (seed !== undefined) await cluster.join([`127.0.0.1:${seed.localMember().port}`])
   return cluster
@@ -81,7 +81,7 @@ test('lists members, shows one with its history, and gives round trips', async (
   const url = await serve(t, dashboard(one, { open: true }))
   const two = await member(t, 'two', one)
   const ask = async (path: string) => JSON.parse(await (await fetch(`${url}/v1/${path}`)).text())
-  await eventually('both', async () => (await ask('members')).members.length === 2, { within: 10_000 })
+  await eventually('both', async () => (await ask('members')).members.length === 2)
   const { self, members } = await ask('members')
   assert.deepEqual([self, members[1].name, members[1].status], ['one', 'two', 'alive'])
   assert.equal(members[1].port, two.localMember().port)
@@ -91,32 +91,34 @@ test('lists members, shows one with its history, and gives round trips', async (
   assert.equal((await fetch(`${url}/v1/members/nobody`)).status, 404)
   const measured = async () =>
     (await ask('coordinates')).paths.find(({ name }: { name: string }) => name === 'two')
-  await eventually('a round trip', async () => (await measured()).rtt !== null, { within: 20_000 })
-  assert.equal((await measured()).path, 'UDP works')
+  await eventually('a round trip over UDP', async () => {
+    const { rtt, path } = await measured()
+    return rtt !== null && path === 'UDP works'
+  })
 })
 
 test('begins a stream with a snapshot, and resumes one that broke off', async (t) => {
   const one = await member(t, 'one')
   const url = await serve(t, dashboard(one, { open: true }))
   const first = await Stream.open(url)
-  await eventually('a snapshot', () => first.messages.length > 0, { within: 10_000 })
+  await eventually('a snapshot', () => first.messages.length > 0)
   assert.deepEqual(first.types(), ['snapshot'])
   const two = await member(t, 'two', one)
-  await eventually('a join', () => first.types().includes('member-join'), { within: 10_000 })
+  await eventually('a join', () => first.types().includes('member-join'))
   first.close()
   await one.userEvent('deploy', '1.2')
   const last = first.messages.at(-1)
   const second = await Stream.open(url, { 'last-event-id': last?.id })
-  await eventually('what was missed', () => second.types().includes('user-event'), { within: 10_000 })
+  await eventually('what was missed', () => second.types().includes('user-event'))
   assert.ok(!second.types().includes('snapshot'), String(second.types()))
   const other = await Stream.open(url, { 'last-event-id': 'of-another-1' })
-  await eventually('a snapshot', () => other.types().includes('snapshot'), { within: 10_000 })
+  await eventually('a snapshot', () => other.types().includes('snapshot'))
   await two.shutdown()
   const failure = () => second.messages.find(({ data }) => data.type === 'member-failed')
   await eventually('a failure', () => failure() !== undefined, { within: 30_000 })
   assert.deepEqual(failure()?.data.accusers, ['one'])
   await one.shutdown()
-  await eventually('the end', () => second.isOver, { within: 5_000 })
+  await eventually('the end', () => second.isOver)
 })
 
 test('costs a reader that does not read its connection, and nobody else anything', async (t) => {
@@ -124,6 +126,7 @@ test('costs a reader that does not read its connection, and nobody else anything
   const url = await serve(t, dashboard(one, { open: true }))
   const silent = get(`${url}/v1/events`, { agent: false })
   const [response] = await once(silent, 'response')
+  t.after(() => silent.destroy())
   response.pause()
   const reader = await Stream.open(url)
   const before = process.memoryUsage().rss
@@ -132,7 +135,6 @@ test('costs a reader that does not read its connection, and nobody else anything
     within: 30_000,
   })
   assert.ok(process.memoryUsage().rss - before < 200_000_000)
-  silent.destroy()
 })
 
 test('wants the token it was given, or open: true', async (t) => {

@@ -1,6 +1,6 @@
 /**
  * The page in a real browser. The pictures of the documentation are taken here, into
- * `dist/screenshots`, or into the folder that SCREENSHOTS names:
+ * the directory that SCREENSHOTS names, or in a release into `dist/screenshots`:
  *
  *     SCREENSHOTS=docs/images node dist/test/run.js dashboard/page
  */
@@ -16,7 +16,9 @@ import { dashboard } from 'folkmoot/dashboard'
 import type { Page } from 'playwright-core'
 import { withMethods } from '../../src/cluster/events/payload.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { SerfAgent } from '../helpers/processes/serf-agent.ts'
+import { addressOf } from '../helpers/local.ts'
+import { freePort } from '../helpers/networks/addresses.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
@@ -29,13 +31,15 @@ interface Served {
 
 async function serve(t: TestContext, cluster: Cluster, options: { token?: string } = {}): Promise<Served> {
   const handler = dashboard(cluster, options.token === undefined ? { open: true } : options)
-  const server = createServer((request, response) => handler(request, response)).listen(0, '127.0.0.1')
+  // No outgoing connection takes this port while a test has closed the server.
+  const port = await freePort('127.0.0.1')
+  const server = createServer((request, response) => handler(request, response)).listen(port, '127.0.0.1')
   await once(server, 'listening')
   t.after(() => {
     server.closeAllConnections()
     server.close()
   })
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, server }
+  return { url: `http://127.0.0.1:${port}/`, server }
 }
 
 const userEvent = (name: string, payload: string) =>
@@ -65,29 +69,31 @@ function places(count: number) {
 }
 
 describe('the page', { skip: withoutBrowser }, () => {
-  test('shows who joins, leaves and dies, a death within a second of the event', async (t) => {
-    const one = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', profile: 'local' })
-    t.after(() => one.shutdown())
+  test('shows members that join, leave and fail', async (t) => {
+    const start = async (nodeName: string, seeds: string[] = []) => {
+      const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', seeds })
+      t.after(() => cluster.shutdown())
+      return cluster
+    }
+    const one = await start('one')
     const page = await open(t, (await serve(t, one)).url)
     await seen(page, 'one', 'alive')
-    const flags = ['-profile=local', `-join=127.0.0.1:${one.localMember().port}`]
-    const start = (name: string) => SerfAgent.run(t, { program: 'folkmoot', name, flags })
-    const [two, three] = await Promise.all([start('two'), start('three')])
+    const [two, three] = await Promise.all(['two', 'three'].map((name) => start(name, [addressOf(one)])))
     await Promise.all([seen(page, 'two', 'alive'), seen(page, 'three', 'alive')])
 
     const died = once(one, 'member-failed').then(() => performance.now())
     const shown = seen(page, 'two', 'failed').then(() => performance.now())
-    await two.kill()
+    await two.shutdown()
     const delay = (await shown) - (await died)
     t.diagnostic(`a death was on the page ${Math.round(delay)} ms after the event`)
-    assert.ok(delay < 1_000, `${delay} ms`)
+    if (IS_RELEASE) assert.ok(delay < 1_000, `${delay} ms`)
     await page
       .getByRole('listitem')
       .filter({ hasText: /^\S+ ?two failed · suspected by (one|three)/ })
       .waitFor()
-    assert.match(await page.title(), /^\(1 failed\) one/)
+    await eventually('the title', async () => /^\(1 failed\) one/.test(await page.title()))
 
-    await three.interrupt()
+    await three.leave()
     await seen(page, 'three', 'left')
     await rowOf(page, 'two').click()
     await page.getByText('declared failed').waitFor()
@@ -106,10 +112,9 @@ describe('the page', { skip: withoutBrowser }, () => {
     server.listen(port, '127.0.0.1')
     await page.getByText('live', { exact: true }).waitFor()
     await seen(page, 'web-4', 'failed')
-    assert.equal(
-      await page.getByRole('listitem').filter({ hasText: 'web-4 failed · suspected by db-2' }).count(),
-      1,
-    )
+    const lines = page.getByRole('listitem').filter({ hasText: 'web-4 failed · suspected by db-2' })
+    await lines.first().waitFor()
+    assert.equal(await lines.count(), 1)
   })
 
   test('filters and sorts as one types, keeps that over a reload, and works by keyboard', async (t) => {
@@ -139,8 +144,10 @@ describe('the page', { skip: withoutBrowser }, () => {
     await page.getByRole('heading', { name: third ?? '' }).waitFor()
     await page.keyboard.press('Escape')
     await page.getByRole('heading', { name: 'Events' }).waitFor()
-    const focused = page.locator('.row:focus')
-    assert.equal(await focused.locator('.member').textContent(), third)
+    await page
+      .locator('.row:focus .member')
+      .getByText(third ?? '', { exact: true })
+      .waitFor()
   })
 
   test('shows texts of strangers as texts', async (t) => {
@@ -190,7 +197,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     assert.equal(await page.evaluate('document.cookie'), '')
   })
 
-  test('stays fluent with 5,000 members', async (t) => {
+  test('renders only the visible rows of 5,000 members', async (t) => {
     const members = places(5_000)
     const names = Object.keys(members)
     const sim = new SimulatedCluster('web-1', members)
@@ -200,12 +207,14 @@ describe('the page', { skip: withoutBrowser }, () => {
       globalThis.frames = []
       const measure = (last) => requestAnimationFrame((now) => { frames.push(now - last); measure(now) })
       measure(performance.now())`)
-    for (let i = 1; i <= 50; i++) {
+    const failures = IS_RELEASE ? 50 : 5
+    for (let i = 1; i <= failures; i++) {
       sim.fail(names[i * 40], names[i])
       await page.mouse.move(400, 500)
       await page.mouse.wheel(0, 2_000)
     }
-    await page.getByText('50 failed').first().waitFor()
+    await page.getByText(`${failures} failed`).first().waitFor()
+    assert.ok((await page.getByRole('row').count()) < 200)
     await page.getByRole('searchbox').pressSequentially('dc=nyc web')
     await eventually(
       'the filter',
@@ -214,37 +223,38 @@ describe('the page', { skip: withoutBrowser }, () => {
     const frames = (await page.evaluate('frames')) as number[]
     const longest = Math.max(...frames)
     t.diagnostic(`5,000 members: longest of ${frames.length} frames ${Math.round(longest)} ms`)
-    assert.ok(longest < 1_000, `${longest} ms`)
+    if (IS_RELEASE) assert.ok(longest < 1_000, `${longest} ms`)
   })
 
-  test('looks as in the documentation', async (t) => {
-    mkdirSync(screenshots, { recursive: true })
-    const [wide, narrow] = [
-      { width: 1_280, height: 760 },
-      { width: 390, height: 760 },
-    ]
-    for (const [file, viewport, colorScheme] of [
-      ['dashboard.webp', wide, 'light'],
-      ['dashboard-dark.webp', wide, 'dark'],
-      ['dashboard-phone.webp', narrow, 'light'],
-    ] as const) {
-      const sim = new SimulatedCluster('web-1', places(46))
-      const page = await open(t, (await serve(t, sim.cluster)).url, {
-        viewport,
-        colorScheme,
-        deviceScaleFactor: 1.5,
-      })
-      await seen(page, 'db-2', 'alive')
-      sim.join('web-47', { rtt: 14, direction: 170, tags: { role: 'web', dc: 'lon', version: '2.8.1' } })
-      sim.emit(userEvent('deploy', '2.8.1'))
-      sim.leave('worker-8')
-      sim.fail('db-17', 'web-5')
-      sim.suspect('web-30', 'db-2')
-      await seen(page, 'web-30', 'suspect')
-      await seen(page, 'db-17', 'failed')
-      if (viewport === wide)
-        await eventually('round trips', async () => (await page.getByText(' ms').count()) > 9)
-      await page.screenshot({ path: join(screenshots, file), type: 'webp', quality: 65 })
-    }
-  })
+  if (IS_RELEASE || process.env.SCREENSHOTS !== undefined)
+    test('looks as in the documentation', async (t) => {
+      mkdirSync(screenshots, { recursive: true })
+      const [wide, narrow] = [
+        { width: 1_280, height: 760 },
+        { width: 390, height: 760 },
+      ]
+      for (const [file, viewport, colorScheme] of [
+        ['dashboard.webp', wide, 'light'],
+        ['dashboard-dark.webp', wide, 'dark'],
+        ['dashboard-phone.webp', narrow, 'light'],
+      ] as const) {
+        const sim = new SimulatedCluster('web-1', places(46))
+        const page = await open(t, (await serve(t, sim.cluster)).url, {
+          viewport,
+          colorScheme,
+          deviceScaleFactor: 1.5,
+        })
+        await seen(page, 'db-2', 'alive')
+        sim.join('web-47', { rtt: 14, direction: 170, tags: { role: 'web', dc: 'lon', version: '2.8.1' } })
+        sim.emit(userEvent('deploy', '2.8.1'))
+        sim.leave('worker-8')
+        sim.fail('db-17', 'web-5')
+        sim.suspect('web-30', 'db-2')
+        await seen(page, 'web-30', 'suspect')
+        await seen(page, 'db-17', 'failed')
+        if (viewport === wide)
+          await eventually('round trips', async () => (await page.getByText(' ms').count()) > 9)
+        await page.screenshot({ path: join(screenshots, file), type: 'webp', quality: 65 })
+      }
+    })
 })

@@ -18,15 +18,17 @@ async function member(t: TestContext): Promise<Cluster> {
   return cluster
 }
 
-describe('answers at the address of etcd', { concurrency: true }, () => {
+describe('answers at the address of etcd', { concurrency: 2 }, () => {
   test('nobody leads, and no cluster begins, while a web page answers', async (t) => {
     for (const answer of [PAGE, { ...PAGE, body: { status: 'ok' } }, { ...PAGE, body: '' }]) {
+      // Its start blocks this thread, which would make a request time out.
+      const cluster = await member(t)
       const { lines, logger } = keptLog()
       await using store = etcd({ url: await standIn(t, () => answer), logger })
       const came: string[] = []
       const note = (what: string) => () => void came.push(what)
       store.lead('job', note('leads')).catch(() => undefined)
-      store.meet(await member(t), 'shop').then(note('met'), () => undefined)
+      store.meet(cluster, 'shop').then(note('met'), () => undefined)
       await eventually('it says so', () => lines.some((line) => line.includes('this is no answer of etcd')))
       await sleep(300)
       assert.deepEqual(came, [])

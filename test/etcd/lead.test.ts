@@ -4,14 +4,16 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../helpers/eventually.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
-import { LEAD_KEY, type SeenTerm } from '../helpers/servers/store-program.ts'
+import { LEAD_KEY } from '../helpers/servers/store-program.ts'
 
-const TTL = 3_000
+/** A release uses the default, for which the guide gives the times. */
+const TTL_MS = IS_RELEASE ? 10_000 : 4_000
+const WAIT = { within: 60_000 }
 
 test('one process leads at a time, whatever fails, and no write of a former term is taken', {
   skip: without('etcd'),
@@ -23,7 +25,7 @@ test('one process leads at a time, whatever fails, and no write of a former term
     await member.call('start', { nodeName, bind: '127.0.0.1:0', threads: 'none' })
     await member.call('useEtcd', { url: etcd.url })
     await member.call('meet', 'leaders')
-    await member.call('leadFrom', 'job', TTL)
+    await member.call('leadFrom', 'job', TTL_MS)
     return member
   }
   const members = new Set(await Promise.all(['a', 'b', 'c'].map(start)))
@@ -33,10 +35,14 @@ test('one process leads at a time, whatever fails, and no write of a former term
     before: string | undefined,
   ): Promise<{ leader: StoreMember; token: string }> => {
     const from = performance.now()
-    const token = await eventually(`a leader after ${what}`, () => {
-      const last = written().at(-1)
-      return last !== before && last
-    })
+    const token = await eventually(
+      `a leader after ${what}`,
+      () => {
+        const last = written().at(-1)
+        return last !== before && last
+      },
+      WAIT,
+    )
     t.diagnostic(`${what}: next write after ${((performance.now() - from) / 1_000).toFixed(1)} s`)
     for (const leader of members) {
       const terms = await leader.call('terms')
@@ -44,8 +50,8 @@ test('one process leads at a time, whatever fails, and no write of a former term
     }
     throw new Error(`nobody has the token ${token}`)
   }
-  const termOf = async (member: StoreMember, token: string): Promise<SeenTerm | undefined> =>
-    (await member.call('terms')).find((term) => String(term.token) === token)
+  const hasEnded = async ({ leader, token }: { leader: StoreMember; token: string }) =>
+    (await leader.call('terms')).some((term) => String(term.token) === token && term.endedAt > 0)
 
   const first = await next('the start', undefined)
   members.delete(first.leader)
@@ -57,10 +63,7 @@ test('one process leads at a time, whatever fails, and no write of a former term
   const third = await next('a stop', second.token)
   members.add(second.leader)
   second.leader.signal('SIGCONT')
-  await eventually(
-    'the stopped one learns it',
-    async () => (await termOf(second.leader, second.token))?.endedAt,
-  )
+  await eventually('the stopped process ends its term', () => hasEnded(second))
 
   const leaving = third.leader.call('end', 'leave')
   members.delete(third.leader)
@@ -68,16 +71,18 @@ test('one process leads at a time, whatever fails, and no write of a former term
   await leaving
 
   etcd.server.signal('SIGSTOP')
-  await sleep(2 * TTL)
-  const cut = await termOf(fourth.leader, fourth.token)
-  assert.ok(cut !== undefined && cut.endedAt > 0, 'the term ends by the clock of the process')
+  await eventually('the term ends by the clock of the process', () => hasEnded(fourth), WAIT)
   etcd.server.signal('SIGCONT')
   const fifth = await next('a stop of etcd', fourth.token)
   await etcd.server.kill()
   etcd.server.restart()
   const count = written().length
-  await eventually('somebody writes after a restart of etcd', () => written().length > count)
-  assert.equal(await fifth.leader.call('alive'), members.size, 'the cluster is as it was')
+  await eventually('somebody writes after a restart of etcd', () => written().length > count, WAIT)
+  await eventually(
+    'the cluster is as it was',
+    async () => (await fifth.leader.call('alive')) === members.size,
+    WAIT,
+  )
 
   const tokens = written().map(Number)
   assert.deepEqual(

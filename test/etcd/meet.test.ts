@@ -14,13 +14,13 @@ async function member(t: Scope, nodeName: string): Promise<Cluster> {
   return cluster
 }
 
-describe('meeting through etcd', { concurrency: true, skip: without('etcd') }, () => {
+describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () => {
   test('five processes that start at the same time become one cluster', async (t) => {
     const server = await EtcdServer.start(t)
     const members = await Promise.all(Array.from({ length: 5 }, () => StoreMember.start(t)))
     await Promise.all(
       members.map(async (one, i) => {
-        await one.call('start', { nodeName: `member-${i}`, bind: '127.0.0.1:0', threads: 'one' })
+        await one.call('start', { nodeName: `member-${i}`, bind: '127.0.0.1:0', threads: 'none' })
         await one.call('useEtcd', { url: server.url })
       }),
     )
@@ -30,7 +30,7 @@ describe('meeting through etcd', { concurrency: true, skip: without('etcd') }, (
       const alive = await Promise.all(members.map((one) => one.call('alive')))
       return alive.every((count) => count === members.length)
     }
-    await eventually('all see all', isOne)
+    await eventually('all see all', isOne, { within: 60_000 })
     t.diagnostic(`one cluster after ${((performance.now() - from) / 1_000).toFixed(1)} s`)
   })
 
@@ -48,8 +48,8 @@ describe('meeting through etcd', { concurrency: true, skip: without('etcd') }, (
     await eventually('its address is gone', async () => (await seeds()).length === 0)
 
     // The address of a member that does not answer, as a kill leaves it for half a minute.
-    const lease = /lease (\w+) granted/.exec(server.run('lease', 'grant', '2'))?.[1]
-    server.run('put', `--lease=${lease}`, '/folkmoot/members/shop/dead', '127.0.0.1:9')
+    const lease = /lease (\w+) granted/.exec(await server.run('lease', 'grant', '2'))?.[1]
+    await server.run('put', `--lease=${lease}`, '/folkmoot/members/shop/dead', '127.0.0.1:9')
     await using other = etcd({ url: server.url })
     const three = await member(t, 'three')
     await other.meet(three, 'shop')
@@ -62,13 +62,13 @@ describe('meeting through etcd', { concurrency: true, skip: without('etcd') }, (
   test('a user of etcd needs a right, and a new token when the old one is forgotten', async (t) => {
     const server = await EtcdServer.start(t)
     const password = 'not-to-be-shown'
-    server.run('user', 'add', `root:${password}`)
-    server.run('user', 'add', `shop:${password}`)
-    server.run('role', 'add', 'shop')
-    server.run('role', 'grant-permission', 'shop', '--prefix=true', 'readwrite', '/folkmoot/')
-    server.run('user', 'grant-role', 'root', 'root')
-    server.run('user', 'grant-role', 'shop', 'shop')
-    server.run('auth', 'enable')
+    await server.run('user', 'add', `root:${password}`)
+    await server.run('user', 'add', `shop:${password}`)
+    await server.run('role', 'add', 'shop')
+    await server.run('role', 'grant-permission', 'shop', '--prefix=true', 'readwrite', '/folkmoot/')
+    await server.run('user', 'grant-role', 'root', 'root')
+    await server.run('user', 'grant-role', 'shop', 'shop')
+    await server.run('auth', 'enable')
     const cluster = await member(t, 'one')
     await using store = etcd({ url: server.url, user: { name: 'shop', password } })
     await store.meet(cluster, 'shop')

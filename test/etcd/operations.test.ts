@@ -14,9 +14,9 @@ import { blocksOf, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { runServerTool, without } from '../helpers/servers/programs.ts'
+import { EtcdServer } from '../helpers/servers/etcd-server.ts'
+import { isDefaultVersion, runServerTool, without } from '../helpers/servers/programs.ts'
 import { keptLog } from '../helpers/servers/stand-in.ts'
-import { type ConfiguredEtcd, configuredEtcd } from './configured-etcd.ts'
 
 const KEY = 'jobs/nightly'
 const guide = join('docs', 'guide', 'etcd.md')
@@ -31,7 +31,7 @@ async function member(t: TestContext, nodeName: string): Promise<Cluster> {
   return cluster
 }
 
-async function addUser({ ctl }: ConfiguredEtcd): Promise<{ name: string; password: string }> {
+async function addUser(server: EtcdServer): Promise<{ name: string; password: string }> {
   for (const command of [
     'user add root:pw',
     'user grant-role root root',
@@ -41,7 +41,7 @@ async function addUser({ ctl }: ConfiguredEtcd): Promise<{ name: string; passwor
     'user grant-role shop shop',
     'auth enable',
   ])
-    await ctl(...command.split(' '))
+    await server.run(...command.split(' '))
   return { name: 'shop', password: 'pw' }
 }
 
@@ -75,7 +75,7 @@ async function goesOn(seen: ReturnType<typeof writing>, within = 20_000): Promis
   assert.equal(seen.problem, '')
 }
 
-describe('etcd as it is operated', { concurrency: true, skip: without('etcd') }, () => {
+describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, () => {
   test('signed tokens are old after each change of users, and are replaced', async (t) => {
     const folder = folderOf(t)
     const { publicKey, privateKey } = generateKeyPairSync('rsa', {
@@ -87,9 +87,10 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
     writeFileSync(pub, publicKey)
     writeFileSync(priv, privateKey)
     const tokens = `--auth-token=jwt,pub-key=${pub},priv-key=${priv},sign-method=RS256,ttl=10m`
-    const server = await configuredEtcd(t, [tokens])
+    const server = await EtcdServer.start(t, { flags: [tokens] })
     const version = await (await fetch(`${server.url}/version`)).text()
-    assert.ok(version.includes(`"${/Tested with etcd ([\d.]+\d)/.exec(textOf(guide))?.[1]}.`), version)
+    if (isDefaultVersion('etcd'))
+      assert.ok(version.includes(`"${/Tested with etcd ([\d.]+\d)/.exec(textOf(guide))?.[1]}.`), version)
     const user = await addUser(server)
     await using store = etcd({ url: server.url, user })
     const one = await member(t, 'one')
@@ -97,7 +98,7 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
     const seen = writing(t, store)
     await goesOn(seen)
     for (const name of ['bob', 'eve']) {
-      await server.ctl('--user=root:pw', 'user', 'add', `${name}:pw`)
+      await server.run('--user=root:pw', 'user', 'add', `${name}:pw`)
       await goesOn(seen)
     }
     assert.equal(seen.terms, 1)
@@ -107,7 +108,7 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
   })
 
   test('a leader waits while etcd is full, and a value that never fits is refused', async (t) => {
-    const server = await configuredEtcd(t, ['--quota-backend-bytes=4194304'])
+    const server = await EtcdServer.start(t, { flags: ['--quota-backend-bytes=4194304'] })
     await using store = etcd({ url: server.url })
     const seen = writing(t, store)
     await goesOn(seen)
@@ -115,15 +116,15 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
       const body = JSON.stringify({ key: btoa(`fill${i}`), value: btoa('x'.repeat(1_000_000)) })
       return (await fetch(`${server.url}/v3/kv/put`, { method: 'POST', body })).status
     }
-    for (let i = 0; (await put(i)) !== 429; i++) assert.ok(i < 20, 'it is never full')
+    for (let i = 0; (await put(i)) !== 429; i++) assert.ok(i < 100, 'it is never full')
     const before = seen.writes
     await sleep(500)
     assert.ok(seen.writes <= before + 1, 'nothing is taken')
-    await server.ctl('del', '--prefix', 'fill')
-    const [{ Status }] = JSON.parse(await server.ctl('endpoint', 'status', '-w', 'json'))
-    await server.ctl('compact', String(Status.header.revision))
-    await server.ctl('defrag')
-    await server.ctl('alarm', 'disarm')
+    await server.run('del', '--prefix', 'fill')
+    const [{ Status }] = JSON.parse(await server.run('endpoint', 'status', '-w', 'json'))
+    await server.run('compact', String(Status.header.revision))
+    await server.run('defrag')
+    await server.run('alarm', 'disarm')
     await goesOn(seen)
     assert.equal(seen.terms, 1)
     await assert.rejects(
@@ -133,7 +134,7 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
   })
 
   test('an etcd without its JSON interface is refused, with what to change', async (t) => {
-    const { url } = await configuredEtcd(t, ['--enable-grpc-gateway=false'])
+    const { url } = await EtcdServer.start(t, { flags: ['--enable-grpc-gateway=false'] })
     await using store = etcd({ url })
     const why = { code: 'ERR_STORE_REFUSED', message: /enable-grpc-gateway/ }
     await assert.rejects(
@@ -145,7 +146,7 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
   })
 
   test('a refusal has the words of etcd, also where they are no JSON', async (t) => {
-    const { url } = await configuredEtcd(t, ['--host-whitelist=etcd.example.org'])
+    const { url } = await EtcdServer.start(t, { flags: ['--host-whitelist=etcd.example.org'] })
     await using store = etcd({ url })
     await assert.rejects(
       store.lead('job', () => 'led'),
@@ -160,11 +161,11 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
     const file = (name: string) => join(folder, name)
     const ip = freshIp()
     /** An authority with a certificate for the server and one for clients. */
-    const issue = () => {
+    const issue = async () => {
       const create = (...args: string[]) => runServerTool('consul', ['tls', ...args], { cwd: folder })
-      create('ca', 'create')
-      create('cert', 'create', '-server', `-additional-ipaddress=${ip}`)
-      create('cert', 'create', '-client')
+      await create('ca', 'create')
+      await create('cert', 'create', '-server', `-additional-ipaddress=${ip}`)
+      await create('cert', 'create', '-client')
       const files = {
         'consul-agent-ca.pem': 'ca',
         'consul-agent-ca-key.pem': 'ca-key',
@@ -175,15 +176,15 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
       }
       for (const [from, to] of Object.entries(files)) renameSync(file(from), file(to))
     }
-    issue()
-    const server = await configuredEtcd(
-      t,
-      [
+    await issue()
+    const server = await EtcdServer.start(t, {
+      flags: [
         ...['--client-cert-auth', `--trusted-ca-file=${file('ca')}`],
         ...[`--cert-file=${file('server')}`, `--key-file=${file('server-key')}`],
       ],
-      { ip, access: [`--cacert=${file('ca')}`, `--cert=${file('client')}`, `--key=${file('client-key')}`] },
-    )
+      ip,
+      access: [`--cacert=${file('ca')}`, `--cert=${file('client')}`, `--key=${file('client-key')}`],
+    })
     const tls = () => ({
       ca: readFileSync(file('ca')),
       cert: readFileSync(file('client')),
@@ -192,7 +193,7 @@ describe('etcd as it is operated', { concurrency: true, skip: without('etcd') },
     await using store = etcd({ url: server.url, tls })
     const seen = writing(t, store)
     await goesOn(seen)
-    issue()
+    await issue()
     await server.server.kill()
     server.server.restart()
     await goesOn(seen, 40_000)

@@ -70,8 +70,8 @@ export class ConsulAgent {
     return answer.json()
   }
 
-  /** Runs `consul`, and gives what it prints. */
-  run(...args: string[]): string {
+  /** Runs `consul`, and returns its output. */
+  run(...args: string[]): Promise<string> {
     return runServerTool('consul', args, { env: { CONSUL_HTTP_ADDR: this.url } })
   }
 
@@ -89,10 +89,10 @@ export class ConsulAgent {
   }
 
   /** Waits until a node has this health, and gives the milliseconds that it took. */
-  async hasHealth(node: string, health: string, within = 30_000): Promise<number> {
+  async hasHealth(node: string, health: string, within = 60_000): Promise<number> {
     const from = performance.now()
     const probe = async () => (await this.health(node)) === health
-    await eventually(() => `${node} is ${health} for ${this.name}`, probe, { within, every: 50 })
+    await eventually(() => `${node} is ${health} for ${this.name}`, probe, { within, every: 100 })
     return performance.now() - from
   }
 

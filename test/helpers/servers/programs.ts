@@ -1,52 +1,53 @@
 /**
  * Real servers of Consul and etcd. They are unpacked into a cache outside of the checkout, and
  * fetched again when they are missing there. In CI a missing server is a failure; elsewhere
- * its tests are skipped.
+ * its tests are skipped. The variables `CONSUL` and `ETCD` name other binaries, with `etcdctl`
+ * beside that of etcd.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { checkout } from '../checkout.ts'
+import { IS_CI } from '../scale.ts'
 
 const folder = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'folkmoot', 'servers')
-const script = join(
-  import.meta.dirname,
-  '..',
-  '..',
-  '..',
-  '..',
-  'test',
-  'helpers',
-  'servers',
-  'get-servers.sh',
-)
+const script = join(checkout, 'test', 'helpers', 'servers', 'get-servers.sh')
 
+const { CONSUL = '', ETCD = '' } = process.env
+const etcd = ETCD || join(folder, 'trixie', 'usr', 'bin', 'etcd')
 const PROGRAMS = {
-  consul: join(folder, 'bullseye', 'usr', 'bin', 'consul'),
-  etcd: join(folder, 'trixie', 'usr', 'bin', 'etcd'),
-  etcdctl: join(folder, 'trixie', 'usr', 'bin', 'etcdctl'),
+  consul: CONSUL || join(folder, 'bullseye', 'usr', 'bin', 'consul'),
+  etcd,
+  etcdctl: join(dirname(etcd), 'etcdctl'),
 } as const
+const TOOL_TIMEOUT_MS = 60_000
 
 export type ServerProgram = keyof typeof PROGRAMS
 
-/** The `skip` option of a test that needs this program. */
-export function without(program: ServerProgram): string | false {
+/** Whether the tests use Debian's version of this server, which the guides name. */
+export function isDefaultVersion(program: 'consul' | 'etcd'): boolean {
+  return (program === 'consul' ? CONSUL : ETCD) === ''
+}
+
+/** The `skip` option of a test that needs this program. A binary that a variable names must exist. */
+export function without(program: 'consul' | 'etcd'): string | false {
+  if (!isDefaultVersion(program)) return false
   if (!existsSync(PROGRAMS[program])) spawnSync(script, [folder], { stdio: ['ignore', 'ignore', 'inherit'] })
-  if (existsSync(PROGRAMS[program]) || process.env.CI !== undefined) return false
+  if (existsSync(PROGRAMS[program]) || IS_CI) return false
   return `${program} cannot be fetched: its tests were SKIPPED`
 }
 
-/** Runs a command of a server's command line, and gives what it prints. */
-export function runServerTool(
+/** Runs a command of a server's command line, and returns its output. Rejects if it fails. */
+export async function runServerTool(
   program: ServerProgram,
   args: readonly string[],
   { env = {}, cwd = tmpdir() }: { env?: NodeJS.ProcessEnv; cwd?: string } = {},
-): string {
-  const options = { encoding: 'utf8', env: { ...process.env, ...env }, cwd } as const
-  const { stdout, stderr, status } = spawnSync(PROGRAMS[program], args, options)
-  if (status !== 0) throw new Error(`${program} ${args.join(' ')}: ${stdout}${stderr}`)
-  return stdout
+): Promise<string> {
+  const options = { env: { ...process.env, ...env }, cwd, timeout: TOOL_TIMEOUT_MS }
+  return (await promisify(execFile)(PROGRAMS[program], args, options)).stdout
 }
 
 export interface Scope {

@@ -2,6 +2,8 @@
  * A member that uses Consul or etcd. `StoreMember` (store-member.ts) starts it and calls
  * its functions.
  */
+
+import { existsSync } from 'node:fs'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import {
   type ConsulNode,
@@ -114,9 +116,11 @@ const functions = {
     return terms
   },
 
-  /** Keeps the main thread busy. */
-  block(duration: number): void {
-    for (const endsAt = performance.now() + duration; performance.now() < endsAt; );
+  /** Blocks the main thread, without using the CPU, until this file exists. */
+  blockUntil(file: string): void {
+    const { ppid } = process
+    const cell = new Int32Array(new SharedArrayBuffer(4))
+    while (!existsSync(file) && process.ppid === ppid) Atomics.wait(cell, 0, 0, 50)
   },
 
   async end(how: 'leave' | 'drain'): Promise<void> {

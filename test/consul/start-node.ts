@@ -1,0 +1,24 @@
+import { Cluster, type ClusterOptions } from 'folkmoot'
+import { consulPool } from 'folkmoot/consul'
+import { freshIp } from '../helpers/networks/addresses.ts'
+import type { Scope } from '../helpers/servers/programs.ts'
+
+/** A join fails while the server is suspected, or unconfirmed after two probe intervals. */
+const SLOW_PROBES = { probeInterval: 3_000, probeTimeout: 2_000 }
+
+/** Starts a member for Consul's pool in the process of the test. It has not joined yet. */
+export async function startNode(
+  t: Scope,
+  nodeName: string,
+  { datacenter = 'dc1', ...options }: ClusterOptions & { datacenter?: string } = {},
+): Promise<Cluster> {
+  const cluster = await Cluster.create({
+    ...consulPool({ datacenter, nodeName }),
+    ...SLOW_PROBES,
+    bind: `${freshIp()}:8301`,
+    threads: 'one',
+    ...options,
+  })
+  t.after(() => cluster.shutdown())
+  return cluster
+}
