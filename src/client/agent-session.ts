@@ -157,14 +157,9 @@ export class AgentSession {
 
   async coordinate(name: string): Promise<NetworkCoordinate | undefined> {
     const found = await this.#rpc.call('get-coordinate', name)
-    return (
-      found && {
-        vector: found.vec ?? [],
-        error: found.error,
-        adjustment: found.adjustment,
-        height: found.height,
-      }
-    )
+    if (found === undefined) return undefined
+    const { vec, error, adjustment, height } = found
+    return { vector: vec ?? [], error, adjustment, height }
   }
 
   /** Resolves with the number of seeds that were reached. */

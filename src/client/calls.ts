@@ -8,7 +8,7 @@ import { errorOf } from './agent-session.ts'
 import type { Link, Session, Timers } from './link.ts'
 
 /** Calls that may wait at a time. Beyond it a call rejects at once. */
-const MOST_CALLS = 16_384
+const MAX_WAITING_CALLS = 16_384
 
 export interface CallsContext<Opened extends Session> extends Pick<Timers, 'later'> {
   readonly link: Pick<Link<Opened>, 'whenOpen'>
@@ -16,6 +16,8 @@ export interface CallsContext<Opened extends Session> extends Pick<Timers, 'late
   readonly address: string
   /** Longest time of a call in milliseconds, the wait for a connection included. */
   readonly timeout: number
+  /** Why the last attempt to reconnect failed; undefined while connected. */
+  failure(): Error | undefined
   /** Lets many calls end with one signal. */
   allowMany(signal: AbortSignal): void
   /** Called when the first call begins to wait, and when none waits any more. */
@@ -45,12 +47,12 @@ export class Calls<Opened extends Session> {
     run: (session: Opened, over: AbortSignal) => Promise<Value>,
     signal?: AbortSignal,
   ): Promise<Value> {
-    const { link, address, timeout, later, waits, allowMany } = this.#context
+    const { link, address, timeout, later, waits, allowMany, failure } = this.#context
     this.refuseClosed(call)
     refuseAborted(call, signal)
     if (signal !== undefined) allowMany(signal)
-    if (this.#waiting.size >= MOST_CALLS)
-      throw new AgentUnavailable(call, address, `${MOST_CALLS} calls wait for it already`)
+    if (this.#waiting.size >= MAX_WAITING_CALLS)
+      throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls wait for it already`)
     const over = new AbortController()
     const end = (reason: unknown) => over.abort(reason)
     const close = () => end(new ClientClosed(call))
@@ -58,9 +60,11 @@ export class Calls<Opened extends Session> {
     this.#waiting.add(close)
     if (this.#waiting.size === 1) waits(true)
     signal?.addEventListener('abort', abort, { once: true })
-    const cancelTimeout = later(timeout, () =>
-      end(new AgentUnavailable(call, address, `no answer within ${timeout} ms`)),
-    )
+    const cancelTimeout = later(timeout, () => {
+      const cause = failure()
+      const reason = `no answer within ${timeout} ms${cause === undefined ? '' : ` (${cause.message})`}`
+      end(new AgentUnavailable(call, address, reason, cause))
+    })
     let cancelWait: () => void = () => undefined
     try {
       return await new Promise((resolve, reject) => {

@@ -35,24 +35,41 @@ export interface ConnectionsContext extends Timers {
   follow(agent: AgentSession): Promise<FollowedAgent>
   opened(followed: FollowedAgent): void
   lost(followed: FollowedAgent, error: Error): void
+  /**
+   * Reconnecting fails, for another reason than in the attempt before. `needsOperator`: retries do
+   * not help until something is reconfigured, such as the token.
+   */
+  failed(error: Error, needsOperator: boolean): void
 }
 
 export class Connections {
   readonly #context: ConnectionsContext
   readonly #link: Link<FollowedAgent>
   readonly #calls: Calls<FollowedAgent>
+  /** Why the last attempt to reconnect failed; undefined while connected. */
+  #failure: Error | undefined
 
   constructor(context: ConnectionsContext) {
     this.#context = context
-    const { address, connectTimeout, dial, follow, lost } = context
+    const { address, connectTimeout, dial, follow, opened, lost, failed } = context
+    const isFinal = (error: unknown) => errorOf('connect', address, error).code !== 'ERR_AGENT_UNAVAILABLE'
     this.#link = new Link({
       ...context,
       timeout: connectTimeout,
-      isFinal: (error) => errorOf('connect', address, error).code !== 'ERR_AGENT_UNAVAILABLE',
+      isFinal,
       open: (ended, over) => dial(connectTimeout, follow, ended, over),
       lost: (followed, reason) => lost(followed, errorOf('connection', address, reason)),
+      opened: (followed) => {
+        this.#failure = undefined
+        opened(followed)
+      },
+      failed: (reason) => {
+        const before = this.#failure
+        this.#failure = errorOf('reconnect', address, reason)
+        if (this.#failure.message !== before?.message) failed(this.#failure, isFinal(reason))
+      },
     })
-    this.#calls = new Calls({ ...context, link: this.#link })
+    this.#calls = new Calls({ ...context, link: this.#link, failure: () => this.#failure })
   }
 
   get isOpen(): boolean {

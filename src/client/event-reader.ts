@@ -84,7 +84,7 @@ export class EventReader implements AsyncIterableIterator<ClientEvent> {
     refuseWrong(options)
     const { types, signal, buffer = DEFAULT_BUFFER } = options
     const { initial = types === undefined || types.includes('members') ? 'members' : 'none' } = options
-    this.#types = types && new Set(types)
+    this.#types = types === undefined ? undefined : new Set(types)
     this.#buffer = buffer
     this.#context = context
     this.#signal = signal

@@ -19,12 +19,14 @@ import { MemberList } from './members.ts'
  * were. An agent that has started again knows nobody at first, and joins a moment later. It must
  * not look as if the cluster were gone.
  */
-const SETTLING = 9_000
+const SETTLING_MS = 9_000
 /**
  * Events that wait for the first member list of a connection. Beyond it the newest are dropped, and
  * reported as `lagged`.
  */
-const MOST_EARLY = 4_096
+const MAX_EARLY_EVENTS = 4_096
+/** Events that an agent queues for a slow client. It drops one only when so many are queued. */
+const AGENT_QUEUE_EVENTS = 512
 
 export interface FeedContext {
   emit(event: ClientEvent): void
@@ -46,6 +48,9 @@ export class FollowedAgent implements Session {
   readonly early: StreamRecord[] = []
   #lost = 0
   #isLive = false
+  /** Events received since the last check that found that the agent may have dropped some. */
+  #received = 0
+  #mayHaveDropped = false
 
   constructor(agent: AgentSession, feed: Feed) {
     this.agent = agent
@@ -54,8 +59,9 @@ export class FollowedAgent implements Session {
 
   async follow(): Promise<void> {
     await this.agent.subscribe((record) => {
+      this.#received += 1
       if (this.#isLive) this.#feed.take(this.agent, record)
-      else if (this.early.length < MOST_EARLY) this.early.push(record)
+      else if (this.early.length < MAX_EARLY_EVENTS) this.early.push(record)
       else this.#lost += 1
     })
     this.members = await this.agent.members()
@@ -71,11 +77,16 @@ export class FollowedAgent implements Session {
   }
 
   /**
-   * An agent of Serf drops events for slow clients without a word. The numbers of members show it.
+   * Serf's agent drops events for a slow client silently. The member counts reveal most losses, but
+   * not a change of tags, so the list is also read whenever the agent's queue may have been full.
+   * The next check reads it again, since older events from the queue can arrive after the list.
    */
   async check(): Promise<void> {
     const { serf } = await this.agent.stats()
-    if (!this.#feed.isInLine(serf)) await this.#feed.refresh(this.agent)
+    const mayBeStale = this.#mayHaveDropped
+    this.#mayHaveDropped = this.#received >= AGENT_QUEUE_EVENTS
+    if (this.#mayHaveDropped) this.#received = 0
+    if (mayBeStale || this.#mayHaveDropped || !this.#feed.isInLine(serf)) await this.#feed.refresh(this.agent)
   }
 
   close(): void {
@@ -127,7 +138,7 @@ export class Feed {
   /** Reads the member list again. Changes that the agent has not told yet become events. */
   async refresh(agent: AgentSession): Promise<void> {
     const records = await agent.members()
-    const isSettling = this.#context.now() - (this.#openedAt ?? 0) < SETTLING
+    const isSettling = this.#context.now() - (this.#openedAt ?? 0) < SETTLING_MS
     for (const event of this.members.replace(records, isSettling ? 'stay' : 'go')) this.#context.emit(event)
   }
 
@@ -143,8 +154,7 @@ export class Feed {
    * An agent of Folkmoot tells how many events it has dropped, since this client was too slow. Some
    * may have been about members.
    */
-  #lostByAgent(agent: AgentSession, record: object): void {
-    const count = 'count' in record ? Number(record.count) : 0
+  #lostByAgent(agent: AgentSession, count: number): void {
     // Without the connection, the next one brings the list.
     this.refresh(agent).then(
       () => this.lagged(count),
@@ -161,7 +171,7 @@ export class Feed {
     if ('members' in record) {
       if (isMemberEvent(record.event))
         for (const event of this.members.apply(record.event, record.members)) emit(event)
-      else if (record.event === 'lagged') this.#lostByAgent(agent, record)
+      else if (record.event === 'lagged') this.#lostByAgent(agent, Number(record.count))
       return
     }
     const { name, lTime } = record

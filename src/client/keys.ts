@@ -3,8 +3,8 @@
  * its clients get the result.
  */
 import type { AgentKeyResult } from '../errors/agent.ts'
-import { InvalidArgument } from '../errors/errors.ts'
 import { refuseUnknown } from '../options/checks.ts'
+import { checkKey } from '../options/key.ts'
 import type { Connections } from './connections.ts'
 
 export interface KeyOptions {
@@ -20,8 +20,8 @@ export class Keys {
   }
 
   /**
-   * Adds a key to the keyring of every member. Rejects with KeysUnconfirmed, which has the partial
-   * result, unless all members confirm.
+   * Adds a key to the keyring of every member. Rejects with InvalidOption for a malformed key, and
+   * with KeysUnconfirmed, which has the partial result, unless all members confirm.
    */
   install(key: string | Uint8Array, options: KeyOptions = {}): Promise<AgentKeyResult> {
     return this.#change('install', key, options)
@@ -50,9 +50,7 @@ export class Keys {
   ): Promise<AgentKeyResult> {
     const call = `keys.${operation}`
     refuseUnknown(call, options, ['signal'])
-    if (typeof key !== 'string' && !(key instanceof Uint8Array))
-      throw new InvalidArgument(`${call}: the key must be a Uint8Array or a string in base64`)
-    const text = typeof key === 'string' ? key : Buffer.from(key).toString('base64')
+    const text = Buffer.from(checkKey('key', key)).toString('base64')
     return this.#connections.callApart(call, (agent) => agent.changeKey(operation, text), options.signal)
   }
 }

@@ -7,16 +7,16 @@
  */
 
 /** Milliseconds between two attempts. */
-const FIRST_WAIT = 100
-const LONGEST_WAIT = 5_000
+const MIN_RETRY_MS = 100
+const MAX_RETRY_MS = 5_000
 /**
  * A session that ends sooner counts as one more failure. An agent that hangs up on every client is
  * not asked all the time.
  */
-const SHORTEST_SESSION = 5_000
+const STABLE_SESSION_MS = 5_000
 /** Milliseconds between two checks of a session, and the longest time for an answer. */
-const CHECK_EVERY = 10_000
-const LONGEST_CHECK = 10_000
+const CHECK_INTERVAL_MS = 10_000
+const CHECK_TIMEOUT_MS = 10_000
 
 /** One connection after its handshake. */
 export interface Session {
@@ -46,6 +46,8 @@ export interface LinkContext<Opened extends Session> extends Timers {
   /** A session was opened, the first one or another one. */
   opened(session: Opened): void
   lost(session: Opened, error: unknown): void
+  /** An attempt to reconnect has failed. Another one follows. */
+  failed(error: unknown): void
   /** From 0 to 1. */
   random(): number
 }
@@ -79,19 +81,20 @@ export class Link<Opened extends Session> {
     const cancelTimeout = later(timeout, () => over.abort())
     let last: unknown = new Error(`no answer within ${timeout} ms`)
     try {
-      while (!over.signal.aborted) {
+      do {
         try {
           return await this.#open(over.signal)
         } catch (error) {
           if (isFinal(error)) throw error
           // An attempt that was cut short tells less than the one before it.
-          if (!over.signal.aborted) last = error
+          if (over.signal.aborted) break
+          last = error
         }
         await new Promise<void>((resolve) => {
           const cancelWait = later(this.#nextWait(), resolve)
           over.signal.addEventListener('abort', () => resolve(cancelWait()), { once: true })
         })
-      }
+      } while (!over.signal.aborted)
       throw last
     } finally {
       cancelTimeout()
@@ -113,12 +116,13 @@ export class Link<Opened extends Session> {
   /** Ends a session, and opens another one. */
   drop(session: Opened, error: unknown): void {
     session.close()
-    if (this.#closing.signal.aborted || this.#session !== session) return
+    if (this.#session !== session) return
     this.#cancel()
     this.#session = undefined
-    if (this.#context.now() - this.#openedAt >= SHORTEST_SESSION) this.#failures = 0
-    this.#context.lost(session, error)
+    if (this.#context.now() - this.#openedAt >= STABLE_SESSION_MS) this.#failures = 0
+    // First, since a listener of the loss may close the client, which cancels the attempt.
     this.#tryLater()
+    this.#context.lost(session, error)
   }
 
   close(): void {
@@ -152,22 +156,24 @@ export class Link<Opened extends Session> {
 
   #tryLater(): void {
     this.#cancel = this.#context.later(this.#nextWait(), () => {
-      this.#open(this.#closing.signal).catch(() => {
-        if (!this.#closing.signal.aborted) this.#tryLater()
+      this.#open(this.#closing.signal).catch((error: unknown) => {
+        if (this.#closing.signal.aborted) return
+        this.#tryLater()
+        this.#context.failed(error)
       })
     })
   }
 
   #nextWait(): number {
-    const longest = Math.min(LONGEST_WAIT, FIRST_WAIT * 2 ** this.#failures)
+    const longest = Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 2 ** this.#failures)
     this.#failures += 1
     return longest * (0.5 + this.#context.random() / 2)
   }
 
   #checkLater(session: Opened): void {
-    this.#cancel = this.#context.later(CHECK_EVERY, () => {
-      this.#cancel = this.#context.later(LONGEST_CHECK, () =>
-        this.drop(session, new Error(`no answer within ${LONGEST_CHECK} ms`)),
+    this.#cancel = this.#context.later(CHECK_INTERVAL_MS, () => {
+      this.#cancel = this.#context.later(CHECK_TIMEOUT_MS, () =>
+        this.drop(session, new Error(`no answer within ${CHECK_TIMEOUT_MS} ms`)),
       )
       session.check().then(
         () => {

@@ -76,8 +76,9 @@ export class MemberList {
     const found: Change[][] = []
     for (const [name, now] of changes) {
       const before = this.#members.get(name)
-      const steps = stepsBetween(before, now)
-      if (steps.length === 0 && isAlike(before, now)) continue
+      const last = now ?? (before === undefined ? undefined : asGone(before))
+      if (last === undefined || isAlike(before, now)) continue
+      const steps = stepsBetween(before, last, stateOf(now))
       this.#sorted = undefined
       if (now === undefined) this.#members.delete(name)
       else this.#members.set(name, now)
@@ -94,12 +95,8 @@ export class MemberList {
  * The events that lead from one state of a member to another one. There are two if it came and
  * went, or went and was forgotten.
  */
-function stepsBetween(before: Member | undefined, now: Member | undefined): Change[] {
-  const [known, state] = [stateOf(before), stateOf(now)]
-  // Nobody has told how a forgotten member went.
-  const gone: Member | undefined = before && known === 'alive' ? { ...before, status: 'failed' } : before
-  const last = now ?? gone
-  if (last === undefined) return []
+function stepsBetween(before: Member | undefined, last: Member, state: DeliveredState): Change[] {
+  const known = stateOf(before)
   if (known === state) {
     const isSame = state !== 'alive' || isAlike(before, { ...last, status: before?.status ?? last.status })
     return isSame ? [] : [{ type: 'member-update', member: last, previous: before }]
@@ -112,13 +109,18 @@ function stepsBetween(before: Member | undefined, now: Member | undefined): Chan
   })
 }
 
+/** A live member that is reaped counts as failed, since the agent has not reported how it went. */
+function asGone(member: Member): Member {
+  return member.status === 'left' ? member : { ...member, status: 'failed' }
+}
+
 function stateOf(member: Member | undefined): DeliveredState {
   if (member === undefined) return 'nothing'
   return member.status === 'leaving' ? 'alive' : member.status
 }
 
 function isAlike(one: Member | undefined, other: Member | undefined): boolean {
-  if (one === undefined || other === undefined) return one === other
+  if (one === undefined || other === undefined) return false
   const names = Object.keys(one.tags)
   return (
     one.status === other.status &&

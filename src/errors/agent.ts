@@ -28,6 +28,7 @@ const CODES: readonly (readonly [reason: RegExp, code: string])[] = [
   [/(timed out|timeout) .*(broadcast|removal)/, 'ERR_BROADCAST_TIMEOUT'],
   [/Feature not supported/, 'ERR_FEATURE_NOT_SUPPORTED'],
   [/after Leave or Shutdown/, 'ERR_CLUSTER_LEFT'],
+  [/a pattern that RE2 does not read/, 'ERR_INVALID_ARGUMENT'],
   [/Failed to (join|resolve) /, 'ERR_JOIN_FAILED'],
 ]
 

@@ -4,10 +4,11 @@
  */
 import { InvalidOption } from '../errors/errors.ts'
 import { COMPOUND, CRC_BYTES, type Framing, labelBytes } from '../wire/framing/framing.ts'
-import { type FillRandom, isKeySize, Keyring, MOST_KEYS, SEAL_OVERHEAD } from '../wire/framing/keyring.ts'
+import { type FillRandom, Keyring, MOST_KEYS, SEAL_OVERHEAD } from '../wire/framing/keyring.ts'
 import { writeAlive } from '../wire/messages/claim.ts'
 import { Writer } from '../wire/msgpack/writer.ts'
 import { META_LIMIT } from '../wire/tags.ts'
+import { checkKey, kindOf } from './key.ts'
 
 /** Settings of the framing: label, encryption and compression. */
 export interface FramingSettings {
@@ -108,43 +109,13 @@ export function checkKeys(option: string, keys: unknown): Uint8Array[] {
   return keys.map((key, i) => checkKey(`${option}[${i}]`, key))
 }
 
-/** Checks one key, in base64 or as bytes. */
-export function checkKey(option: string, key: unknown): Uint8Array {
-  const bytes = typeof key === 'string' ? fromBase64(key) : key instanceof Uint8Array ? key : undefined
-  if (bytes !== undefined && isKeySize(bytes.length)) return Uint8Array.from(bytes)
-  const isText = typeof key === 'string'
-  const unread = isText ? `a string of ${key.length} characters that is no base64` : kindOf(key)
-  const shown = bytes === undefined ? unread : `a key of ${bytes.length} bytes`
-  throw new InvalidOption(option, shown, 'a key of 16, 24 or 32 bytes, as a Uint8Array or in base64')
-}
-
 /** A key in base64. */
 export function toBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
-}
-
-/**
- * The bytes of a text in base64 with its padding; undefined for other texts. Keys often come from
- * files, so line ends are ignored, as in Go, and also blanks and a byte order mark around the text.
- */
-export function fromBase64(text: string): Uint8Array | undefined {
-  const digits = text.replaceAll('\r', '').replaceAll('\n', '').trim()
-  const bytes = Buffer.from(digits, 'base64')
-  return bytes.toString('base64') === digits ? bytes : undefined
 }
 
 export function checkLabel(label: unknown): string {
   const bytes = typeof label === 'string' ? new TextEncoder().encode(label).length : -1
   if (typeof label === 'string' && bytes <= LONGEST_LABEL) return label
   throw new InvalidOption('label', label, `a string of at most ${LONGEST_LABEL} bytes`)
-}
-
-/**
- * The type of a value, for errors. The value itself is not shown, since it may be a key
- * in the wrong place.
- */
-function kindOf(value: unknown): string {
-  if (typeof value === 'string') return 'a string'
-  if (Array.isArray(value)) return `a list of ${value.length}`
-  return value === null ? 'null' : `a value of type ${typeof value}`
 }

@@ -96,6 +96,7 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   readonly #turns = new Turns<Member>(() => Math.floor(Math.random() * 256))
   readonly #closed = new AbortController()
   #isHeldByListeners = false
+  #lastSetTags = Promise.resolve()
   /** The keys that all members encrypt with. */
   readonly keys: Keys
   /** The agent itself. */
@@ -129,6 +130,10 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
         logger?.warn(error.message)
         this.#queries.end(() => error)
         feed.lost(agent, error)
+      },
+      failed: (error, needsOperator) => {
+        if (needsOperator) warn(error, error.message, logger)
+        else logger?.warn(error.message)
       },
     })
     this.#feed = feed
@@ -280,12 +285,17 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
 
   /**
    * Replaces the tags of the agent's member. Resolves when the new tags were sent to the others.
-   * Rejects with ERR_TAGS_TOO_LARGE.
+   * Concurrent calls of one client take effect in their order. Rejects with ERR_TAGS_TOO_LARGE.
    */
   setTags(tags: Record<string, string>): Promise<void> {
     const set = async () => {
       const checked = texts('tags', tags)
-      await this.#change('setTags', (agent) => agent.setTags(checked))
+      // An agent has no command that replaces tags, so each call reads them first and must see the
+      // result of the call before.
+      const before = this.#lastSetTags
+      const changed = this.#change('setTags', (agent) => before.then(() => agent.setTags(checked)))
+      this.#lastSetTags = Promise.allSettled([before, changed]).then(() => undefined)
+      await changed
     }
     return this.#ignorable('setTags', set())
   }

@@ -67,7 +67,7 @@ export interface ClientOptions {
   connectTimeout?: number
   /** Longest time of each call, in ms. The wait for a lost connection counts. Default 30,000. */
   timeout?: number
-  /** Hears of answers that could not be sent, and of errors of listeners. Default none. */
+  /** Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default none. */
   logger?: Logger
 }
 

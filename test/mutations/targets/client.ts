@@ -4,7 +4,11 @@ import type { UnitBug } from '../targets.ts'
 const tests = ['test/unit/client/']
 
 export const TARGETS: readonly Target[] = [
-  { source: 'src/client/address.ts', tests },
+  {
+    source: 'src/client/address.ts',
+    tests,
+    accepted: { "placeToDial: 'path' in place -> false": 'It narrows the type.' },
+  },
   { source: 'src/client/agent-control.ts', tests },
   { source: 'src/client/agent-session.ts', tests },
   { source: 'src/client/calls.ts', tests },
@@ -15,10 +19,29 @@ export const TARGETS: readonly Target[] = [
   { source: 'src/client/link.ts', tests },
   { source: 'src/client/member.ts', tests },
   { source: 'src/client/members.ts', tests },
-  { source: 'src/client/query-reports.ts', tests },
+  {
+    source: 'src/client/query-reports.ts',
+    tests,
+    accepted: {
+      '#endIfDone: this.#answered.size < asked.length -> false':
+        'It only saves a scan of all members for each response.',
+    },
+  },
 ]
 
 export const BUGS: readonly UnitBug[] = [
+  {
+    name: 'the backoff of a client is never reset',
+    source: 'src/client/link.ts',
+    changes: [['>= STABLE_SESSION_MS) this.#failures = 0', '< 0) this.#failures = 0']],
+    test: 'test/unit/client/link.test.ts',
+  },
+  {
+    name: 'a call that has timed out is sent after the reconnect',
+    source: 'src/client/calls.ts',
+    changes: [['      cancelWait()\n', '']],
+    test: 'test/unit/client/calls.test.ts',
+  },
   {
     name: 'members vanish when the agent restarts',
     source: 'src/client/feed.ts',

@@ -59,10 +59,49 @@ test('tells when somebody waits, and ends', async () => {
 test('refuses wrong options', () => {
   for (const options of [
     { buffer: 0 },
+    { buffer: 1.5 },
     { types: ['joins'] },
     { types: 'query' },
     { initial: 'all' },
     { polcy: 'x' },
   ])
     assert.throws(() => Reflect.construct(EventReader, [options, {}]), InvalidArgument)
+})
+
+test('passes on lagged whatever the types, and begins without members unless they are asked for', async () => {
+  const { reader } = readerOf({ types: ['user-event'] })
+  reader.push({ type: 'lagged', count: 4, members: [] })
+  assert.deepEqual(await read(reader, 1), ['lagged 4'])
+  for (const options of [{}, { types: ['query'], initial: 'members' }] satisfies EventsOptions[])
+    assert.deepEqual(await read(readerOf(options).reader, 1), ['members'])
+})
+
+test('does not count member events that were read when it drops', async () => {
+  const { reader } = readerOf({ buffer: 1 })
+  reader.push(joined)
+  await read(reader, 2)
+  for (const name of ['a', 'b']) reader.push(user(name))
+  assert.deepEqual(await read(reader, 2), ['lagged 1', 'b'])
+})
+
+test('replaces the first member list by lagged', async () => {
+  const { reader } = readerOf({ buffer: 1 })
+  for (const name of ['a', 'b']) reader.push(user(name))
+  assert.deepEqual(await read(reader, 2), ['lagged 1', 'b'])
+})
+
+test('reports the end of waiting with the last event that was waited for, and its end once', async () => {
+  const { reader, log } = readerOf({ initial: 'none' })
+  void [reader.next(), reader.next()]
+  reader.push(user('a'))
+  assert.deepEqual(log, ['waits'])
+  reader.push(user('b'))
+  assert.deepEqual(log, ['waits', 'goes on'])
+  reader.close()
+  await reader.return()
+  assert.deepEqual(log, ['waits', 'goes on', 'ended'])
+})
+
+test('is done from the start if its signal has aborted', async () => {
+  assert.equal((await readerOf({ signal: AbortSignal.abort() }).reader.next()).done, true)
 })

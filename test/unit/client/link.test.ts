@@ -2,60 +2,63 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Link, type Session } from '../../../src/client/link.ts'
+import { messageOf } from '../../../src/util/error-text.ts'
+import { VirtualTimers } from './virtual-timers.ts'
 
-/** An agent that a test switches on and off, and a clock that runs only in `pass`. */
+/** An agent that a test switches on and off. */
 class Bench {
-  now = 0
-  state: 'up' | 'down' | 'hung' | 'refusing' = 'up'
+  /** `slow`: an attempt waits for `finishOpening()`. `brief`: a session ends while it is opened. */
+  state: 'up' | 'down' | 'hung' | 'refusing' | 'slow' | 'brief' = 'up'
   readonly log: string[] = []
-  #timers: { at: number; run: () => void }[] = []
+  readonly failures: string[] = []
+  readonly #timers = new VirtualTimers()
+  readonly pass = (ms: number) => this.#timers.pass(ms)
   end: (error: unknown) => void = () => undefined
+  finishOpening: () => void = () => undefined
+  finishCheck: () => void = () => undefined
+  onLost: () => void = () => undefined
   readonly link = new Link<Session>({
     timeout: 10_000,
-    now: () => this.now,
-    later: (ms, run) => {
-      const timer = { at: this.now + ms, run }
-      this.#timers.push(timer)
-      return () => {
-        this.#timers = this.#timers.filter((other) => other !== timer)
-      }
-    },
+    now: this.#timers.now,
+    later: this.#timers.later,
     random: () => 1,
     isFinal: () => this.state === 'refusing',
-    open: async (ended) => {
-      this.log.push(`${this.now} tries`)
-      if (this.state !== 'up') throw new Error(this.state)
+    open: async (ended, over) => {
+      this.#note('tries')
+      if (this.state === 'slow')
+        await new Promise<void>((resolve, reject) => {
+          this.finishOpening = resolve
+          over.addEventListener('abort', () => reject(new Error('aborted')))
+        })
+      else if (this.state === 'brief') ended(new Error('brief'))
+      else if (this.state !== 'up') throw new Error(this.state)
       this.end = ended
-      return {
-        check: () => (this.state === 'hung' ? new Promise(() => undefined) : Promise.resolve()),
-        close: () => this.log.push(`${this.now} closes`),
-      }
+      const check = () =>
+        new Promise<void>((resolve) => {
+          if (this.state === 'hung') this.finishCheck = resolve
+          else resolve()
+        })
+      return { check, close: () => this.#note('closes') }
     },
-    opened: () => this.log.push(`${this.now} opened`),
-    lost: (_session, error) => this.log.push(`${this.now} lost: ${error instanceof Error && error.message}`),
+    opened: () => this.#note('opened'),
+    lost: (_session, error) => {
+      this.#note(`lost: ${messageOf(error)}`)
+      this.onLost()
+    },
+    failed: (error) => this.failures.push(messageOf(error)),
   })
 
   get timers(): number {
-    return this.#timers.length
-  }
-
-  /** Lets time pass, from one timer to the next. Promises settle in between. */
-  async pass(ms: number): Promise<void> {
-    const end = this.now + ms
-    for (;;) {
-      await new Promise(setImmediate)
-      const next = this.#timers.sort((a, b) => a.at - b.at)[0]
-      if (next === undefined || next.at > end) break
-      this.#timers.shift()
-      this.now = next.at
-      next.run()
-    }
-    this.now = end
+    return this.#timers.count
   }
 
   /** What has happened since the last call. */
   take(): string[] {
     return this.log.splice(0)
+  }
+
+  #note(what: string): void {
+    this.log.push(`${this.#timers.now()} ${what}`)
   }
 }
 
@@ -142,5 +145,88 @@ test('leaves no timer when it is closed', async () => {
     assert.equal(bench.timers, 0)
     await bench.pass(60_000)
     assert.ok(!bench.log.includes('60000 tries'))
+  }
+})
+
+test('resets its backoff after a session that has lasted', async () => {
+  const bench = new Bench()
+  await bench.link.start()
+  bench.state = 'down'
+  bench.end(new Error('reset'))
+  await bench.pass(20_000)
+  bench.state = 'up'
+  await bench.pass(60_000)
+  bench.end(new Error('reset'))
+  await bench.pass(100)
+  assert.ok(bench.link.isOpen)
+})
+
+test('uses an open session immediately, and only once', async () => {
+  const bench = new Bench()
+  await bench.link.start()
+  let uses = 0
+  bench.link.whenOpen(() => uses++)
+  assert.equal(uses, 1)
+  bench.end(new Error('reset'))
+  await bench.pass(1_000)
+  assert.equal(uses, 1)
+})
+
+test('rejects with the last real error when the timeout interrupts an attempt', async () => {
+  const bench = new Bench()
+  bench.state = 'down'
+  const failed = assert.rejects(bench.link.start(), { message: 'down' })
+  await bench.pass(1_000)
+  bench.state = 'slow'
+  await bench.pass(9_000)
+  await failed
+  assert.equal(bench.timers, 0)
+})
+
+test('counts a session that ends while it is opened as a failed attempt', async () => {
+  const bench = new Bench()
+  await bench.link.start()
+  bench.state = 'brief'
+  bench.end(new Error('reset'))
+  await bench.pass(100)
+  assert.deepEqual([bench.link.isOpen, bench.failures], [false, ['brief']])
+})
+
+test('ignores the late response and the late end of a session that it has given up', async () => {
+  const bench = new Bench()
+  await bench.link.start()
+  const endOfFirst = bench.end
+  bench.state = 'hung'
+  await bench.pass(20_000)
+  bench.state = 'up'
+  bench.finishCheck()
+  await bench.pass(100)
+  endOfFirst(new Error('late'))
+  assert.deepEqual([bench.link.isOpen, bench.timers], [true, 1])
+})
+
+test('does not reconnect when a listener of the loss closes it', async () => {
+  const bench = new Bench()
+  await bench.link.start()
+  bench.onLost = () => bench.link.close()
+  bench.end(new Error('reset'))
+  assert.equal(bench.timers, 0)
+})
+
+test('ends an attempt that is in flight when it is closed', async () => {
+  for (const hasSucceeded of [false, true]) {
+    const bench = new Bench()
+    await bench.link.start()
+    bench.state = 'slow'
+    bench.end(new Error('reset'))
+    await bench.pass(100)
+    bench.take()
+    if (hasSucceeded) bench.finishOpening()
+    bench.link.close()
+    await bench.pass(0)
+    assert.deepEqual(
+      [bench.take(), bench.timers, bench.failures],
+      [hasSucceeded ? ['100 closes'] : [], 0, []],
+    )
   }
 })

@@ -118,3 +118,33 @@ test('selects members as a cluster does', () => {
   for (const filter of [{ tag: {} }, { status: 'dead' }, { ready: 1 }])
     assert.throws(() => Reflect.apply(members.select, members, [filter]), InvalidArgument)
 })
+
+test('reports each changed field of a live member as an update', () => {
+  const before = record('a', 'alive', { role: 'web' })
+  const changes: Partial<RpcMember>[] = [
+    { addr: Uint8Array.of(10, 0, 0, 2) },
+    { port: 1 },
+    { protocolCur: 3 },
+    { delegateCur: 4 },
+    { tags: { role: 'db' } },
+    { tags: { role: 'web', zone: 'b' } },
+  ]
+  for (const change of changes) {
+    const members = new MemberList()
+    members.replace([before])
+    assert.deepEqual(shown(members.replace([{ ...before, ...change }])), ['member-update a alive'])
+  }
+})
+
+test('updates a member that is gone without an event, and keeps the list if nothing has changed', () => {
+  const members = new MemberList()
+  members.replace([record('a', 'failed'), record('b')])
+  assert.deepEqual(members.replace([record('a', 'failed', { role: 'db' }), record('b')]), [])
+  const list = members.all()
+  assert.deepEqual(list[0].tags, { role: 'db' })
+  members.apply('member-join', [record('b')])
+  members.apply('member-reap', [record('unknown')])
+  assert.equal(members.all(), list)
+  const [failed] = members.apply('member-failed', [record('b')])
+  assert.ok(!('previous' in failed))
+})
