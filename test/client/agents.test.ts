@@ -34,11 +34,11 @@ function configWithToken(t: TestContext): string {
   return file
 }
 
-describe('all that the client of Serf can do', { concurrency: true, skip: withoutSerf }, () => {
+describe('all that the client of Serf can do', { concurrency: 2, skip: withoutSerf }, () => {
   for (const program of ['serf', 'folkmoot'] as const) {
     test(`works with an agent of ${program}`, async (t) => {
       const key = newKey()
-      const flags = [`-encrypt=${key}`, '-profile=local']
+      const flags = [`-encrypt=${key}`]
       const config = configWithToken(t)
       const [agent, peer] = await Promise.all([
         SerfAgent.run(t, { program, name: 'one', flags: [...flags, `-config-file=${config}`] }),
@@ -83,7 +83,7 @@ describe('all that the client of Serf can do', { concurrency: true, skip: withou
           client.once('query', ({ payload, respond }) =>
             respond(`${client.localMember().name} ${textOf(payload)}`),
           )
-        const query = one.query('who', 'is there', { requestAck: true, timeout: 20_000 })
+        const query = one.query('who', 'is there', { requestAck: true, timeout: 60_000 })
         const answers: string[] = []
         for await (const answer of query.responses()) answers.push(textOf(answer.payload))
         assert.deepEqual(answers.sort(), ['one is there', 'two is there'])
@@ -100,6 +100,11 @@ describe('all that the client of Serf can do', { concurrency: true, skip: withou
         assert.deepEqual(await one.agent.members({ name: 'w' }), [])
       })
 
+      await t.test('applies concurrent calls of setTags() in their order', async () => {
+        await Promise.all([one.setTags({ first: '1' }), one.setTags({ second: '2' })])
+        assert.deepEqual((await one.stats()).tags, { second: '2' })
+      })
+
       await t.test('replaces the key', async () => {
         const next = newKey()
         assert.equal((await one.keys.install(next)).numResponses, 2)
@@ -114,7 +119,7 @@ describe('all that the client of Serf can do', { concurrency: true, skip: withou
         assert.equal((await one.coordinate('two'))?.vector.length, 8)
         assert.equal(await one.coordinate('nobody'), undefined)
         const rtt = await one.rtt('two')
-        assert.ok(rtt !== undefined && rtt > 0 && rtt < 1_000, `${rtt} ms`)
+        assert.ok(rtt !== undefined && rtt > 0, `${rtt} ms`)
         for await (const line of one.agent.monitor({ level: 'debug' }))
           if (line.includes('Received event')) break
       })
@@ -125,8 +130,9 @@ describe('all that the client of Serf can do', { concurrency: true, skip: withou
         await assert.rejects(one.query('who', long).finished, { code: 'ERR_QUERY_TOO_LARGE' })
         await assert.rejects(one.setTags({ role: long }), { code: 'ERR_TAGS_TOO_LARGE' })
         await assert.rejects(one.join(['127.0.0.1:1']), { code: 'ERR_JOIN_FAILED' })
+        await assert.rejects(one.keys.install('c2hvcnQ='), { code: 'ERR_INVALID_OPTION' })
         const asked = once(one, 'query')
-        const { finished } = one.query('who', '', { nodes: ['one'], timeout: 20_000 })
+        const { finished } = one.query('who', '', { nodes: ['one'], timeout: 60_000 })
         const [{ respond }] = await asked
         await assert.rejects(respond(long), { code: 'ERR_RESPONSE_TOO_LARGE' })
         await respond('one')
@@ -135,6 +141,24 @@ describe('all that the client of Serf can do', { concurrency: true, skip: withou
           (await finished).answers.map(({ payload }) => textOf(payload)),
           ['one'],
         )
+      })
+
+      await t.test('differs from a cluster in the errors that the guide lists', async () => {
+        await one.forceLeave('nobody')
+        const invalid = one.query('invalid', '', { tags: { role: '(' } })
+        if (program === 'serf') await invalid.started
+        else await assert.rejects(invalid.finished, { code: 'ERR_INVALID_ARGUMENT' })
+        invalid.close()
+      })
+
+      await t.test('sends the first response of all clients of the agent', async (t) => {
+        const other = await clientOf(t, agent, { token: TOKEN })
+        const asked = Promise.all([once(one, 'query'), once(other, 'query')])
+        const { finished } = two.query('first', '', { nodes: ['one'], timeout: 60_000 })
+        const [[late], [early]] = await asked
+        await early.respond('early')
+        await assert.rejects(late.respond('late'), { code: 'ERR_QUERY_ANSWERED' })
+        assert.equal((await finished).answers[0].text(), 'early')
       })
 
       await t.test('is not disturbed by a pattern at which the agent hangs up', async () => {

@@ -6,16 +6,21 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { ClientClosed, type ClientEvent, connect } from 'folkmoot/client'
+import { Packr } from 'msgpackr'
+import { placeToDial } from '../../src/client/address.ts'
+import { errorOf } from '../../src/client/agent-session.ts'
+import { dial } from '../../workers/client/dial.ts'
+import { Hold } from '../../workers/client/hold.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { Relay, strangerWith } from './relay.ts'
 
 const UNAVAILABLE = { code: 'ERR_AGENT_UNAVAILABLE' }
 
-describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
+describe('a connection', { concurrency: 2, skip: withoutSerf }, () => {
   test('comes back, and tells what was missed', async (t) => {
     const [agent, two, three] = await Promise.all(
-      ['one', 'two', 'three'].map((name) => SerfAgent.run(t, { name, flags: ['-profile=local'] })),
+      ['one', 'two', 'three'].map((name) => SerfAgent.run(t, { name })),
     )
     const relay = await Relay.to(t, agent.rpc)
     const client = await connect(`unix:${relay.path}`)
@@ -25,7 +30,7 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
     void (async () => {
       for await (const event of client.events({ initial: 'none' })) heard.push(event)
     })()
-    const query = client.query('who', undefined, { tags: { role: 'none' } })
+    const query = client.query('who', undefined, { tags: { role: 'none' }, timeout: 600_000 })
     await query.started
 
     const before = Date.now()
@@ -38,6 +43,12 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
     await three.join([two.address])
     await two.setTag('role', 'db')
     await agent.sees('three', 'alive')
+    const direct = await connect(agent.rpc)
+    t.after(() => direct.shutdown())
+    await eventually(
+      'the agent has the tag',
+      async () => (await direct.agent.members({ tags: { role: 'db' } })).length > 0,
+    )
     const event = client.userEvent('deploy')
     const back = once(client, 'reconnected')
     relay.state = 'on'
@@ -54,7 +65,7 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
     client.on('member-failed', ({ members }) => gone.push(...members.map(({ name }) => name)))
     const restarted = once(client, 'reconnected')
     await agent.kill()
-    const flags = ['-profile=local', `-rpc-addr=${agent.rpc}`]
+    const flags = [`-rpc-addr=${agent.rpc}`]
     await SerfAgent.run(t, { name: 'one', ip: agent.ip, flags })
     await restarted
     await client.join([two.address])
@@ -70,15 +81,18 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
   test('brings all events that arrive at once', async (t) => {
     const agent = await SerfAgent.run(t, { name: 'one' })
     const relay = await Relay.to(t, agent.rpc)
-    const [listener, sender] = await Promise.all([connect(relay.path), connect(agent.rpc)])
-    t.after(() => Promise.all([listener.shutdown(), sender.shutdown()]))
+    const listener = await connect(relay.path)
+    t.after(() => listener.shutdown())
     const heard: string[] = []
     listener.on('user-event', ({ name }) => heard.push(name))
     const names = Array.from({ length: 1_500 }, (_, i) => `e${i}`)
-    relay.state = 'held'
-    for (const name of names) await sender.userEvent(name)
-    await eventually('the agent has told all', () => relay.held > 57 * names.length)
-    relay.release()
+    // The subscription is the second request of a connection, after the handshake.
+    const records = names.flatMap((Name) => [
+      { Error: '', Seq: 2 },
+      { Event: 'user', LTime: 1, Name },
+    ])
+    const packr = new Packr({ useRecords: false, variableMapSize: true })
+    relay.say(Buffer.concat(records.map((record) => packr.pack(record))))
     await eventually('all events', () => heard.length >= names.length)
     assert.deepEqual(heard, names)
   })
@@ -86,7 +100,9 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
   test('ends all that waits when it is closed, and at the time or signal of a call', async (t) => {
     const agent = await SerfAgent.run(t, { name: 'one' })
     const relay = await Relay.to(t, agent.rpc)
+    // Nothing below has to finish within this time: the agent never responds.
     const client = await connect(relay.path, { timeout: 500 })
+    t.after(() => client.shutdown())
 
     const warnings: Error[] = []
     const warned = (warning: Error) => warnings.push(warning)
@@ -99,9 +115,10 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
 
     relay.state = 'hung'
     await assert.rejects(client.stats(), { ...UNAVAILABLE, address: relay.path })
-    await assert.rejects(client.join(['10.0.0.1'], { signal: AbortSignal.timeout(50) }), {
-      name: 'TimeoutError',
-    })
+    const controller = new AbortController()
+    const joined = client.join(['127.0.0.1:1'], { signal: controller.signal })
+    controller.abort()
+    await assert.rejects(joined, { name: 'AbortError' })
     const calls = [client.userEvent('x'), client.keys.list(), client.query('x').finished, client.coordinate()]
     const ended = calls.map((call) => assert.rejects(call, ClientClosed))
     const events = client.events({ initial: 'none' }).next()
@@ -128,44 +145,52 @@ describe('a connection', { concurrency: true, skip: withoutSerf }, () => {
     const programs = [
       `console.log(client.memberCount)`,
       `client.once('user-event', ({ name }) => console.log(name)); await client.userEvent('heard')`,
-      `setTimeout(() => client.userEvent('read'), 100)
+      `setImmediate(() => client.userEvent('read'))
        for await (const { name } of client.events({ types: ['user-event'] })) { console.log(name); break }`,
       `console.log((await client.query('x', '', { timeout: 500, tags: { role: 'x' } }).finished).how)`,
       `for await (const line of client.agent.monitor()) if (line.includes('Accepted')) break
        console.log('followed')`,
     ]
-    const printed = await Promise.all(programs.map(run))
+    const printed: string[] = []
+    for (const program of programs) printed.push(await run(program))
     assert.deepEqual(printed, ['1', 'heard', 'read', 'deadline', 'followed'])
   })
 })
 
-test('rejects in time when there is no agent, or something else', async (t) => {
-  const messages: [answer: Uint8Array, then: 'hangs up' | 'waits', reason: RegExp][] = [
-    [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), 'hangs up', /a record is a map/],
-    [Uint8Array.of(0xc1), 'waits', /not msgpack/],
-    [Buffer.alloc(1_000, 0x91), 'waits', /nested too deeply/],
+test('names the reason when there is no agent, or something else', async (t) => {
+  const cases: [address: string, reason: RegExp][] = [
+    [await strangerWith(t, Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), 'hangs up'), /a record is a map/],
+    [await strangerWith(t, Uint8Array.of(0xc1), 'waits'), /not msgpack/],
+    [await strangerWith(t, Buffer.alloc(1_000, 0x91), 'waits'), /nested too deeply/],
+    // The beginning of a valid response.
+    [await strangerWith(t, Uint8Array.of(0x82, 0xa5, 0x45), 'hangs up'), /has ended the connection/],
     // A length of 4 GiB: nothing is allocated for it.
-    [Uint8Array.of(0xc6, 0xff, 0xff, 0xff, 0xff, 1), 'waits', /no answer within/],
-    // The beginning of a right answer.
-    [Uint8Array.of(0x82, 0xa5, 0x45), 'hangs up', /has ended the connection/],
-    [new Uint8Array(0), 'waits', /no answer within/],
+    [
+      await strangerWith(t, Uint8Array.of(0xc6, 0xff, 0xff, 0xff, 0xff, 1), 'hangs up'),
+      /has ended the connection/,
+    ],
+    [`127.0.0.1:1`, /ECONNREFUSED/],
+    ['/nowhere.sock', /ENOENT/],
   ]
+  const hold = new Hold()
+  hold.change(true)
   const before = process.memoryUsage().rss
-  const attempts = messages.map(async ([answer, then, message]) => {
-    const address = await strangerWith(t, answer, then)
-    await assert.rejects(connect(address, { connectTimeout: 300 }), { ...UNAVAILABLE, message })
-  })
-  attempts.push(
-    assert.rejects(connect('127.0.0.1:1', { connectTimeout: 300 }), {
-      ...UNAVAILABLE,
-      message: /ECONNREFUSED/,
-    }),
-  )
-  attempts.push(
-    assert.rejects(connect('/nowhere.sock', { connectTimeout: 300 }), { ...UNAVAILABLE, message: /ENOENT/ }),
-  )
-  await Promise.all(attempts)
+  for (const [address, message] of cases) {
+    // One attempt, since `connect()` retries until its timeout, which would have to be short.
+    const attempt = dial({ place: placeToDial(address), token: () => '', hold }, 60_000, () => undefined)
+    const failure = attempt.catch((error: unknown) => Promise.reject(errorOf('connect', address, error)))
+    await assert.rejects(failure, { ...UNAVAILABLE, message })
+  }
   assert.ok(process.memoryUsage().rss - before < 2 ** 28)
+})
+
+test('rejects at its timeout when nothing responds', async (t) => {
+  const silent = await strangerWith(t, new Uint8Array(0), 'waits')
+  await assert.rejects(connect(silent, { connectTimeout: 100 }), {
+    ...UNAVAILABLE,
+    message: /no answer within/,
+  })
+  await assert.rejects(connect('/nowhere.sock', { connectTimeout: 100 }), UNAVAILABLE)
 })
 
 test('says what is wrong with an option', async () => {

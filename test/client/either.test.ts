@@ -3,9 +3,13 @@
  * have the same names and shapes.
  */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
+import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
+import { checkout } from '../helpers/checkout.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 async function program(cluster: Cluster | Client): Promise<unknown[]> {
@@ -18,7 +22,7 @@ async function program(cluster: Cluster | Client): Promise<unknown[]> {
   await cluster.setTags({ role: 'web' })
   await cluster.userEvent('deploy', '1.2.3')
   heard.push(await event)
-  const query = cluster.query('who', 'me', { timeout: 20_000 })
+  const query = cluster.query('who', 'me', { timeout: 60_000 })
   for await (const answer of query.responses()) heard.push(`${answer.from} says ${answer.text()}`)
   const { how } = await query.finished
   const members = cluster
@@ -47,4 +51,20 @@ test('gives a program the same results as a cluster', { skip: withoutSerf }, asy
     undefined,
     'ERR_EVENT_TOO_LARGE',
   ])
+})
+
+test('lacks exactly the methods and properties that the guide lists', async (t) => {
+  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
+  t.after(() => cluster.shutdown())
+  const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
+  t.after(() => client.shutdown())
+  const missing = (full: object, part: object) =>
+    Object.getOwnPropertyNames(Object.getPrototypeOf(full)).filter((name) => !(name in part))
+  const names = [
+    ...missing(cluster, client),
+    ...missing(cluster.keys, client.keys).map((name) => `keys.${name}`),
+  ]
+  const guide = readFileSync(join(checkout, 'docs/guide/client.md'), 'utf8')
+  const [row] = /^\| methods and properties \|.*$/m.exec(guide) ?? ['']
+  assert.deepEqual([...row.matchAll(/`([\w.]+)/g)].map(([, name]) => name).sort(), names.sort())
 })

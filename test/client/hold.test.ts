@@ -19,13 +19,14 @@ test('reads what has arrived before a time limit counts, after a program was bus
   })
   const happened: string[] = []
   client.on('data', () => happened.push('answer'))
+  // The timer starts in the same turn as the write, so it cannot expire before it.
+  await new Promise(setImmediate)
   const limit = new Promise<void>((resolve) => {
     new Hold().later(20, () => {
       happened.push('limit')
       resolve()
     })
   })
-  await new Promise(setImmediate)
   peer.write('x')
   for (const end = performance.now() + 50; performance.now() < end; );
   // The socket is ready, and the time is up. A timer without a reason to wait keeps no

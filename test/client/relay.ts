@@ -13,12 +13,9 @@ export class Relay {
   readonly path: string
   readonly #server: Server
   readonly #clients = new Set<Socket>()
-  /**
-   * `off` closes each connection at once. `hung` takes it, and passes nothing on. `held` keeps what
-   * the agent says until `release`.
-   */
-  state: 'on' | 'off' | 'hung' | 'held' = 'on'
-  readonly #held = new Map<Socket, Uint8Array[]>()
+  /** `off` closes each connection immediately. `hung` accepts it, and forwards nothing. */
+  state: 'on' | 'off' | 'hung' = 'on'
+  readonly #agents = new Set<Socket>()
 
   private constructor(path: string, rpc: string) {
     const [host, port] = rpc.split(':')
@@ -32,14 +29,12 @@ export class Relay {
         return
       }
       const agent = connect({ host, port: Number(port) })
+      this.#agents.add(agent)
       agent.on('error', () => client.destroy())
       agent.on('close', () => client.destroy())
       client.on('close', () => agent.destroy())
       client.on('data', (bytes) => this.state !== 'hung' && agent.write(bytes))
-      agent.on('data', (bytes) => {
-        if (this.state === 'on') client.write(bytes)
-        if (this.state === 'held') this.#held.set(client, [...(this.#held.get(client) ?? []), bytes])
-      })
+      agent.on('data', (bytes) => this.state === 'on' && client.write(bytes))
     })
   }
 
@@ -61,16 +56,9 @@ export class Relay {
     for (const client of this.#clients) client.destroy()
   }
 
-  /** Bytes that wait for `release`. */
-  get held(): number {
-    return [...this.#held.values()].flat().reduce((sum, { length }) => sum + length, 0)
-  }
-
-  /** Passes on in one piece what the agent has said. */
-  release(): void {
-    this.state = 'on'
-    for (const [client, pieces] of this.#held) client.write(Buffer.concat(pieces))
-    this.#held.clear()
+  /** Stops or resumes reading from the agent, as a blocked client does. */
+  block(isBlocked: boolean): void {
+    for (const agent of this.#agents) isBlocked ? agent.pause() : agent.resume()
   }
 
   say(bytes: Uint8Array): void {
