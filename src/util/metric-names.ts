@@ -123,6 +123,7 @@ export const METRIC_HELP = {
   'folkmoot.relayed': 'Responses of other members passed on.',
   'folkmoot.events.held': 'User events that wait for an earlier one of the same member.',
   'folkmoot.events.waiting': 'User events of this member that wait for room to be sent.',
+  'folkmoot.events.missed': 'User events that gossip did not bring, and that this member requested.',
   'folkmoot.events.asked': 'Questions to other members for missing user events.',
   'folkmoot.events.repaired': 'User events sent again to members that had missed them.',
   'folkmoot.events.lost': 'User events that this member missed and cannot have any more.',

@@ -34,7 +34,7 @@ export class EventCalls {
 
   async send(command: GossipCommand & { type: 'user-event' }): Promise<{ lamportTime: number }> {
     const bytes = command.name.length + (command.payload?.length ?? 0)
-    const isFull = this.#calls >= MAX_CALLS || (this.#calls > 0 && this.#bytes + bytes > MAX_BYTES)
+    const isFull = this.#calls >= MAX_CALLS || this.#bytes >= MAX_BYTES
     if (isFull) throw new EventQueueFull(this.#calls, this.#bytes)
     this.#calls += 1
     this.#bytes += bytes

@@ -38,7 +38,11 @@ const MAX_IN_FLIGHT = 512
 /** Ranges in a request, so that it fits in a packet. */
 const MAX_RANGES = 200
 /** Probes whose response is still accepted. Beyond it the oldest is forgotten. */
-const MAX_PROBES = 32
+const MAX_PROBES = 24
+/** One slow response must not delay all repair for long. */
+const MAX_ROUND_TRIP_MS = 2_000
+/** The weight of a round trip that is below the estimate. A longer one counts fully. */
+const RECOVERY_WEIGHT = 0.25
 
 /** The way to a member that can send the missing events. */
 export interface Route {
@@ -57,7 +61,7 @@ export interface RepairLink {
   hasState: boolean
 }
 
-export interface Probe {
+interface Probe {
   readonly id: number
   readonly route: Route
   readonly sentAt: number
@@ -151,17 +155,20 @@ export class EventGap {
     if (this.#probes.length > MAX_PROBES) this.#probes.shift()
   }
 
-  /** Returns the probe that a response belongs to, and the events that it shows to be lost. */
-  onProbeResponse(id: number, now: number): { probe: Probe; lost: number[] } | undefined {
+  /** Returns the events that the response to a probe shows to be lost. */
+  onProbeResponse(id: number, now: number): number[] {
     const probe = this.#probes.find((one) => one.id === id)
-    if (probe === undefined) return undefined
+    if (probe === undefined) return []
+    const link = this.#link
+    const sample = Math.min(MAX_ROUND_TRIP_MS, now - probe.sentAt)
+    link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
     if (probe.route.isSender) this.silentProbes = 0
     const lost = this.#missing(Math.max(1, this.#series.next), probe.covers, MAX_IN_FLIGHT).ranges
-    if (lost.length === 0) return { probe, lost }
+    if (lost.length === 0) return lost
     for (const one of this.#probes) one.covers = 0
     this.route = probe.route
     this.#probeAt = now + this.#probeAfterMs
-    return { probe, lost }
+    return lost
   }
 
   /** A response has brought events. */

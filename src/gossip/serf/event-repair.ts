@@ -14,16 +14,14 @@ import type { StreamStarts } from './stream-starts.ts'
 /** Probes without a response until other members are probed too, and until a relay is tried. */
 const OTHERS_AFTER_PROBES = 2
 const RELAY_AFTER_PROBES = 2
-/** One slow response must not delay all repair for long. */
-const MAX_ROUND_TRIP_MS = 2_000
-/** The weight of a sample that is below the estimate. A higher sample counts fully. */
-const RECOVERY_WEIGHT = 0.25
 
 export interface RepairedEvents {
   /** Takes an event that was requested. */
   take(message: Uint8Array): void
   /** The Lamport time of the join, for members of version 0.3. */
   joinTime(): number
+  /** Takes the response to a probe about the stream of this process. */
+  confirm(probe: number): void
 }
 
 export class EventRepair implements TimedPart {
@@ -55,11 +53,14 @@ export class EventRepair implements TimedPart {
   }
 
   wake(): void {
-    const { now } = this.#context.clock
+    const { clock, counters } = this.#context
+    const { now } = clock
     for (const [series, gap] of [...this.#order.gaps]) {
       if (gap.wakeAt > now) continue
       this.#expire(series, gap)
-      this.#request(series, gap, gap.request(now))
+      const missed = gap.request(now)
+      counters.add('events.missed', sizeOf(missed))
+      this.#request(series, gap, missed)
       this.#probe(series, gap, gap.probe(now))
     }
   }
@@ -67,7 +68,8 @@ export class EventRepair implements TimedPart {
   onAnswer({ source, processNumber, first, hasEnded, events, probe, marks }: EventAnswer): void {
     const order = this.#order
     const series = order.table.find(source, 0, source.length, processNumber)
-    if (series === undefined || order.isOwn(series)) return
+    if (series === undefined) return
+    if (order.isOwn(series)) return this.#events.confirm(probe)
     // Only the sender names a first event.
     if (hasEnded || first > 0) series.hasEnded = hasEnded
     if (marks.length > 0) this.#starts.learn(series, marks, first > 0 ? 'sender' : 'peer')
@@ -76,7 +78,8 @@ export class EventRepair implements TimedPart {
     if (series.first > 0) order.giveUp(series, first)
     if (events.length > 0) order.gaps.get(series)?.onEvents(this.#context.clock.now)
     for (const event of events) this.#events.take(event)
-    this.#onProbeResponse(series, probe)
+    const gap = order.gaps.get(series)
+    if (gap !== undefined) this.#request(series, gap, gap.onProbeResponse(probe, this.#context.clock.now))
   }
 
   onNewest({ from, newest }: NewestEvents): void {
@@ -99,17 +102,6 @@ export class EventRepair implements TimedPart {
     if (until === 0) return
     if (series.first === 0) this.#starts.guess(series, this.#events.joinTime())
     else this.#order.giveUp(series, until + 1)
-  }
-
-  #onProbeResponse(series: EventSeries, id: number): void {
-    const { now } = this.#context.clock
-    const { gaps, link } = this.#order
-    const gap = gaps.get(series)
-    const response = gap?.onProbeResponse(id, now)
-    if (gap === undefined || response === undefined) return
-    const sample = Math.min(MAX_ROUND_TRIP_MS, now - response.probe.sentAt)
-    link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
-    this.#request(series, gap, response.lost)
   }
 
   #request(series: EventSeries, gap: EventGap, numbers: number[]): void {
@@ -151,6 +143,10 @@ export class EventRepair implements TimedPart {
     const question = writeEventQuestion({ from, source, processNumber, numbers, since, probe, isRelayed })
     this.#routes.send(peer, question, isRelayed)
   }
+}
+
+function sizeOf(ranges: readonly number[]): number {
+  return ranges.reduce((sum, number, i) => (i % 2 === 0 ? sum - number : sum + number + 1), 0)
 }
 
 function directRoute({ source }: EventSeries): Route {

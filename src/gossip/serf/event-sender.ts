@@ -1,7 +1,7 @@
 /**
  * Sends the events of the application, with backpressure. A call is answered when its event is
  * accepted: numbered, delivered here, queued for gossip and kept for repair. Calls wait in order
- * while gossip is behind, or while a receiver is about to miss events that are no longer kept.
+ * while gossip or a receiver is behind.
  *
  * Each process bounds the calls that it has waiting here: see `cluster/events/event-calls.ts`.
  */
@@ -15,6 +15,7 @@ import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import { MAX_OWN_EVENTS } from './kept-events.ts'
+import type { SendWindow } from './send-window.ts'
 
 /**
  * Largest event that any configuration allows (`UserEventSizeLimit` of Serf). Serf checks only
@@ -24,7 +25,7 @@ import { MAX_OWN_EVENTS } from './kept-events.ts'
 export const MAX_EVENT_BYTES = 9216
 /** Calls wait while more packets of events than this have never been sent. */
 const MAX_UNSENT_PACKETS = 4
-/** One call is accepted after this time in any case, so that other senders cannot starve this one. */
+/** One call is accepted after this time in any case, so that no member can stop this one. */
 const MAX_STARVATION_MS = 100
 /** Calls wait while a receiver requests an event that is so far behind the newest one. */
 const MAX_RECEIVER_LAG = MAX_OWN_EVENTS / 4
@@ -53,6 +54,7 @@ export class EventSender implements TimedPart {
   isJoining: () => boolean = () => false
   readonly #context: GossipContext
   readonly #order: EventOrder
+  readonly #window: SendWindow
   readonly #apply: (message: Uint8Array) => void
   readonly #sizeLimit: number
   readonly #writer = new Writer()
@@ -64,9 +66,15 @@ export class EventSender implements TimedPart {
   #busyAt = Number.NEGATIVE_INFINITY
   #polledAt = 0
 
-  constructor(context: GossipContext, order: EventOrder, apply: (message: Uint8Array) => void) {
+  constructor(
+    context: GossipContext,
+    order: EventOrder,
+    window: SendWindow,
+    apply: (message: Uint8Array) => void,
+  ) {
     this.#context = context
     this.#order = order
+    this.#window = window
     this.#apply = apply
     this.#sizeLimit = Math.min(context.settings.userEventSizeLimit, MAX_EVENT_BYTES)
   }
@@ -87,6 +95,7 @@ export class EventSender implements TimedPart {
       const call = this.#calls.shift()
       if (call !== undefined) this.#accept(call)
     }
+    if (this.#calls.length > 0) this.#window.onWaiting(this.#order.own)
     if (this.#flushes.length > 0) this.#endFlushes()
   }
 
@@ -122,7 +131,7 @@ export class EventSender implements TimedPart {
     const flushEndsAt = this.#flushes.first?.until ?? Number.POSITIVE_INFINITY
     if (!outbox.hasRoom || clock.now > flushEndsAt - FLUSH_TIMEOUT_MS / 2) return false
     if (this.#isAlone || clock.now >= this.#acceptedAt + MAX_STARVATION_MS) return true
-    if (clock.now < this.#pausedUntil) return false
+    if (clock.now < this.#pausedUntil || this.#window.isFull(this.#order.own)) return false
     return broadcasts.events.bytesSentLess(1, 'in turn') < MAX_UNSENT_PACKETS * broadcasts.room
   }
 
@@ -153,6 +162,7 @@ export class EventSender implements TimedPart {
     lamport.events.increment()
     broadcasts.noteOwnNews()
     this.#apply(message)
+    this.#window.onSent(this.#order.own)
     this.#acceptedAt = this.#busyAt = clock.now
     outbox.reply(call.id, { lamportTime }, 0)
   }

@@ -41,6 +41,10 @@ export class RepairRoutes {
     return row >= 0 && isActive(this.#context.members.state[row])
   }
 
+  *runningPeers(): Generator<Uint8Array> {
+    for (const name of this.#peers.values()) if (this.isRunning(name)) yield name
+  }
+
   /** A running Folkmoot member other than the sender: `preferred` if it is one, or a random one. */
   otherThan(sender: Uint8Array, preferred?: Uint8Array): Uint8Array | undefined {
     const isOther = (name: Uint8Array) => this.isRunning(name) && this.rowOf(name) !== this.rowOf(sender)

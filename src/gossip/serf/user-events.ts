@@ -39,6 +39,7 @@ import { KeptEvents } from './kept-events.ts'
 import { NewestNumbers } from './newest-numbers.ts'
 import { OldEventLimit } from './old-events.ts'
 import { RepairRoutes } from './repair-routes.ts'
+import { SendWindow } from './send-window.ts'
 import { type StateOrigin, StreamStarts } from './stream-starts.ts'
 
 /** How often to check whether dispatch has room again. */
@@ -89,7 +90,10 @@ export class UserEvents implements TimedPart {
       lose: (series, count) => this.#lose(series, count),
     })
     const routes = new RepairRoutes(context)
-    const sender = new EventSender(context, order, (message) => this.apply(message, 0, message.length))
+    const window = new SendWindow(context, routes)
+    const sender = new EventSender(context, order, window, (message) =>
+      this.apply(message, 0, message.length),
+    )
     this.#context = context
     this.#names = new CappedNames(counters, 'serf.events.name')
     this.seen = new SeenEvents(settings.eventBuffer)
@@ -105,6 +109,7 @@ export class UserEvents implements TimedPart {
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
       joinTime: () => this.old.joinTime,
+      confirm: (probe) => window.onResponse(probe),
     })
     this.#timed = [this.#repair, this.#newest, sender]
   }

@@ -104,6 +104,8 @@ export class LoneGossip {
   now = 0
   /** Whether a member that is reported dead fails its check at once. Otherwise the test answers. */
   confirmsDeaths = true
+  /** The weight of the mail that dispatch has not taken yet. */
+  dispatchBacklog = 0
   #commands = 0
   #piggyback: { number: number; items: number[] } = { number: 0, items: [] }
   readonly #unused: ToGossip[] = []
@@ -117,7 +119,7 @@ export class LoneGossip {
       fillRandom: fillFrom(new SeededRandom(2)),
       stopwatch: () => this.now,
       detector: { send: (mail) => this.#tellDetector(mail), backlog: () => 0 },
-      dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => 0 },
+      dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),
       write: (stream, bytes) => this.written.set(stream, [...(this.written.get(stream) ?? []), bytes]),
       end: (stream) => this.closedStreams.push(stream),

@@ -1,12 +1,37 @@
 import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
-const ORDER_TESTS = ['test/unit/gossip/serf/event-order.test.ts', 'test/unit/gossip/serf/user-events.test.ts']
+const TESTS = [
+  'event-order',
+  'event-repair',
+  'event-sender',
+  'send-history',
+  'stream-starts',
+  'user-events',
+].map((name) => `test/unit/gossip/serf/${name}.test.ts`)
+
+const target = (name: string, accepted: Target['accepted'] = {}): Target => ({
+  source: `src/gossip/serf/${name}.ts`,
+  tests: TESTS,
+  accepted,
+})
 
 export const TARGETS: readonly Target[] = [
-  { source: 'src/gossip/serf/event-order.ts', tests: ORDER_TESTS },
-  { source: 'src/gossip/serf/event-series.ts', tests: ORDER_TESTS },
-  { source: 'src/gossip/serf/event-repair.ts', tests: ORDER_TESTS },
+  target('event-gap'),
+  target('event-order'),
+  target('event-repair'),
+  target('event-responder'),
+  target('event-sender'),
+  target('event-series'),
+  target('kept-events'),
+  target('newest-numbers'),
+  target('old-events'),
+  target('repair-routes'),
+  target('send-history'),
+  target('send-window'),
+  target('series-table'),
+  target('stream-starts'),
+  { source: 'src/cluster/events/event-calls.ts', tests: ['test/unit/cluster/events/event-calls.test.ts'] },
 ]
 
 export const BUGS: readonly UnitBug[] = [
@@ -20,7 +45,19 @@ export const BUGS: readonly UnitBug[] = [
     name: 'other members are not asked for a missing event',
     source: 'src/gossip/serf/event-repair.ts',
     changes: [['silentProbes > OTHERS_AFTER_PROBES ||', 'silentProbes > OTHERS_AFTER_PROBES &&']],
+    test: 'test/unit/gossip/serf/event-repair.test.ts',
+  },
+  {
+    name: 'delivered events still count as held',
+    source: 'src/gossip/serf/event-order.ts',
+    changes: [['this.held -= 1', '']],
     test: 'test/unit/gossip/serf/event-order.test.ts',
+  },
+  {
+    name: 'fan-outs go to members that are gone',
+    source: 'src/gossip/broadcast/gossip-tick.ts',
+    changes: [['if (row !== self.row && isActive(members.state[row]))', 'if (row !== self.row)']],
+    test: 'test/unit/gossip/broadcast/fan-out.test.ts',
   },
   {
     name: 'the largest cluster that allows a fan-out gets none',

@@ -8,6 +8,7 @@ import { writeNack } from '../../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 import {
   alive,
+  dead,
   hex,
   LoneGossip,
   leaveIntent,
@@ -137,4 +138,13 @@ test('tells gossip which messages came after the mark of their packet', () => {
       eachMessage(mail.bytes, (bytes, start) => marks.push(isFannedOut(bytes, start)))
   assert.deepEqual(marks, [true, true, false])
   assert.equal(lone.stats()['nack.stray'], 1)
+})
+
+test('sends no fan-out to a member that has left', () => {
+  const lone = among(10)
+  lone.receive(dead('peer-2', 1, 'peer-2'))
+  lone.advance(5_000)
+  packetsOf(lone)
+  send(lone, 'deploy')
+  assert.equal(fannedOutTo(lone).length, 9)
 })

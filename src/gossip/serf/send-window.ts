@@ -1,0 +1,98 @@
+/**
+ * Flow control: a sender stays at most a window of events ahead of its receivers. Otherwise a flood
+ * piles up in the queues of a member that is short of CPU, and pings and suspicions wait behind it.
+ *
+ * At regular sequence numbers the sender probes some members. A probe passes through the same
+ * queues as the events, so its response shows that the member has worked through those before it.
+ * A member counts from its first response until it has kept the sender waiting without one, so
+ * members of version 0.3 and unreachable members do not stop the sender.
+ */
+import { isEqual } from '../../util/bytes.ts'
+import { writeEventQuestion } from '../../wire/messages/event-series.ts'
+import type { GossipContext } from '../context.ts'
+import type { EventSeries } from './event-series.ts'
+import type { RepairRoutes } from './repair-routes.ts'
+
+const WINDOW_EVENTS = 512
+const PROBE_EVERY_EVENTS = WINDOW_EVENTS / 4
+/** Members that are probed. In a larger cluster they stand for the others. */
+const MAX_RECEIVERS = 16
+/** While the window is full, probes are repeated at this interval. */
+const RETRY_MS = 100
+/** How long a member without a response holds the sender back. */
+const TIMEOUT_MS = 2_000
+
+interface Receiver {
+  readonly name: Uint8Array
+  /** The sequence number of the last probe that it responded to; undefined if it does not count. */
+  confirmed: number | undefined
+  /** When the first probe since its last response was sent. */
+  probedAt: number | undefined
+}
+
+export class SendWindow {
+  readonly #context: GossipContext
+  readonly #routes: RepairRoutes
+  /** The id of a probe is made of a sequence number and an index into this list. */
+  readonly #receivers: Receiver[] = []
+  #retryAt = 0
+
+  constructor(context: GossipContext, routes: RepairRoutes) {
+    this.#context = context
+    this.#routes = routes
+  }
+
+  /** Whether the next event of this stream must wait. */
+  isFull({ newest }: EventSeries): boolean {
+    const { now } = this.#context.clock
+    return this.#receivers.some(
+      ({ confirmed = newest, probedAt = now }) =>
+        newest - confirmed >= WINDOW_EVENTS && now < probedAt + TIMEOUT_MS,
+    )
+  }
+
+  /** An event of this process was accepted. */
+  onSent(own: EventSeries): void {
+    if (own.newest > 0 && own.newest % PROBE_EVERY_EVENTS === 0) this.#probe(own)
+  }
+
+  /** Calls are waiting. The last probes may have been lost. */
+  onWaiting(own: EventSeries): void {
+    if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#probe(own)
+  }
+
+  onResponse(probe: number): void {
+    const receiver = this.#receivers.at(probe % MAX_RECEIVERS)
+    if (probe === 0 || receiver === undefined) return
+    receiver.confirmed = Math.max(receiver.confirmed ?? 0, Math.floor(probe / MAX_RECEIVERS))
+    receiver.probedAt = undefined
+  }
+
+  #probe({ source, processNumber, newest }: EventSeries): void {
+    const { now } = this.#context.clock
+    this.#retryAt = now + RETRY_MS
+    this.#addReceivers()
+    for (const [index, receiver] of this.#receivers.entries()) {
+      if (!this.#routes.isRunning(receiver.name)) {
+        receiver.confirmed = undefined
+        continue
+      }
+      receiver.probedAt ??= now
+      const probe = newest * MAX_RECEIVERS + index
+      const question = { from: source, source, processNumber, numbers: [newest, newest], probe }
+      this.#routes.send(receiver.name, writeEventQuestion({ ...question, since: 0, isRelayed: false }), false)
+    }
+  }
+
+  /** Fills free places, and those of members that are gone. */
+  #addReceivers(): void {
+    const receivers = this.#receivers
+    for (const name of this.#routes.runningPeers()) {
+      if (receivers.some((receiver) => isEqual(receiver.name, name))) continue
+      const gone = receivers.findIndex((receiver) => !this.#routes.isRunning(receiver.name))
+      const index = gone >= 0 ? gone : receivers.length
+      if (index === MAX_RECEIVERS) return
+      receivers[index] = { name, confirmed: undefined, probedAt: undefined }
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Reply } from '../../../../src/actors/actor.ts'
+import { ActorClient } from '../../../../src/cluster/actor-client.ts'
+import { EventCalls } from '../../../../src/cluster/events/event-calls.ts'
+import { ActorExited, EventTooLarge, PacketTooLarge, QueryTooLarge } from '../../../../src/errors/errors.ts'
+import { payloadOf } from '../../../../src/options/checks.ts'
+
+/** Calls whose actors reply, and whose timers ring, when the test says so. */
+function calls() {
+  const replies: ((reply: Reply<unknown>) => void)[] = []
+  const timers: (() => void)[] = []
+  const client = new ActorClient(async () => undefined)
+  client.actors = Object({ ask: () => new Promise((resolve) => replies.push(resolve)) })
+  const eventCalls = new EventCalls(client, {
+    later: (run) => void timers.push(run),
+    sleep: () => new Promise((resolve) => timers.push(resolve)),
+  })
+  const send = (payload: Uint8Array | null = null) =>
+    eventCalls.send({ type: 'user-event', name: '', payload, coalesce: false })
+  const accept = () => replies.shift()?.({ ok: true, value: { lamportTime: 1 }, after: 0 })
+  return { eventCalls, client, send, accept, timers }
+}
+
+test('rejects calls beyond 65,536 or 16 MiB until there is room again', async () => {
+  for (const [count, payload] of [
+    [65_536, null],
+    [256, new Uint8Array(65_536)],
+  ] as const) {
+    const { send, accept } = calls()
+    const [first] = Array.from({ length: count }, () => send(payload))
+    await assert.rejects(send(payload), { code: 'ERR_EVENT_QUEUE_FULL', calls: count })
+    accept()
+    await first
+    assert.equal(await Promise.race([send(payload), 'waits']), 'waits')
+  }
+})
+
+test('lets the event loop turn in a loop that awaits each call', async () => {
+  const { send, accept, timers } = calls()
+  for (let i = 1; i <= 128; i++) {
+    const sent = send()
+    accept()
+    if (i < 128) await sent
+  }
+  await new Promise(setImmediate)
+  assert.equal(timers.length, 1)
+})
+
+test('flushes only after a call and with running actors, and not for ever', async () => {
+  const { eventCalls, client, send, timers } = calls()
+  assert.equal(eventCalls.needsFlush, false)
+  void send()
+  assert.equal(eventCalls.needsFlush, true)
+  const flushed = eventCalls.flush()
+  timers[0]()
+  await flushed
+  client.death = new ActorExited('gossip', new Error('crashed'))
+  assert.equal(eventCalls.needsFlush, false)
+})
+
+test('copies a payload out of the buffer that it is a view of', () => {
+  const payload = payloadOf('userEvent', 'name', Buffer.alloc(1 << 20, 7).subarray(8, 11))
+  assert.deepEqual([payload, payload?.buffer.byteLength], [Uint8Array.of(7, 7, 7), 3])
+})
+
+test('names udpBufferSize where the packet is the limit', () => {
+  const inPacket = [
+    new EventTooLarge(2, 1, 'in a packet'),
+    new QueryTooLarge(2, 1, 'in a packet'),
+    new PacketTooLarge(2, 1),
+  ]
+  for (const { message } of inPacket) assert.match(message, /udpBufferSize/)
+  for (const { message } of [new EventTooLarge(2, 1), new QueryTooLarge(2, 1)])
+    assert.doesNotMatch(message, /udpBufferSize/)
+})

@@ -1,0 +1,311 @@
+/** Missing events are requested once, and again only after a probe has shown them to be lost. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { textOf } from '../../../../src/util/bytes.ts'
+import { SERF } from '../../../../src/wire/message-types.ts'
+import { readNewest } from '../../../../src/wire/messages/event-series.ts'
+import { Reader } from '../../../../src/wire/msgpack/reader.ts'
+import { answer, EventMember, marks, newest, numbered, stream } from '../../../helpers/actors/event-member.ts'
+import { dead, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+
+/** A member that has these events of `a`. */
+function withEvents(...numbers: number[]): EventMember {
+  const member = new EventMember()
+  member.receive(...numbers.map((number) => numbered('a', number)))
+  return member
+}
+
+/** The questions of the next milliseconds, as «kind to [relayed] numbers». */
+function asked(member: EventMember, milliseconds: number): string[] {
+  member.advance(milliseconds)
+  return member
+    .questions()
+    .map(
+      ({ probe, to, via, numbers }) =>
+        `${probe > 0 ? 'probe' : 'request'} ${to}${via && ' relayed'} ${numbers}`,
+    )
+}
+
+test('requests what gossip has not brought, and does not pass it on', () => {
+  const member = withEvents(1, 4, 6)
+  assert.deepEqual(asked(member, 79), [], 'most events are only late')
+  assert.deepEqual(asked(member, 1), ['request a 2,3,5,5'])
+  member.receive(answer({ events: [numbered('a', 2), numbered('a', 3), numbered('a', 5)] }))
+  assert.deepEqual(member.heard(), ['a-1', 'a-2', 'a-3', 'a-4', 'a-5', 'a-6'])
+  assert.deepEqual(asked(member, 1_000), [])
+  assert.ok(member.hasGossiped(numbered('a', 4)))
+  assert.ok(!member.hasGossiped(numbered('a', 5)))
+  assert.equal(member.stats()['events.missed'], 3)
+})
+
+test('gives each gap its own time, and paces its requests', () => {
+  const member = withEvents(1, 3)
+  member.advance(5)
+  member.receive(numbered('a', 5))
+  member.advance(7)
+  member.receive(numbered('a', 7))
+  assert.deepEqual(asked(member, 68), ['request a 2,2,4,4'])
+  assert.deepEqual(asked(member, 19), [])
+  assert.deepEqual(asked(member, 1), ['request a 6,6'])
+  assert.deepEqual(
+    asked(member, 80),
+    ['probe a 2,2,4,4,6,6'],
+    'the second request does not postpone the probe',
+  )
+  member.receive(numbered('a', 9))
+  assert.deepEqual(asked(member, 79), [])
+  assert.deepEqual(asked(member, 1), ['request a 8,8'])
+})
+
+test('requests sooner when many events wait, and only so much at a time', () => {
+  assert.deepEqual(asked(withEvents(1, 3, 4, 5, 6, 7, 8, 9, 10), 50), ['request a 2,2'])
+  const far = withEvents(1, 2_000)
+  assert.deepEqual(asked(far, 170), ['request a 2,513'])
+  far.receive(answer({ events: [numbered('a', 2), numbered('a', 4)] }))
+  assert.deepEqual(asked(far, 20), ['request a 514,515'])
+  const scattered = withEvents(...Array.from({ length: 300 }, (_, i) => 2 * i + 1))
+  scattered.advance(50)
+  assert.equal(scattered.questions()[0].numbers.length, 400)
+})
+
+test('requests an event again only after a probe has returned without it, and once', () => {
+  const member = withEvents(1, 4)
+  assert.deepEqual(asked(member, 80), ['request a 2,3'])
+  member.advance(200)
+  const probes = member.questions().map(({ probe }) => probe)
+  assert.equal(probes.length, 2)
+  member.receive(answer({ events: [numbered('a', 2)] }), answer({ probe: 99 }))
+  assert.deepEqual(asked(member, 0), [])
+  member.receive(answer({ probe: probes[0] }), answer({ probe: probes[1] }))
+  assert.deepEqual(asked(member, 0), ['request a 3,3'])
+  assert.deepEqual(asked(member, 250), [], 'it allows for the round trip of 100 ms and more')
+  assert.equal(member.stats()['events.missed'], 2)
+})
+
+test('does not request events again that were requested after the probe', () => {
+  const member = withEvents(1, 3)
+  member.advance(180)
+  const { probe } = member.questions()[1]
+  member.receive(numbered('a', 5), numbered('a', 2))
+  member.advance(200)
+  const later = member.questions().at(-1)?.probe ?? 0
+  member.receive(answer({ probe }))
+  assert.deepEqual(asked(member, 0), [])
+  member.receive(answer({ probe: later }))
+  assert.deepEqual(asked(member, 0), ['request a 4,4'])
+})
+
+test('requests each event once from a sender that takes a second to respond', () => {
+  const member = withEvents(1)
+  const responses: { at: number; message: Uint8Array }[] = []
+  let sent = 0
+  for (let step = 1; step <= 700; step++) {
+    if (step <= 400) member.receive(numbered('a', 2 * step + 1))
+    member.advance(10)
+    for (const { numbers, probe } of member.questions()) {
+      const events =
+        probe > 0 ? [] : numbers.filter((_, i) => i % 2 === 0).map((number) => numbered('a', number))
+      sent += events.length
+      responses.push({ at: member.now + 1_000, message: answer({ probe, events }) })
+    }
+    while (responses.length > 0 && responses[0].at <= member.now)
+      member.receive(responses.splice(0, 1)[0].message)
+  }
+  assert.deepEqual([sent, member.heard().length, member.stats()['events.lost']], [400, 801, undefined])
+})
+
+test('probes through a relay and other members if the sender is silent, and backs off', () => {
+  const member = withEvents(1)
+  member.receive(newest('b', 'a', 2))
+  assert.deepEqual(asked(member, 280), ['request a 2,2', 'probe a 2,2', 'probe a 2,2'])
+  assert.deepEqual(asked(member, 100), ['probe a 2,2', 'probe a relayed 2,2', 'probe b 2,2'])
+  assert.equal(asked(member, 9_500).length, 3 * 9)
+  assert.deepEqual(member.heard(), ['a-1'], 'no event waits behind the gap, so it has 10 s')
+  member.advance(200)
+  assert.deepEqual(member.heard(), ['1 of a lost'])
+})
+
+test('requests events on the route whose probe has returned', () => {
+  for (const [index, expected] of [
+    [-2, 'request a relayed 2,2'],
+    [-1, 'request b 2,2'],
+  ] as const) {
+    const member = withEvents(1)
+    member.receive(newest('b', 'a', 2))
+    member.advance(380)
+    member.receive(answer({ first: 0, probe: member.questions().at(index)?.probe ?? 0 }))
+    assert.deepEqual(asked(member, 0), [expected])
+  }
+})
+
+test('waits longer for a sender that responds to probes than for other members', () => {
+  for (const responder of ['a', 'b']) {
+    const member = withEvents(1, 3)
+    member.receive(newest('b', 'a', 3))
+    for (let step = 0; step < 30; step++) {
+      member.advance(100)
+      for (const { to, probe } of member.questions())
+        if (to === responder && probe > 0) member.receive(answer({ first: 0, probe }))
+    }
+    assert.deepEqual(member.heard(), responder === 'a' ? ['a-1'] : ['a-1', '1 of a lost', 'a-3'])
+  }
+})
+
+test('forgets the oldest of many probes', () => {
+  const member = withEvents(1)
+  member.receive(newest('b', 'a', 2))
+  member.advance(9_900)
+  member.receive(answer({ probe: member.questions()[1].probe }))
+  assert.deepEqual(asked(member, 0), [])
+})
+
+test('turns to the member that reported the events if their sender is gone', () => {
+  const ways: ((member: EventMember) => void)[] = [
+    (member) => member.receive(dead('a', 1, 'a')),
+    (member) => member.receive(answer({ first: 0, hasEnded: true }), answer({ first: 0 })),
+  ]
+  for (const end of ways)
+    for (const tell of ['ping', 'state']) {
+      const member = withEvents(1)
+      end(member)
+      member.receive(newest('a', 'a', 1))
+      if (tell === 'ping') member.receive(newest('c', 'a', 2))
+      else member.merge({ from: utf8('c'), streams: [stream('a', marks([2, 0]))] })
+      member.receive(newest('b', 'a', 2))
+      member.merge({ streams: [stream('a', marks([2, 0]))] })
+      assert.deepEqual(asked(member, 180), ['request c 2,2', 'probe a 2,2', 'probe c 2,2'])
+    }
+})
+
+test('gives up sooner on a process that has exited, unless it responds after all', () => {
+  for (const isAlive of [false, true]) {
+    const member = withEvents(1)
+    member.receive(newest('b', 'a', 2), answer({ first: 0, hasEnded: true }))
+    if (isAlive) member.receive(answer({}))
+    member.advance(2_000)
+    assert.deepEqual(member.heard(), isAlive ? ['a-1'] : ['a-1', '1 of a lost'])
+  }
+})
+
+test('asks only running Folkmoot members besides the sender, and relays only through running ones', () => {
+  const member = withEvents(1)
+  member.receive(
+    newest('a', 'a', 2),
+    newest('b', 'a', 2),
+    newest('self', 'a', 2),
+    newest('nobody', 'a', 2),
+    dead('b', 1, 'b'),
+  )
+  member.advance(5_000)
+  const routes = new Set(member.questions().map(({ to, via }) => `${to} ${via}`))
+  assert.deepEqual([...routes], ['a ', 'a c'])
+  member.receive(dead('c', 1, 'c'), numbered('nobody', 1), numbered('nobody', 3))
+  assert.deepEqual(new Set(asked(member, 2_000)), new Set(['probe a 2,2']))
+})
+
+test('ignores responses about unknown streams, and pings without events', () => {
+  const member = new EventMember()
+  member.receive(answer({ events: [numbered('a', 1)] }), newest('b', 'a', 0))
+  assert.deepEqual([member.heard(), asked(member, 1_000)], [[], []])
+})
+
+test('responds with its own events, and with those of others', () => {
+  const member = new EventMember()
+  member.send(3)
+  member.receive(numbered('a', 1), numbered('a', 2), numbered('a', 3), numbered('c', 1), numbered('c', 2))
+  const respond = (question: Parameters<EventMember['ask']>[0]) => {
+    member.ask(question)
+    return member.answers().map(({ to, first, hasEnded, events }) => [to, first, hasEnded, events.length])
+  }
+  const ofA = { source: utf8('a'), processNumber: 7 }
+  assert.deepEqual(respond({}), [['b', 1, false, 3]])
+  assert.deepEqual(respond({ numbers: [1, 1, 3, 3] }), [['b', 1, false, 2]])
+  assert.deepEqual(respond({ since: 2 }), [['b', 2, false, 2]], 'as version 0.3 asks')
+  assert.deepEqual(respond({ since: 50 }), [['b', 4, false, 0]])
+  assert.deepEqual(respond({ processNumber: 1 }), [['b', 0, true, 0]], 'an earlier process of this member')
+  assert.deepEqual(respond({ processNumber: 1, probe: 5 }), [['b', 0, true, 0]])
+  assert.deepEqual(respond({ ...ofA, numbers: [2, 2] }), [['b', 0, false, 1]])
+  assert.deepEqual(respond({ ...ofA, numbers: [4, 5] }), [])
+  assert.deepEqual(respond({ ...ofA, processNumber: 1, probe: 5 }), [])
+  assert.deepEqual(respond({ from: utf8('nobody') }), [])
+  assert.equal(member.stats()['events.repaired'], 8)
+})
+
+test('responds to a probe without events, and with the history if the start is asked for', () => {
+  const member = new EventMember()
+  member.send()
+  member.advance(500)
+  member.ask({ probe: 5 })
+  member.ask({ probe: 6, since: 50, isRelayed: true })
+  assert.deepEqual(
+    member.answers().map(({ probe, first, events, marks, via }) => [probe, first, events, marks, via !== '']),
+    [
+      [5, 1, [], [], false],
+      [6, 1, [], marks([1, 500]), true],
+    ],
+  )
+})
+
+test('divides a response into packets, and sends an event that fills a packet by itself', () => {
+  const member = new EventMember({ options: { userEventSizeLimit: 1_400 } })
+  member.send(3, 500)
+  member.send(1, 1_300)
+  member.ask({ numbers: [1, 4] })
+  assert.deepEqual(
+    member.answers().map(({ events }) => events.length),
+    [2, 1],
+  )
+  member.ask({ numbers: [4, 4] })
+  assert.equal(member.messages(SERF.userEvent).length, 1)
+  member.ask({ numbers: [4, 4] })
+  assert.deepEqual(member.answers(), [])
+})
+
+test('keeps 8,192 own events and 8 MiB, and responds within a budget', () => {
+  const sentAlone = (count: number, bytes: number) => {
+    const member = new EventMember({
+      peers: ['b'],
+      options: { userEventSizeLimit: 9_000, udpBufferSize: 20_000 },
+    })
+    member.receive(dead('b', 1, 'b'))
+    member.send(count, bytes)
+    return member
+  }
+  const many = sentAlone(8_200, 0)
+  const counts = [1, 2, 3].map(() => {
+    many.ask({ numbers: [1, 9_000] })
+    const answers = many.answers()
+    assert.equal(answers[0].first, 9)
+    return answers.flatMap(({ events }) => events).length
+  })
+  assert.deepEqual(counts, [1_024, 1_024, 452])
+  const large = sentAlone(1_100, 8_192)
+  large.ask({ probe: 1 })
+  assert.ok(large.answers()[0].first > 1_100 - 1_024)
+})
+
+test('has pings carry its own newest number for good, and those of others for 10 s', () => {
+  const member = new EventMember()
+  const listed = (milliseconds: number) => {
+    member.advance(milliseconds)
+    const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+    if (mail?.type !== 'newest-events' || mail.bytes.length === 0) return []
+    return readNewest(new Reader().reset(mail.bytes, 0)).map(
+      ({ source, number }) => `${textOf(source)} ${number}`,
+    )
+  }
+  member.receive(numbered('a', 1))
+  member.send(2)
+  assert.deepEqual(listed(249), [])
+  assert.deepEqual(listed(1), ['self 2', 'a 1'])
+  assert.deepEqual(listed(12_000), ['self 2'])
+  member.receive(...Array.from({ length: 30 }, (_, i) => numbered(`job-${i + 10}`, 1, 100 + i, 10 + i)))
+  assert.equal(listed(250).length, 12)
+})
+
+test('has pings carry one number however long its name is', () => {
+  const member = new EventMember()
+  member.receive(numbered('x'.repeat(300), 1))
+  member.advance(250)
+  assert.ok(member.toDetector.some((mail) => mail.type === 'newest-events' && mail.bytes.length > 300))
+})
