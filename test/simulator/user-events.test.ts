@@ -27,6 +27,8 @@ for (const senders of [1, 10])
 test('brings everything to members that were cut off for half a minute', () => {
   const cut = { members: 6, senders: 2, events: 1_000, perSecond: 25, loss: 0.1 }
   const before: Burst['before'] = (sent, world, nodes) => {
+    // An event that is announced but in flight at the cut would be reported as lost.
+    if (sent === 100) world.run(2_000)
     // The senders are on different sides.
     if (sent === 100)
       world.split(

@@ -3,6 +3,7 @@
  * that a flood does not get worse. A probe gets no events, but the history of the stream if the
  * other member asks where it begins.
  */
+import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {
   ANSWER_FRAME,
@@ -12,7 +13,7 @@ import {
 } from '../../wire/messages/event-series.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
-import type { NumberedEvent } from './event-series.ts'
+import type { EventSeries, NumberedEvent } from './event-series.ts'
 import type { KeptEvents } from './kept-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
 
@@ -56,7 +57,7 @@ export class EventResponder {
     const answer: EventAnswer = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : numbers[0])
     if (probe > 0) {
-      if (series === undefined && !hasEnded) return
+      if (!isOwn && !hasEnded && !this.#canHelp(question, series)) return
       if (since > 0) answer.marks = series?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
       return this.#routes.send(from, writeEventAnswer(answer), isRelayed)
     }
@@ -65,6 +66,13 @@ export class EventResponder {
       ? this.#kept.ownWithin(numbers.map((number, i) => (i % 2 === 0 ? Math.max(number, first) : number)))
       : this.#kept.othersWithin(series, numbers)
     this.#sendEvents(question, answer, this.#withinBudget(found))
+  }
+
+  /** A response to a probe attracts the next request, so only a member that is of use responds. */
+  #canHelp({ from, source, numbers, since }: EventQuestion, series: EventSeries | undefined): boolean {
+    if (series === undefined) return false
+    const isFlowControl = isEqual(from, source)
+    return isFlowControl || since > 0 || this.#kept.othersWithin(series, numbers).next().done !== true
   }
 
   /** The first own event that is kept. Members of version 0.3 ask for it from a Lamport time on. */

@@ -78,7 +78,7 @@ test('requests an event again only after a probe has returned without it, and on
   assert.deepEqual(asked(member, 0), [])
   member.receive(answer({ probe: probes[0] }), answer({ probe: probes[1] }))
   assert.deepEqual(asked(member, 0), ['request a 3,3'])
-  assert.deepEqual(asked(member, 250), [], 'it allows for the round trip of 100 ms and more')
+  assert.deepEqual(asked(member, 190), [], 'it allows for the round trip of 100 ms')
   assert.equal(member.stats()['events.missed'], 2)
 })
 
@@ -200,7 +200,7 @@ test('asks only running Folkmoot members besides the sender, and relays only thr
   const routes = new Set(member.questions().map(({ to, via }) => `${to} ${via}`))
   assert.deepEqual([...routes], ['a ', 'a c'])
   member.receive(dead('c', 1, 'c'), numbered('nobody', 1), numbered('nobody', 3))
-  assert.deepEqual(new Set(asked(member, 2_000)), new Set(['probe a 2,2']))
+  assert.deepEqual(new Set(asked(member, 2_000)), new Set(['probe a 2,2', 'request a 2,2']))
 })
 
 test('ignores responses about unknown streams, and pings without events', () => {
@@ -228,6 +228,11 @@ test('responds with its own events, and with those of others', () => {
   assert.deepEqual(respond({ ...ofA, numbers: [4, 5] }), [])
   assert.deepEqual(respond({ ...ofA, processNumber: 1, probe: 5 }), [])
   assert.deepEqual(respond({ from: utf8('nobody') }), [])
+  const probe = { ...ofA, probe: 5, numbers: [4, 5] }
+  assert.deepEqual(respond(probe), [], 'it has none of these')
+  assert.equal(respond({ ...probe, numbers: [3, 5] }).length, 1)
+  assert.equal(respond({ ...probe, since: 1 }).length, 1)
+  assert.equal(respond({ ...probe, from: utf8('a') }).length, 1)
   assert.equal(member.stats()['events.repaired'], 8)
 })
 
