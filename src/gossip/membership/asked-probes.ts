@@ -19,8 +19,8 @@ const REFUSED_TIMEOUT_MS = UNWATCHED_REFUSAL_MS + 500
  * Members that are probed at the same time, and calls that wait for one of them. Further calls
  * get `unknown` at once.
  */
-const MOST_MEMBERS = 64
-const MOST_CALLS = 1_024
+const MAX_MEMBERS = 64
+const MAX_CALLS = 1_024
 
 interface Asked {
   readonly instance: number
@@ -57,11 +57,11 @@ export class AskedProbes implements TimedPart {
     if (!isActive(members.state[row])) return this.#reply([id], 'failed')
     const asked = this.#asked.get(row)
     if (asked !== undefined) {
-      if (asked.calls.length < MOST_CALLS) asked.calls.push(id)
+      if (asked.calls.length < MAX_CALLS) asked.calls.push(id)
       else this.#reply([id], 'unknown')
       return
     }
-    if (this.#asked.size >= MOST_MEMBERS) return this.#reply([id], 'unknown')
+    if (this.#asked.size >= MAX_MEMBERS) return this.#reply([id], 'unknown')
     const instance = members.instance.get(row)
     this.#asked.set(row, { instance, startedAt: clock.now, timeoutMs: TIMEOUT_MS, calls: [id] })
     this.#earlyDeaths.ask(row)

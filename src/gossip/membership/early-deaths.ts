@@ -118,7 +118,7 @@ export class EarlyDeaths implements TimedPart {
     this.#streams = streams
     this.#watchers = watchers
     this.#conflicts = conflicts
-    this.#massFailure = new MassFailure(context, (row) => this.check(row))
+    this.#massFailure = new MassFailure(context, (row) => this.#sendCheck(row))
   }
 
   get wakeAt(): number {
@@ -132,17 +132,10 @@ export class EarlyDeaths implements TimedPart {
    * this address.
    */
   connectionEnded(name: string, ip: string, end: WatchEnd): void {
-    const { members, clock, self } = this.#context
+    const { members, clock } = this.#context
     const bytes = fromLatin(name)
     const row = members.find(bytes, 0, bytes.length)
-    // One that leaves says so before it ends.
-    if (
-      row < 0 ||
-      row === self.row ||
-      !isActive(members.state[row]) ||
-      members.status[row] === STATUS.leaving
-    )
-      return
+    if (!this.#isPeer(row) || members.status[row] === STATUS.leaving) return
     if (formatIp(members.address(row)) !== ip) return
     const found = this.#open(row)
     if (found === undefined) return
@@ -159,7 +152,7 @@ export class EarlyDeaths implements TimedPart {
   /** `from` suspects a member, perhaps because the connection by which it watched it has ended. */
   onSuspicion(row: number, from: string, sign: number): void {
     const { members, self } = this.#context
-    if (row === self.row || from === self.key || members.state[row] !== NODE_STATE.suspect) return
+    if (from === self.key || members.state[row] !== NODE_STATE.suspect) return
     const known = this.#cases.get(row)
     // Others cannot know whether its process holds a connection.
     const isOurs = known !== undefined || sign === SIGN.connection || this.#watchers.wards.has(row)
@@ -180,12 +173,14 @@ export class EarlyDeaths implements TimedPart {
       this.#cases.delete(row)
       return
     }
-    if (!members.isUsed(row) || members.instance.get(row) !== instance || !isActive(members.state[row]))
-      return
+    if (!this.#isPeer(row) || members.instance.get(row) !== instance) return
     const found = this.#open(row)
     if (found === undefined) return
     // Silence alone is left to the regular probes and to the usual timeouts.
-    if (result === 'silent' && found.endedAt === undefined && !isAsked(found)) return this.forget(row)
+    if (result === 'silent' && found.endedAt === undefined && !isAsked(found)) {
+      this.#cases.delete(row)
+      return
+    }
     if (found.failingSince === undefined) {
       found.failingSince = clock.now - took
       this.#massFailure.onNewFailure()
@@ -209,20 +204,16 @@ export class EarlyDeaths implements TimedPart {
   checkWard(row: number): void {
     const { clock, members } = this.#context
     // With each suspicion the ring changes for a moment.
-    if (this.#checkedWards.allows(`${row} ${members.instance.get(row)}`, clock.now)) this.check(row)
-  }
-
-  check(row: number): void {
-    const { outbox, members, self } = this.#context
-    if (!self.isMuted) outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
+    if (this.#checkedWards.allows(`${row} ${members.instance.get(row)}`, clock.now)) this.#sendCheck(row)
   }
 
   /** The application could not reach a member. */
   ask(row: number): void {
     const { clock, settings } = this.#context
     const found = this.#open(row)
-    if (found !== undefined) found.askedAt = clock.now
-    this.check(row)
+    if (found === undefined) return this.#sendCheck(row)
+    found.askedAt = clock.now
+    this.#check(row, found)
     const checkAt = clock.now + NETWORK_CHECK_DELAY * settings.probeTimeout
     this.#networkCheckAt = Math.min(this.#networkCheckAt, checkAt)
   }
@@ -232,17 +223,11 @@ export class EarlyDeaths implements TimedPart {
     return this.#context.members.state[row] === NODE_STATE.suspect && this.#refuses(row)
   }
 
-  /** The member is alive, dead or has left. */
-  forget(row: number): void {
-    this.#cases.delete(row)
-  }
-
   wake(): void {
     const { clock, members } = this.#context
     for (const [row, found] of this.#cases) {
       if (clock.now < found.checkAt) continue
-      if (members.instance.get(row) !== found.instance || !isActive(members.state[row]))
-        this.#cases.delete(row)
+      if (members.instance.get(row) !== found.instance || !this.#isPeer(row)) this.#cases.delete(row)
       else this.#check(row, found)
     }
     if (clock.now >= this.#networkCheckAt) this.#checkNetwork()
@@ -254,7 +239,7 @@ export class EarlyDeaths implements TimedPart {
     if (![...this.#cases.values()].some(isAsked)) return
     const isHealthy = (row: number) =>
       row !== self.row && members.state[row] === NODE_STATE.alive && !this.#cases.has(row)
-    for (const row of chooseRows(members.list, random, NETWORK_CHECK_MEMBERS, isHealthy)) this.check(row)
+    for (const row of chooseRows(members.list, random, NETWORK_CHECK_MEMBERS, isHealthy)) this.#sendCheck(row)
   }
 
   /** The record of the member in this row, unless the member has refuted it. */
@@ -270,7 +255,8 @@ export class EarlyDeaths implements TimedPart {
     const { members, settings } = this.#context
     const known = this.#find(row)
     if (known !== undefined) return known
-    if (!this.#cases.has(row) && this.#cases.size >= MAX_CASES) return undefined
+    this.#cases.delete(row)
+    if (this.#cases.size >= MAX_CASES) return undefined
     const found: Case = {
       instance: members.instance.get(row),
       incarnation: members.incarnation.get(row),
@@ -306,7 +292,18 @@ export class EarlyDeaths implements TimedPart {
   #check(row: number, found: Case): void {
     // The result plans the next one. The detector gives none if it has too much to do.
     found.checkAt = this.#context.clock.now + CHECK_TIMEOUT_MS
-    this.check(row)
+    this.#sendCheck(row)
+  }
+
+  #sendCheck(row: number): void {
+    const { outbox, members, self } = this.#context
+    if (!self.isMuted) outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
+  }
+
+  /** Whether this row, which may be -1, holds another member that is alive or suspected. */
+  #isPeer(row: number): boolean {
+    const { members, self } = this.#context
+    return row !== self.row && isActive(members.state[row])
   }
 
   #isHeld(row: number): boolean {
@@ -315,8 +312,7 @@ export class EarlyDeaths implements TimedPart {
   }
 
   #judge(row: number, found: Case): void {
-    const { members, self } = this.#context
-    if (found.failingSince === undefined || members.state[row] !== NODE_STATE.suspect || self.isMuted) return
+    if (found.failingSince === undefined || this.#context.self.isMuted) return
     const verdict = verdictOn(this.#observe(row, found, found.failingSince))
     if (verdict === 'undecided') return
     this.#cases.delete(row)
@@ -356,11 +352,10 @@ export class EarlyDeaths implements TimedPart {
 
   /** Whether the ports of all other members refuse, and none of them holds a connection here. */
   get #allRefuse(): boolean {
-    const { members, self } = this.#context
+    const { members } = this.#context
     for (let i = 0; i < members.list.size; i++) {
       const row = members.list.at(i)
-      if (row === self.row || !isActive(members.state[row])) continue
-      if (!this.#refuses(row) || this.#isHeld(row)) return false
+      if (this.#isPeer(row) && (!this.#refuses(row) || this.#isHeld(row))) return false
     }
     return true
   }

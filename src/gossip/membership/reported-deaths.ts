@@ -18,7 +18,7 @@ import type { NameConflicts } from './name-conflicts.ts'
 import { deadOverrules } from './protocol-rules.ts'
 
 /** Reports that wait for their checks. Further ones are believed at once. */
-const MOST_REPORTS = 1_024
+const MAX_REPORTS = 1_024
 
 interface Report {
   claim: Claim
@@ -39,7 +39,7 @@ export class ReportedDeaths implements TimedPart {
   }
 
   get wakeAt(): number {
-    if (this.#reports.size > 0) for (const { endsAt } of this.#reports.values()) return endsAt
+    for (const { endsAt } of this.#reports.values()) return endsAt
     return Number.POSITIVE_INFINITY
   }
 
@@ -47,14 +47,14 @@ export class ReportedDeaths implements TimedPart {
   receive(claim: Claim, body: Uint8Array): void {
     const { members, outbox, clock, settings, broadcasts } = this.#context
     const row = members.find(claim.bytes, claim.nodeStart, claim.nodeEnd)
-    if (row < 0 || !this.#isDoubtful(row, claim) || !broadcasts.fits(body.length))
+    if (!this.#isDoubtful(row, claim) || !broadcasts.fits(body.length))
       return this.#membership.applyDead(claim)
     const known = this.#reports.get(row)
     if (known !== undefined) {
       if (claim.incarnation > known.claim.incarnation) known.claim = copyOf(body)
       return
     }
-    if (this.#reports.size >= MOST_REPORTS) return this.#membership.applyDead(claim)
+    if (this.#reports.size >= MAX_REPORTS) return this.#membership.applyDead(claim)
     this.#reports.set(row, { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout })
     outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
   }
@@ -74,8 +74,7 @@ export class ReportedDeaths implements TimedPart {
    * a failure that is made a leave from a member that leaves.
    */
   onLeaveIntent(bytes: Uint8Array, nameStart: number, nameEnd: number): void {
-    if (this.#reports.size > 0)
-      this.onChecked(this.#context.members.find(bytes, nameStart, nameEnd), 'silent')
+    this.onChecked(this.#context.members.find(bytes, nameStart, nameEnd), 'silent')
   }
 
   wake(): void {
@@ -88,6 +87,7 @@ export class ReportedDeaths implements TimedPart {
   #isDoubtful(row: number, claim: Claim): boolean {
     const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
     const { members, self } = this.#context
+    // An unknown name has row -1, which has no state.
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
     if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd))

@@ -1,13 +1,16 @@
 /** Who watches whom, and the connections that members hold to this one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { GossipEnvironment } from '../../../src/gossip/environment.ts'
 import { MemberTable } from '../../../src/gossip/membership/member-table.ts'
 import { isActive, NODE_STATE } from '../../../src/gossip/membership/protocol-rules.ts'
+import { WatchedStreams } from '../../../src/gossip/push-pull/watched-streams.ts'
 import { followers } from '../../../src/gossip/watch-ring.ts'
+import { Watchers } from '../../../src/gossip/watchers.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'
-import { alive, LoneGossip, utf8 } from '../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, suspect, utf8 } from '../../helpers/actors/gossip-alone.ts'
 
 /** A table of members named by their numbers, each at the address that `hostOf` gives. */
 function tableOf(count: number, hostOf: (i: number) => number = (i) => i): MemberTable {
@@ -94,4 +97,91 @@ test('keeps these streams in a storm of joins', () => {
     lone.gossip.receive({ type: 'stream-accepted', stream, ip: '10.0.0.1', port: 40_000 }, lone.now)
   assert.ok(lone.closedStreams.length > 500)
   assert.ok(!lone.closedStreams.includes(1))
+})
+
+test('warns once if a live member connects only from an address that it does not advertise', () => {
+  const lone = new LoneGossip({ suspicionMult: 100 })
+  const warnings = () => {
+    lone.advance(10_000)
+    return lone.logged.filter((line) => line.includes('rewrite source addresses'))
+  }
+  lone.receive(alive({ incarnation: 1, name: 'peer', address: [10, 0, 0, 1] }))
+  askToBeWatched(lone, 1, 'peer', '10.0.0.1')
+  askToBeWatched(lone, 2, 'peer', '10.0.0.99')
+  askToBeWatched(lone, 3, 'stranger', '10.0.0.98')
+  lone.receive(alive({ incarnation: 1, name: 'gone' }), dead('gone', 1, 'gone'))
+  askToBeWatched(lone, 4, 'gone', '10.0.0.97')
+  assert.deepEqual(warnings(), [])
+  lone.gossip.receive({ type: 'stream-closed', stream: 1, error: '' }, lone.now)
+  assert.match(warnings()[0], /^peer advertises 10\.0\.0\.1 but connects from 10\.0\.0\.99/)
+  lone.advance(120_000)
+  assert.equal(warnings().length, 1)
+})
+
+/** The choice of watchers by itself, on the member table of a node with the peers `a` and `b`. */
+function choosing() {
+  const lone = new LoneGossip({ suspicionMult: 100 })
+  lone.receive(alive({ incarnation: 1, name: 'a' }), alive({ incarnation: 1, name: 'b' }))
+  const { context } = lone.gossip
+  /** The lists that the main thread has received, and the rows of new wards. */
+  const lists: string[] = []
+  const newWards: number[] = []
+  const environment: Pick<GossipEnvironment, 'watchers'> = {
+    watchers: (_, wanted) =>
+      lists.push(
+        wanted
+          .map(({ name }) => name)
+          .sort()
+          .join(),
+      ),
+  }
+  const watchers = new Watchers(context, environment, new WatchedStreams())
+  watchers.onNewWard = (row) => newWards.push(row)
+  /** Ends a turn, and wakes the part after so many milliseconds. */
+  const after = (milliseconds: number) => {
+    watchers.check()
+    context.clock.now += milliseconds
+    lone.now = context.clock.now
+    watchers.wake()
+    return lists.splice(0)
+  }
+  return { lone, self: context.self, watchers, newWards, after }
+}
+
+test('chooses watchers a second after a change, and reports only a new list', () => {
+  const { lone, watchers, after } = choosing()
+  assert.deepEqual([after(999), after(1)], [[], ['a,b']])
+  watchers.check()
+  assert.equal(watchers.wakeAt, Number.POSITIVE_INFINITY)
+  lone.receive(suspect('a', 1, 'b'))
+  assert.deepEqual(after(1_000), [])
+  lone.receive(dead('a', 1, 'a'))
+  assert.deepEqual(after(1_000), ['b'])
+  watchers.keysChanged()
+  assert.deepEqual(after(1_000), ['b'])
+})
+
+test('reports each ward once, and forgets one that is gone', () => {
+  const { lone, watchers, newWards, after } = choosing()
+  after(1_000)
+  lone.receive(dead('a', 1, 'a'))
+  after(1_000)
+  assert.deepEqual([newWards.sort(), [...watchers.wards.keys()]], [[1, 2], [2]])
+})
+
+test('releases its watchers immediately, and once, when this member leaves', () => {
+  const { lone, self, watchers, after } = choosing()
+  after(1_000)
+  self.phase = 'leaving'
+  assert.deepEqual(after(0), [''])
+  watchers.check()
+  assert.equal(watchers.wakeAt, Number.POSITIVE_INFINITY)
+  lone.receive(dead('a', 1, 'a'))
+  assert.deepEqual(after(1_000), [])
+})
+
+test('chooses no watchers before this member has started', () => {
+  const { self, after } = choosing()
+  self.row = -1
+  assert.deepEqual(after(1_000), [])
 })

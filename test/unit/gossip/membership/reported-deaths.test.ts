@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { SIGN, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { alive, dead, LoneGossip, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, leaveIntent, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
 const REPORT = dead('peer', 5, 'other')
 const FAILED = ['failed peer failed']
@@ -19,9 +19,9 @@ function cluster(): LoneGossip {
   return lone
 }
 
-function earlyDeath(): Uint8Array {
+function earlyDeath(witness = 'third'): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: SIGN.connection, witness: utf8('third') }
+  const evidence = { sign: SIGN.connection, witness: utf8(witness) }
   writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('other'), evidence })
   return writer.copy()
 }
@@ -74,4 +74,57 @@ test('believes the end of a process at once, unless another one has its name', (
   contested.receive(alive({ incarnation: 5, name: 'peer', address: [127, 0, 0, 9] }))
   for (const lone of [plain, contested]) lone.receive(earlyDeath())
   assert.deepEqual([plain.events, contested.events], [FAILED, []])
+})
+
+const checks = (lone: LoneGossip) => lone.toDetector.filter(({ type }) => type === 'check').length
+
+test('checks a verdict that has no witness', () => {
+  const lone = cluster()
+  lone.receive(earlyDeath(''))
+  lone.answerChecks('alive')
+  assert.deepEqual(lone.events, [])
+})
+
+test('needs no check for a report about this node, a stranger, an old incarnation or a leave', () => {
+  for (const messages of [
+    [dead('self', 1, 'other')],
+    [dead('stranger', 1, 'other')],
+    [dead('peer', 4, 'other')],
+    [dead('peer', 5, 'peer')],
+    [leaveIntent('peer', 50), REPORT],
+  ]) {
+    const lone = cluster()
+    lone.receive(...messages)
+    assert.equal(checks(lone), 0)
+  }
+})
+
+test('does not keep a report that is longer than a packet', () => {
+  const lone = cluster()
+  lone.receive(dead('peer', 5, 'x'.repeat(2_000)))
+  assert.equal(checks(lone), 0)
+})
+
+test('keeps the newer of two reports', () => {
+  const lone = cluster()
+  lone.receive(dead('peer', 7, 'other'), REPORT, alive({ incarnation: 6, name: 'peer' }))
+  lone.answerChecks('refused')
+  assert.ok(lone.events.includes(FAILED[0]))
+})
+
+test('applies a waiting report before a leave intent, as Serf would have', () => {
+  const lone = cluster()
+  lone.receive(REPORT, leaveIntent('peer', 50))
+  assert.deepEqual(lone.events, [...FAILED, 'leave peer left'])
+})
+
+test('believes reports without a check while 1,024 are waiting', () => {
+  const lone = cluster()
+  const names = Array.from({ length: 1_024 }, (_, i) => `m${i}`)
+  lone.receive(...names.map((name) => alive({ incarnation: 1, name })))
+  lone.receive(...names.map((name) => dead(name, 1, 'other')), REPORT)
+  assert.deepEqual(
+    lone.events.filter((event) => event.startsWith('failed')),
+    FAILED,
+  )
 })
