@@ -9,14 +9,15 @@ import { contextOf, serve, type ThreadData } from './runtime/thread.ts'
 import { Host } from './share/host.ts'
 
 const data: ThreadData = workerData
-const host = data.settings.share === undefined ? undefined : new Host(data.settings, data.memory)
+const { share } = data.settings
+const host = share === undefined ? undefined : new Host(data.settings, share, data.memory)
 const member = new SingleThread(data.settings, (actor) => {
   const context = contextOf(actor, data)
   if (host === undefined) return context
   return {
     ...context,
     sendToFacade: (mail, facade) => {
-      if (!host.send(mail, facade)) context.sendToFacade(mail)
+      if (!host.route(mail, facade)) context.sendToFacade(mail)
     },
   }
 })

@@ -4,6 +4,7 @@
  */
 import type { ActorName, SeedOutcome } from '../errors/errors.ts'
 import type { EventPosition } from './event-position.ts'
+import type { QueryOrigin } from './query-records.ts'
 
 interface Commands {
   detector: DetectorCommand
@@ -33,6 +34,7 @@ const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
   'tell-tags': 'gossip',
   'user-event': 'gossip',
   'flush-events': 'gossip',
+  'resend-events': 'gossip',
   history: 'gossip',
   probe: 'gossip',
   query: 'dispatch',
@@ -129,11 +131,19 @@ export type GossipCommand =
   | { type: 'user-event'; name: string; payload: Uint8Array | null; coalesce: boolean }
   /** Answered when the accepted user events were sent, after a second at most. */
   | { type: 'flush-events' }
+  /** Events that a killed host process has accepted. Those that are new here are broadcast. */
+  | { type: 'resend-events'; events: AcceptedEvent[] }
   /** The last transitions of a member; of all members for an empty name. */
   | { type: 'history'; name: string }
   /** Checks at once whether a member lives. Answer: `MemberLife`. */
   | { type: 'probe'; name: string }
   | { type: 'metrics' }
+
+/** The reply of a shared member to `user-event`. `message`: the event as it is broadcast. */
+export interface AcceptedEvent {
+  lamportTime: number
+  message: Uint8Array
+}
 
 /** Tags to set and tags to remove, as an operator requests them. Other tags stay. */
 export interface TagChange {
@@ -162,8 +172,16 @@ export type DispatchCommand =
   /**
    * The application's response to a query of another member, which is known by both numbers. Of
    * several processes that share the member, each may answer, and the first answer is sent.
+   * `origin` reopens a query that an earlier host process received, for `timeout` ms.
    */
-  | { type: 'respond'; lamportTime: number; queryId: number; payload: Uint8Array; facade?: number }
+  | {
+      type: 'respond'
+      lamportTime: number
+      queryId: number
+      payload: Uint8Array
+      facade?: number
+      origin?: QueryOrigin & { timeout: number }
+    }
   /** Reads the files, before any socket is bound. Answer: `RestoredState`. */
   | { type: 'restore' }
   /** Answered when the disk holds everything that the snapshot has so far, or has refused it. */
@@ -243,6 +261,17 @@ export interface StateBeforeCrash {
    * events before the last Lamport time count as heard.
    */
   position?: EventPosition
+  shared?: SharedState
+}
+
+/** The state of a share in a process that takes over its member. */
+export interface SharedState {
+  /** The tags of this process alone. */
+  tags: Readonly<Record<string, string>>
+  /** Tags that an operator has set for the whole member. Null hides a tag. */
+  overrides: Readonly<Record<string, string | null>>
+  /** The number of other processes that will attach again. */
+  expected: number
 }
 
 /** A member in a snapshot. */

@@ -5,7 +5,6 @@
 import { toLatin } from '../util/bytes.ts'
 import { BoundedMap } from '../util/rate-limits.ts'
 import { EVENT, EventReader } from './event-records.ts'
-import type { EventDelivery } from './mail.ts'
 
 /** Beyond it, the sender that was silent for longest is forgotten. */
 const MOST_SERIES = 4_096
@@ -52,14 +51,13 @@ export class HeardEvents {
     }
   }
 
-  /** Notes the user events of a delivery. `visit` gets each of them too. */
-  addAll({ buffers, runs }: EventDelivery, visit?: (event: EventReader) => void): void {
+  /** Notes the user events of a delivery. */
+  addAll({ buffers, runs }: { buffers: Uint8Array[]; runs: number[] }): void {
     for (let run = 0; run < runs.length; run += 3) {
       const reader = new EventReader(buffers[runs[run]], runs[run + 1])
       for (let left = runs[run + 2]; left > 0; left--, reader.next()) {
         if (reader.kind !== EVENT.userEvent) continue
         this.add(reader)
-        visit?.(reader)
       }
     }
   }
@@ -79,13 +77,5 @@ export class HeardEvents {
     const next = Math.max(number + 1, this.#series.get(key)?.next ?? 0)
     this.#last = { source, processNumber, next, lamportTime }
     this.#series.set(key, this.#last)
-  }
-
-  /** Events of Serf agents have no numbers. Of these, all before the last one count as heard. */
-  has({ lamportTime, senderName, processNumber, number, lostEvents }: EventReader): boolean {
-    if (lostEvents > 0) return false
-    if (number === 0) return lamportTime < this.#next
-    const series = this.#series.get(`${processNumber} ${toLatin(senderName)}`)
-    return series === undefined ? lamportTime < this.#first : number < series.next
   }
 }

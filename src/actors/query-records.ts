@@ -70,6 +70,16 @@ export function writeQueryRecord(byteBuffer: ByteBuffer, query: QueryCursor): vo
   copy(bytes, to, query.bytes, query.payloadStart, query.payloadEnd)
 }
 
+/** Where a response goes, and the query that it names. */
+export interface QueryOrigin {
+  lamportTime: number
+  id: number
+  address: Uint8Array
+  port: number
+  source: Uint8Array
+  relayFactor: number
+}
+
 /** A query out of its record. Byte fields are copies. */
 export interface QueryRecord {
   lamportTime: number

@@ -114,7 +114,10 @@ export class Dispatch implements Actor<ToDispatch> {
         this.#facades.attach(mail)
         break
       case 'recent-events':
-        this.#facades.keep(mail.bytes)
+        this.#facades.inherit(mail)
+        break
+      case 'flush-deliveries':
+        this.#facades.flush()
         break
       case 'detach':
         this.#facades.detach(mail.facade)
@@ -174,7 +177,8 @@ export class Dispatch implements Actor<ToDispatch> {
       case 'query-close':
         return this.#applicationQueries.close(id, command.query)
       case 'respond': {
-        const { lamportTime, queryId, payload, facade } = command
+        const { lamportTime, queryId, payload, facade, origin } = command
+        if (origin !== undefined) this.#incomingQueries.reopen(origin)
         const error = this.#incomingQueries.respond(lamportTime, queryId, payload, facade)
         if (error !== undefined) return environment.reply(id, { ok: false, error: serializeError(error) })
         return answer(null)

@@ -385,19 +385,23 @@ export class ConnectionReport {
   }
 
   /**
-   * An application starts with `isolated`. After a crash of an actor it knows the state
-   * from before.
+   * An application starts with `isolated`. After a crash of an actor it knows the state from before.
+   * The processes of a share can each know another state, so a shared member always reports it.
    */
-  begin(crash: StateBeforeCrash | undefined): void {
+  begin(crash: StateBeforeCrash | undefined, isShared: boolean): void {
     this.#reported = crash === undefined ? 'isolated' : this.#joins.connection
+    if (isShared) this.#report('isolated')
   }
 
   /** To be called at the end of every turn. */
   check(): void {
     const previous = this.#reported
     if (previous === undefined || this.#self.phase === 'left') return
+    if (this.#joins.connection !== previous) this.#report(previous)
+  }
+
+  #report(previous: Connection): void {
     const { connection } = this.#joins
-    if (connection === previous) return
     this.#reported = connection
     this.#outbox.toDispatch({ type: 'connection', change: { type: 'connection', connection, previous } })
   }

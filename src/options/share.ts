@@ -16,8 +16,10 @@ export interface ShareSettings {
   place: string
   /** The tags of this process alone. The member has those of all. */
   tags: Record<string, string>
-  /** The local socket at which the others attach, if this process runs the member. */
-  socket: string
+  /** Names the sockets of this process. */
+  id: string
+  /** The build that the main thread has loaded. */
+  build: string
 }
 
 const NAME = /^[\w-][\w.-]{0,47}$/
@@ -53,5 +55,5 @@ export function checkShare(
     throw wanted(`the hostStall action ${action}: a process that hangs is no reason to take the others out`)
   for (const [name, reason] of Object.entries(EXCLUDED))
     if (Reflect.get(others, name) !== undefined) throw wanted(reason)
-  return { place: share, tags, socket: '' }
+  return { place: share, tags, id: '', build: '' }
 }

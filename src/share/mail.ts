@@ -1,64 +1,54 @@
 /**
- * The mail between the processes of a host that share a member. One of them runs it. The others are
- * attached: their facades use the actors by this mail, as the facade of the first one does by that
- * of its thread.
+ * The messages between the host process of a share, which runs the member, and an attached process.
+ * They follow the handshake of `handshake.ts`. A change to them needs a new `PROTOCOL`.
  */
 import type { Reply } from '../actors/actor.ts'
 import type { Command } from '../actors/commands.ts'
-import type { EventPosition } from '../actors/event-position.ts'
 import type { DeliveryControl, Self, ToFacade } from '../actors/mail.ts'
 import type { SerializedError } from '../errors/serialize.ts'
+import type { Overrides, Tags } from './processes.ts'
 
-/** The first mail of a process that attaches. It stays readable for all versions, as JSON. */
-export interface Hello {
-  version: string
-  pid: number
-  nodeName: string
-  label: string
-  tags: Record<string, string>
-  /** The user events that a process has heard which was attached before. */
-  position?: EventPosition
-}
+/** A process reports its progress after `prepare`. `unable`: it cannot start the member's thread. */
+export type Readiness = 'preparing' | 'ready' | 'unable'
 
-/**
- * The answer to it, as JSON too. `later`: the member is about to end, and there will be another
- * process that runs it.
- */
-export type Welcome = { state: 'welcome' | 'later' } | { state: 'refused'; reason: string }
-
-/** To the process that runs the member. */
 export type ToHost =
   | { type: 'command'; number: number; command: Command }
   | { type: 'control'; mail: DeliveryControl }
-  /** Asks for a sign of life. */
+  /** Requests a heartbeat. */
   | { type: 'beat' }
-  /** The threads of this process run, and it can continue the member. */
-  | { type: 'warm' }
+  | { type: 'readiness'; readiness: Readiness }
 
-/**
- * To an attached process. `memory`: the crash memory of gossip, with which a process continues the
- * member.
- */
+/** The state that every attached process keeps, so that it can take over after a crash. */
+export interface Replica {
+  /** The crash memory of gossip. */
+  memory: Uint8Array
+  overrides: Overrides
+  /** The number of processes besides the host process, without those that have left. */
+  processes: number
+}
+
 export type ToAttached =
-  | { type: 'begin'; self: Self; memory: Uint8Array }
+  | { type: 'begin'; self: Self; replica: Replica }
   /** `clocks`: the start of the crash memory, which changes all the time. */
   | { type: 'mail'; mail: ToFacade; clocks: Uint8Array }
   | { type: 'reply'; number: number; reply: Reply<unknown> }
-  | { type: 'memory'; memory: Uint8Array }
+  | { type: 'replica'; replica: Replica }
   | { type: 'beat' }
-  /** The process that runs the member is about to end, and asks this one to get ready for it. */
+  /** The host process is about to exit, and asks this one to start the member's thread. */
   | { type: 'prepare' }
-  /** The member has closed its port. */
-  | { type: 'closed'; memory: Uint8Array }
+  /** Another process was ready first. */
+  | { type: 'dismiss' }
+  /** The member has closed its port. `successor`: the process that was chosen to take over. */
+  | { type: 'closed'; replica: Replica; successor: 'you' | 'other' | 'none' }
 
 /**
- * The answer to `set-tags`: the tags of the process alone, and the error if the new tags of the
- * member are not sent, or not yet.
+ * The reply to `set-tags`: the tags of the process alone, and the error if the new tags of the
+ * member have not been broadcast.
  */
 export interface TagsSet {
-  own: Record<string, string>
+  own: Tags
   error?: SerializedError
 }
 
-/** Bytes at the start of the crash memory: incarnation and Lamport times. */
-export const CLOCKS = 32
+/** The size of the incarnation and the Lamport clocks at the start of the crash memory. */
+export const CLOCKS_BYTES = 32

@@ -1,18 +1,18 @@
 /**
- * The processes that share a member, and what follows for the member itself.
+ * The processes of a share, and the member's tags that follow from theirs.
  *
- * Each process has tags of its own, and the member has those of all that take work: values that
- * differ are joined by commas, in the order in which the processes came. So processes that listen
- * on ports of their own can be found, and new versions of a program may have other tags. When all
- * of them drain, the member does.
- *
- * The member leaves with the last process.
+ * Each process has its own tags, and the member has those of all processes that are not draining.
+ * Different values are joined with commas, in the order in which the processes attached. When all
+ * processes drain, the member drains. An operator's overrides win over the tags of all processes.
  */
 import { DRAIN_TAG } from '../cluster/members/member.ts'
 
 const SEPARATOR = ','
 
 export type Tags = Readonly<Record<string, string>>
+
+/** Tags that an operator has set for the whole member. Null hides a tag. */
+export type Overrides = Readonly<Record<string, string | null>>
 
 interface Process {
   tags: Tags
@@ -21,6 +21,7 @@ interface Process {
 
 export class Processes {
   readonly #processes = new Map<number, Process>()
+  overrides: Overrides = {}
 
   add(id: number, tags: Tags): void {
     this.#processes.set(id, { tags, hasLeft: false })
@@ -40,11 +41,9 @@ export class Processes {
     return this.#processes.get(id)?.tags ?? {}
   }
 
-  /** A process leaves. Returns whether it was the last one, so that the member must leave too. */
-  leave(id: number): boolean {
+  leave(id: number): void {
     const found = this.#processes.get(id)
     if (found !== undefined) found.hasLeft = true
-    return this.staying.length === 0
   }
 
   /** The processes that have not left, in the order in which they came. */
@@ -69,6 +68,14 @@ export class Processes {
     return meant
   }
 
+  /** The overrides that remain when a process gets these tags. A new value ends an override. */
+  overridesAfter(id: number, tags: Tags): Overrides {
+    const before = this.tagsOf(id)
+    const remains = ([name, value]: [string, string | null]) =>
+      !Object.hasOwn(tags, name) || tags[name] === before[name] || tags[name] === value
+    return Object.fromEntries(Object.entries(this.overrides).filter(remains))
+  }
+
   /**
    * The tags of the member. `changed`: as if this process, which may be a new one, had these tags.
    */
@@ -82,6 +89,10 @@ export class Processes {
     for (const name of names) {
       const values = all.filter((tags) => Object.hasOwn(tags, name)).map((tags) => tags[name])
       joined[name] = [...new Set(values)].join(SEPARATOR)
+    }
+    for (const [name, value] of Object.entries(this.overrides)) {
+      if (value === null) delete joined[name]
+      else joined[name] = value
     }
     return joined
   }

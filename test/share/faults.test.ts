@@ -3,14 +3,19 @@
  * cause, or costs only the process that has it.
  */
 import assert from 'node:assert/strict'
-import { chmodSync, chownSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { ClusterOptions } from 'folkmoot'
-import { Frames } from '../../workers/share/frames.ts'
+import { Cluster, type ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { type Scope, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import {
+  joinedProcesses,
+  peerAndShare,
+  type Scope,
+  SharingProcess,
+  shareFolder,
+} from '../helpers/processes/sharing-process.ts'
 
 function optionsFor(t: Scope): ClusterOptions & { share: string } {
   return { share: shareFolder(t), nodeName: 'web', bind: '127.0.0.1:0' }
@@ -18,30 +23,26 @@ function optionsFor(t: Scope): ClusterOptions & { share: string } {
 
 const refused = (message: RegExp, code = 'ERR_SHARE_FAILED') => ({ code, message })
 
-test('a process with another name, version or user is refused, and told why', async (t) => {
+test('a process with another name, label or user is refused, and told why', async (t) => {
   const options = optionsFor(t)
-  const first = await SharingProcess.start(t, options)
+  const first = await Cluster.create(options)
+  t.after(() => first.shutdown())
   await assert.rejects(
-    SharingProcess.start(t, { ...options, nodeName: 'db' }),
-    refused(
-      new RegExp(
-        `process ${first.child.pid}, which runs the member, has the nodeName "web", and this one "db"`,
-      ),
-    ),
+    Cluster.create({ ...options, nodeName: 'db' }),
+    refused(new RegExp(`host process ${process.pid} has the nodeName "web", and this one "db"`)),
   )
-  const folder = join(options.share, 'folkmoot')
-  const path = readdirSync(folder).find((file) => file.endsWith('.member')) ?? ''
-  const answer = await new Promise<object>((resolve) => {
-    const frames = new Frames<object, object>(connect(join(folder, path)), resolve)
-    frames.sendJson({ version: '99.0.0', pid: 1, nodeName: 'web', tags: {} })
-  })
-  assert.match(JSON.stringify(answer), /has version .* of folkmoot, and this one 99\.0\.0/)
-  chmodSync(folder, 0o755)
-  await assert.rejects(SharingProcess.start(t, options), refused(/is open to other users: chmod 700/))
-  chmodSync(folder, 0o700)
+  await assert.rejects(
+    Cluster.create({ ...options, label: 'blue' }),
+    refused(/the label "", and this one "blue"/),
+  )
   if (process.getuid?.() !== 0) return
-  chownSync(folder, 65_534, 65_534)
-  await assert.rejects(SharingProcess.start(t, options), refused(/belongs to the user 65534/))
+  const foreign = shareFolder(t)
+  mkdirSync(join(foreign, 'folkmoot'))
+  chownSync(join(foreign, 'folkmoot'), 65_534, 65_534)
+  await assert.rejects(
+    Cluster.create({ ...options, share: foreign }),
+    refused(/belongs to the user 65534.*Set `share` to/),
+  )
 })
 
 test('bytes that are no mail of a process end only their connection', async (t) => {
@@ -54,6 +55,7 @@ test('bytes that are no mail of a process end only their connection', async (t) 
     [1, 0, 0, 0, 0x7b],
     [2, 0, 0, 0, 0xff, 0x0f],
     [4, 0, 0, 0, 0x6e, 0x75, 0x6c, 0x6c],
+    [2, 0, 0, 0, 0x7b, 0x7d],
   ]) {
     const socket = connect(join(folder, path))
     socket.on('error', () => undefined)
@@ -86,31 +88,18 @@ test('two processes that cannot find each other never run two members of one por
   )
 })
 
-test('a path that is no folder, or too long for a socket, is refused', async (t) => {
-  const options = optionsFor(t)
-  writeFileSync(join(options.share, 'folkmoot'), '')
-  await assert.rejects(SharingProcess.start(t, options), refused(/EEXIST|is no folder/))
-  const long = join(shareFolder(t), 'x'.repeat(90))
-  mkdirSync(long)
-  await assert.rejects(SharingProcess.start(t, { ...options, share: long }), refused(/too long for a socket/))
-})
-
 test('a process that hangs or is stopped costs only itself', async (t) => {
   const options = optionsFor(t)
   const first = await SharingProcess.start(t, options)
   const [stopped, well] = [await SharingProcess.start(t, options), await SharingProcess.start(t, options)]
-  let isBlocked = true
-  const free = first.call('block', 10_000).then(() => {
-    isBlocked = false
-  })
+  const unblock = await first.block(t)
   await stopped.freeze()
   const names = Array.from({ length: 50 }, (_, i) => `event-${i}`)
   for (const name of names) await well.call('userEvent', name)
   await eventually('all events', async () =>
     (await well.call('heard')).includes(`user-event ${names.at(-1)}`),
   )
-  assert.ok(isBlocked, 'the main thread that hangs is not waited for')
-  await free
+  unblock()
   stopped.child.kill('SIGCONT')
   for (const one of [first, stopped]) {
     await eventually('it catches up', async () => {
@@ -121,14 +110,11 @@ test('a process that hangs or is stopped costs only itself', async (t) => {
 })
 
 test('the others notice that the process with the member is stopped, and that it runs again', async (t) => {
-  const other = await SharingProcess.start(t, { nodeName: 'other', bind: '127.0.0.1:0' })
-  const options = { ...optionsFor(t), seeds: [await other.call('address')] }
-  const first = await SharingProcess.start(t, options)
-  const second = await SharingProcess.start(t, options)
-  await eventually('it has joined', async () => (await second.call('connection')) === 'joined')
+  const { options } = await peerAndShare(t)
+  const [first, second] = await joinedProcesses(t, 2, options)
   await first.freeze()
   const call = second.call('userEvent', 'unheard')
-  await assert.rejects(call, refused(/which runs it, does not answer/))
+  await assert.rejects(call, refused(/host process \d+ does not respond/))
   assert.equal(await second.call('connection'), 'isolated')
   first.child.kill('SIGCONT')
   await eventually('it is connected again', async () => (await second.call('connection')) === 'joined')

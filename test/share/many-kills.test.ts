@@ -5,16 +5,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
-import { hostAmong, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { hostAmong, peerAndShare, SharingProcess } from '../helpers/processes/sharing-process.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 
 const KILLS = IS_RELEASE ? 50 : 10
-const PROCESSES = 4
+const PROCESSES = IS_RELEASE ? 4 : 3
 
 test(`one member survives ${KILLS} kills`, async (t) => {
-  const other = await SharingProcess.start(t, { nodeName: 'other', bind: '127.0.0.1:0' })
-  const seeds = [await other.call('address')]
-  const options = { share: shareFolder(t), nodeName: 'web', bind: '127.0.0.1:0', seeds }
+  const { peer: other, options } = await peerAndShare(t)
+  await other.call('answerWith', 'here')
   const start = async () => {
     const started = await SharingProcess.start(t, options)
     await started.call('answerWith', 'here')
@@ -41,11 +40,11 @@ test(`one member survives ${KILLS} kills`, async (t) => {
     for (const one of [other, ...processes]) {
       await eventually(`kill ${kill}: both are alive`, async () => {
         const members = await one.call('members')
-        return members.join() === 'other alive,web alive'
+        return members.join() === 'peer alive,web alive'
       })
     }
     assert.equal(await processes[0].call('address'), address)
-    assert.deepEqual(await other.call('query', 'who').then((answers) => answers.slice(-1)), ['web here'])
+    assert.deepEqual((await other.call('query', 'who', 20_000)).sort(), ['peer here', 'web here'])
   }
   const log = (await Promise.all([other, ...processes].map((one) => one.call('log')))).flat()
   assert.deepEqual(

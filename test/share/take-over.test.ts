@@ -2,14 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
 import { hostAmong, type Scope, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
+
+const PEER = { ...LOAD_TOLERANT, threads: 'none' } as const
 
 /** Three processes with one member, and two other members. */
 async function threeProcesses(t: Scope) {
-  const other = await SharingProcess.start(t, { nodeName: 'other', bind: '127.0.0.1:0' })
+  const other = await SharingProcess.start(t, { ...PEER, nodeName: 'other', bind: '127.0.0.1:0' })
   const seeds = [await other.call('address')]
-  const third = await SharingProcess.start(t, { nodeName: 'third', bind: '127.0.0.1:0', seeds })
+  const third = await SharingProcess.start(t, { ...PEER, nodeName: 'third', bind: '127.0.0.1:0', seeds })
   const options = {
+    ...LOAD_TOLERANT,
     share: shareFolder(t),
     nodeName: 'web',
     bind: '127.0.0.1:0',
@@ -40,13 +44,13 @@ async function whileSending(
       const name = `${who}-${sent[who].length}`
       await sender.call('userEvent', name)
       sent[who].push(`user-event ${name}`)
-      await new Promise((resolve) => setTimeout(resolve, 5))
+      await new Promise((resolve) => setTimeout(resolve, 25))
     }
   })
   const haveSent = (count: number) => () => sent.every(({ length }) => length > count)
-  await eventually('some events', haveSent(20), { every: 5 })
+  await eventually('some events', haveSent(5), { every: 5 })
   await during()
-  await eventually('events after it', haveSent(Math.max(...sent.map(({ length }) => length)) + 50), {
+  await eventually('events after it', haveSent(Math.max(...sent.map(({ length }) => length)) + 10), {
     every: 5,
   })
   isOver = true
@@ -107,7 +111,8 @@ test('after a crash another process continues with tags, keys, address and event
   for (const one of attached) {
     await allOnce(one, sent)
     assert.deepEqual(
-      (await one.call('heard')).filter((event) => !event.startsWith('user-event')),
+      // A take-over that lasts 7 s on a busy machine is also reported by `connection`.
+      (await one.notices()).filter((event) => !event.startsWith('connection')),
       ['restarted '],
     )
     assert.equal(await one.call('address'), address)

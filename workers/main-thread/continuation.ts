@@ -2,12 +2,14 @@
  * Continues a member whose actors have ended: after a crash of a thread, or in another process that
  * shares the member.
  */
-import type { RestoredState, StateBeforeCrash } from '../../src/actors/commands.ts'
+import type { RestoredState, SharedState, StateBeforeCrash } from '../../src/actors/commands.ts'
 import type { EventPosition } from '../../src/actors/event-position.ts'
+import type { EventSummary } from '../../src/actors/event-summary.ts'
 import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import { BindFailed } from '../../src/errors/errors.ts'
 import { CrashMemory, type Recollection } from '../../src/gossip/local/crash-memory.ts'
+import { isAddressFixed } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { decodeTags } from '../../src/wire/tags.ts'
 import { advertisedAddressAfterCrash, bindAddressAfterCrash } from '../network/addresses.ts'
@@ -33,7 +35,12 @@ export interface Before {
   /** The last state of the crash memory, if it comes from another process. */
   memory?: Uint8Array
   /** The user events that this process has heard, if another one has run the member. */
-  userEvents?: { readonly position: EventPosition; readonly recent: Uint8Array }
+  userEvents?: {
+    readonly position: EventPosition
+    readonly recent: Uint8Array
+    readonly summary?: EventSummary
+  }
+  shared?: SharedState
 }
 
 /**
@@ -53,17 +60,23 @@ export async function continueMember(
   }
   const actorSet = new ActorSet({ ...shared, settings }, events)
   try {
-    const { self: old, knownMembers, seeds, memory: final, userEvents } = await before(actorSet.actors)
+    const state = await before(actorSet.actors)
+    const { self: old, knownMembers, seeds, memory: final, userEvents } = state
     if (final !== undefined) new Uint8Array(shared.memory).set(final)
     const last = memory.recall()
     const restored = await actorSet.restore()
-    await bind(actorSet, old.bindPort)
-    const self = { ...old, ip: await advertisedAddressAfterCrash(settings, old.ip) }
+    // The options of another process can name another address and port.
+    const bindPort = settings.bindPort || old.bindPort
+    await bind(actorSet, bindPort)
+    const hasOwnAddress = state.shared !== undefined && isAddressFixed(settings)
+    const ip = (await advertisedAddressAfterCrash(settings, hasOwnAddress ? '' : old.ip)) || old.ip
+    const self = { ...old, ip, bindPort, port: settings.advertisePort || bindPort }
     const crash: StateBeforeCrash = { incarnation: last.incarnation, knownMembers, seeds }
+    if (state.shared !== undefined) crash.shared = state.shared
     if (userEvents !== undefined) {
       crash.position = userEvents.position
       // Other processes of the share may lack some of them.
-      actorSet.actors.tell({ type: 'recent-events', bytes: userEvents.recent })
+      actorSet.actors.tell({ type: 'recent-events', bytes: userEvents.recent, summary: userEvents.summary })
     }
     await actorSet.begin(self, restoredAfter(restored, last, crash))
     return { actorSet, self }
@@ -73,7 +86,7 @@ export async function continueMember(
   }
 }
 
-/** Binds the old port, which peers know. */
+/** Binds the port that the old actors have just closed. */
 async function bind(actorSet: ActorSet, port: number): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {

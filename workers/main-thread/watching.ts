@@ -62,6 +62,7 @@ export class Watching {
 
   /** Tells the watchers that this member will be back in a moment. */
   announceRestart(): void {
+    this.#isHeld = false
     this.#receive({ type: 'restart' })
   }
 

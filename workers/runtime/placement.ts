@@ -16,7 +16,7 @@ export interface Placement {
   /** Closes the TCP listener, so that another port can be tried. */
   unlisten(): Promise<void>
   begin(actor: 'gossip' | 'detector', self: Self, restored?: RestoredState): Promise<void>
-  /** Gets another process of this host ready to continue the member. Returns whether one is. */
+  /** Prepares the other processes of a share to take over. Returns whether there are any. */
   handOver(): Promise<boolean>
   /** Ends the actors and their threads. */
   close(): Promise<void>

@@ -7,8 +7,8 @@ import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
 
 /** A delivery can hold the records of a very large cluster. */
-const LONGEST = 256 * 1024 * 1024
-const HEADER = 4
+const MAX_FRAME_BYTES = 256 * 1024 * 1024
+const HEADER_BYTES = 4
 const JSON_START = 0x7b
 
 export class Frames<Sent, Received> {
@@ -17,13 +17,14 @@ export class Frames<Sent, Received> {
   /** Bytes that are no whole mail yet. They are joined when it is complete. */
   #chunks: Buffer[] = []
   #length = 0
-  #needed = HEADER
+  #needed = HEADER_BYTES
 
   constructor(socket: Socket, receive: (mail: Received) => void) {
     this.socket = socket
     this.#receive = receive
     // Its end is what matters, and `close` tells it.
     socket.on('error', () => undefined)
+    keepReadingAfterWriteErrors(socket)
     socket.on('data', (chunk: Buffer) => this.#add(chunk))
   }
 
@@ -42,7 +43,7 @@ export class Frames<Sent, Received> {
 
   #write(body: Buffer): void {
     if (!this.socket.writable) return
-    const header = Buffer.allocUnsafe(HEADER)
+    const header = Buffer.allocUnsafe(HEADER_BYTES)
     header.writeUInt32LE(body.length)
     this.socket.cork()
     this.socket.write(header)
@@ -55,19 +56,19 @@ export class Frames<Sent, Received> {
     this.#length += chunk.length
     if (this.#length < this.#needed) return
     let bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
-    this.#needed = HEADER
-    while (bytes.length >= HEADER) {
+    this.#needed = HEADER_BYTES
+    while (bytes.length >= HEADER_BYTES) {
       const length = bytes.readUInt32LE(0)
-      if (length > LONGEST) {
+      if (length > MAX_FRAME_BYTES) {
         this.socket.destroy()
         return
       }
-      this.#needed = HEADER + length
+      this.#needed = HEADER_BYTES + length
       if (bytes.length < this.#needed) break
       // A copy, since views of it may be kept for long.
-      const body = Buffer.from(Uint8Array.from(bytes.subarray(HEADER, this.#needed)).buffer)
+      const body = Buffer.from(Uint8Array.from(bytes.subarray(HEADER_BYTES, this.#needed)).buffer)
       bytes = bytes.subarray(this.#needed)
-      this.#needed = HEADER
+      this.#needed = HEADER_BYTES
       if (!this.#read(body)) return
     }
     this.#chunks = bytes.length === 0 ? [] : [bytes]
@@ -87,4 +88,13 @@ export class Frames<Sent, Received> {
     this.#receive(mail)
     return !this.socket.destroyed
   }
+}
+
+/**
+ * Node destroys a socket when a write fails. A process that was blocked while the host process exited
+ * would then lose the messages that wait in the kernel, which include its last events.
+ */
+function keepReadingAfterWriteErrors(socket: Socket): void {
+  const writev = socket._writev?.bind(socket)
+  if (writev !== undefined) socket._writev = (chunks, done) => writev(chunks, () => done())
 }

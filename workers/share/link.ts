@@ -1,126 +1,87 @@
-/** The actors of a member that another process of this host runs. */
-import { connect } from 'node:net'
+/** The connection of an attached process to the host process, after the handshake. */
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
 import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
-import type { Connection } from '../../src/actors/notices.ts'
 import type { Actors } from '../../src/cluster/environment.ts'
-import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
-import { CrashMemory, type Recollection } from '../../src/gossip/local/crash-memory.ts'
-import type { Hello, ToAttached, ToHost, Welcome } from '../../src/share/mail.ts'
-import { ReceivedEvents } from '../../src/share/received-events.ts'
-import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../runtime/timers.ts'
-import { Frames } from './frames.ts'
-import type { Claimant } from './place.ts'
+import type { Readiness, Replica, ToAttached, ToHost } from '../../src/share/mail.ts'
+import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
+import type { Frames } from './frames.ts'
 
-/** Milliseconds for the first answer. */
-const WELCOME_TIMEOUT = 5_000
-/**
- * The other process is asked for a sign of life so often, and after this time without one it is
- * taken to be frozen.
- */
-const BEAT_INTERVAL = 2_000
-const SILENCE = 7_000
-
-const CLOCK = {
-  get now(): number {
-    return performance.now()
-  },
-}
+const BEAT_INTERVAL_MS = 2_000
+/** A host process that sends nothing for this long is considered stopped. */
+export const SILENCE_MS = 7_000
 
 export interface LinkEvents {
   receive(mail: ToFacade): void
-  /** The other process is about to end, and asks this one to get ready to continue the member. */
+  /** The host process has stopped responding, or with undefined, responds again. */
+  silent(error: ShareFailed | undefined): void
+  /** The host process is about to exit, and asks this one to start the member's thread. */
   prepare(link: Link): void
-  /** The other process has ended, or the member in it. */
+  dismiss(): void
+  /** The host process has exited, or has closed the member. */
   lost(link: Link): void
 }
 
-/** The member goes on in another process. A call that was under way is repeated there. */
+/** The member has moved to another process without running the command. It can be repeated there. */
 export class Moved extends Error {}
 
+type Mail<Type> = Extract<ToAttached, { type: Type }>
+
 export class Link implements Actors {
-  readonly host: Claimant
   readonly self: Self
-  /** The crash memory of gossip, as far as it is known here. */
-  readonly memory: Uint8Array
-  /** The user events that have come here. Gossip may have been ahead of them. */
-  readonly userEvents: ReceivedEvents
-  readonly #frames: Frames<ToHost | Hello, ToAttached | Welcome>
+  replica: Replica
+  /** Undefined unless the host process has closed the member gracefully. */
+  successor: Mail<'closed'>['successor'] | undefined
+  readonly #pid: number
+  readonly #frames: Pick<Frames<ToHost, never>, 'send' | 'socket'>
   readonly #events: LinkEvents
   readonly #waiting = new Map<number, { resolve(reply: Reply<unknown>): void; reject(error: Error): void }>()
-  #lastNumber = 0
-  #connection: Connection = 'isolated'
+  /** The queries that the member has started, until they end. */
+  readonly #queries = new Set<number>()
   readonly #timer: NodeJS.Timeout
+  #lastNumber = 0
   #heardAt = performance.now()
   #beatAt = performance.now()
   #isSilent = false
   #isClosed = false
-  /** Whether the member has closed its port on purpose. */
-  hasMoved = false
-  readonly #queries = new Set<number>()
 
-  private constructor(
-    host: Claimant,
-    frames: Frames<ToHost | Hello, ToAttached | Welcome>,
-    { self, memory }: Extract<ToAttached, { type: 'begin' }>,
-    before: ReceivedEvents | undefined,
+  constructor(
+    pid: number,
+    frames: Pick<Frames<ToHost, never>, 'send' | 'socket'>,
+    { self, replica }: Mail<'begin'>,
     events: LinkEvents,
   ) {
-    this.userEvents = before ?? new ReceivedEvents(recall(memory).eventTime, CLOCK)
-    this.host = host
     this.self = self
-    this.memory = memory
+    this.replica = replica
+    this.#pid = pid
     this.#frames = frames
     this.#events = events
-    this.#timer = setInterval(() => this.#beat(), BEAT_INTERVAL).unref()
+    this.#timer = setInterval(() => this.#beat(), BEAT_INTERVAL_MS).unref()
     frames.socket.once('close', () => this.#end())
   }
 
-  /**
-   * Undefined if no member is served there now. Rejects with ShareFailed if this process is
-   * refused. `before`: what has come here from the process that ran the member before.
-   */
-  static open(
-    host: Claimant,
-    hello: Hello,
-    events: LinkEvents,
-    before?: ReceivedEvents,
-  ): Promise<Link | undefined> {
-    return new Promise((resolve, reject) => {
-      const socket = connect(host.socket)
-      const timer = setTimeout(() => socket.destroy(), WELCOME_TIMEOUT)
-      let link: Link | undefined
-      const frames = new Frames<ToHost | Hello, ToAttached | Welcome>(socket, (mail) => {
-        if ('state' in mail) {
-          if (mail.state === 'refused') reject(new ShareFailed(mail.reason))
-          if (mail.state !== 'welcome') socket.destroy()
-        } else if (mail.type !== 'begin') {
-          if (link !== undefined) link.#receive(mail)
-        } else {
-          clearTimeout(timer)
-          link = new Link(host, frames, mail, before, events)
-          resolve(link)
-        }
-      })
-      socket.once('connect', () => frames.sendJson(hello))
-      socket.once('close', () => {
-        clearTimeout(timer)
-        resolve(undefined)
-      })
-    })
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** The error for a host process that has exited without a hand-over. */
+  get death(): ActorExited {
+    return new ActorExited('gossip', new Error(`the host process ${this.#pid} has exited`))
   }
 
   ask(command: Command): Promise<Reply<unknown>> {
-    if (command.type === 'query') this.#queries.add(command.query)
     if (command.type === 'query-close') this.#queries.delete(command.query)
     if (this.#isSilent) return Promise.reject(this.#silence())
     return new Promise((resolve, reject) => {
-      this.#lastNumber += 1
-      this.#waiting.set(this.#lastNumber, { resolve, reject })
-      this.#frames.send({ type: 'command', number: this.#lastNumber, command })
+      const number = ++this.#lastNumber
+      const replied = (reply: Reply<unknown>) => {
+        if (command.type === 'query' && reply.ok) this.#queries.add(command.query)
+        resolve(reply)
+      }
+      this.#waiting.set(number, { resolve: replied, reject })
+      this.#frames.send({ type: 'command', number, command })
     })
   }
 
@@ -128,24 +89,11 @@ export class Link implements Actors {
     this.#frames.send({ type: 'control', mail })
   }
 
-  /**
-   * The memory with which this process continues the member. The events that have not come here are
-   * still to be fetched.
-   */
-  get lastMemory(): Uint8Array {
-    const memory = shared(this.memory)
-    const crashMemory = new CrashMemory(memory)
-    const { incarnation, memberTime, queryTime } = crashMemory.recall()
-    crashMemory.note(incarnation, memberTime, this.userEvents.position.next, queryTime)
-    return new Uint8Array(memory).slice()
+  report(readiness: Readiness): void {
+    this.#frames.send({ type: 'readiness', readiness })
   }
 
-  /** This process can continue the member. */
-  warm(): void {
-    this.#frames.send({ type: 'warm' })
-  }
-
-  /** Detaches this process. The member stays. */
+  /** Detaches this process. The member keeps running. */
   async shutdown(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -154,99 +102,72 @@ export class Link implements Actors {
     await closed
   }
 
-  #receive(mail: Exclude<ToAttached, { type: 'begin' }>): void {
+  receive(mail: Exclude<ToAttached, { type: 'begin' }>): void {
     this.#heardAt = performance.now()
-    if (this.#isSilent) this.#wake()
+    if (this.#isSilent) this.#events.silent(undefined)
+    this.#isSilent = false
     switch (mail.type) {
       case 'mail':
-        this.memory.set(mail.clocks)
-        this.#note(mail.mail)
+        this.replica.memory.set(mail.clocks)
+        if (mail.mail.type === 'query-ended') this.#queries.delete(mail.mail.query)
         this.#events.receive(mail.mail)
         break
       case 'reply':
         this.#waiting.get(mail.number)?.resolve(mail.reply)
         this.#waiting.delete(mail.number)
         break
-      case 'memory':
-        this.memory.set(mail.memory)
+      case 'replica':
+        this.replica = mail.replica
         break
       case 'beat':
         break
       case 'prepare':
         this.#events.prepare(this)
         break
+      case 'dismiss':
+        this.#events.dismiss()
+        break
       case 'closed':
-        this.memory.set(mail.memory)
-        this.hasMoved = true
+        this.replica = mail.replica
+        this.successor = mail.successor
         break
       default:
         mail satisfies never
     }
   }
 
-  #note(mail: ToFacade): void {
-    if (mail.type === 'query-ended') this.#queries.delete(mail.query)
-    if (mail.type !== 'events') return
-    this.userEvents.add(mail)
-    for (const notice of mail.notices) if (notice.type === 'connection') this.#connection = notice.connection
-  }
-
-  /** A main thread that has hung itself has not heard anything either, so it asks once more. */
   #beat(): void {
     const now = performance.now()
-    const hasHung = now - this.#beatAt > 2 * BEAT_INTERVAL
+    // A process that was blocked itself could not receive anything.
+    if (now - this.#beatAt > 2 * BEAT_INTERVAL_MS) this.#heardAt = now
     this.#beatAt = now
-    if (hasHung) this.#heardAt = now
     this.#frames.send({ type: 'beat' })
-    if (this.#isSilent || now - this.#heardAt < SILENCE) return
+    if (this.#isSilent || now - this.#heardAt < SILENCE_MS) return
     this.#isSilent = true
-    for (const { reject } of this.#waiting.values()) reject(this.#silence())
-    this.#waiting.clear()
-    this.#events.receive({ type: 'log', actor: 'gossip', level: 'error', message: this.#silence().message })
-    if (this.#connection === 'joined') this.#tellConnection('isolated', 'joined')
-  }
-
-  #wake(): void {
-    this.#isSilent = false
-    if (this.#connection === 'joined') this.#tellConnection('joined', 'isolated')
+    this.#rejectAll(this.#silence())
+    this.#events.silent(this.#silence())
   }
 
   #silence(): ShareFailed {
-    return new ShareFailed(
-      `the process ${this.host.pid}, which runs it, does not answer. It hangs or is stopped`,
-    )
+    return new ShareFailed(`the host process ${this.#pid} does not respond. It may be stopped`)
   }
 
-  #tellConnection(connection: Connection, previous: Connection): void {
-    this.#events.receive(emptyDelivery([{ type: 'connection', connection, previous }]))
+  #rejectAll(error: Error): void {
+    for (const { reject } of this.#waiting.values()) reject(error)
+    this.#waiting.clear()
   }
 
   #end(): void {
     clearInterval(this.#timer)
     const wasClosed = this.#isClosed
+    const hasMoved = this.successor !== undefined
     this.#isClosed = true
-    const reason = this.hasMoved ? new Moved() : endOf(this.host)
-    for (const { reject } of this.#waiting.values()) reject(reason)
-    this.#waiting.clear()
+    this.#rejectAll(hasMoved ? new Moved() : this.death)
     if (wasClosed) return
-    // Their further answers go to the port that was closed.
-    if (this.hasMoved)
+    // The next host process does not know these queries, and drops their responses.
+    if (hasMoved)
       for (const query of this.#queries)
         this.#events.receive({ type: 'query-ended', query, silent: [], how: 'deadline' })
     this.#events.lost(this)
   }
-}
-
-function recall(memory: Uint8Array): Recollection {
-  return new CrashMemory(shared(memory)).recall()
-}
-
-function shared(bytes: Uint8Array): SharedArrayBuffer {
-  const memory = new SharedArrayBuffer(bytes.length)
-  new Uint8Array(memory).set(bytes)
-  return memory
-}
-
-export function endOf({ pid }: Claimant): ActorExited {
-  return new ActorExited('gossip', new Error(`the process ${pid}, which ran the member, has ended`))
 }

@@ -1,154 +1,190 @@
 /**
- * The folder in which the processes of a share find each other, and decide which of them runs the
- * member.
+ * The files by which the processes of a share find each other. `election.ts` has the rules.
  *
- *     ID.claim     a socket of each process that wants to run the member. The system closes it when the process ends, whatever ended it
- *     ID.member    the socket of the member, to which the others attach
+ *     ID.claim     a socket of each process that wants to run the member. The kernel closes it when the process exits
+ *     ID.port      the port that this process binds, if it takes over an existing member
+ *     ID.member    the socket of the member, to which the other processes attach
  *
- * A process runs the member if its own claim is open and it then finds no other one. So there are
- * never two. If several processes open claims at once, those that came later give theirs up.
- * Windows has named pipes instead of files. A name can be taken once there, so one claim is enough.
+ * Windows has named pipes instead of files. A pipe's name can be taken only once, so all processes
+ * use the same ID there.
  */
-import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
-import { connect, createServer, type Server } from 'node:net'
-import { userInfo } from 'node:os'
-import { isAbsolute, join } from 'node:path'
+import { existsSync, lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { uptime, userInfo } from 'node:os'
+import { basename, extname, join } from 'node:path'
 import { ShareFailed } from '../../src/errors/share.ts'
+import type { Rival } from '../../src/share/election.ts'
 import { date, performance, sleep } from '../runtime/timers.ts'
+import { allDirectories, ownDirectory, pathsIn } from './directories.ts'
+import { LocalServer, PIPES } from './local-server.ts'
 
-/**
- * The longest path of a socket on all systems, without the zero at its end. Longer ones would be
- * cut off.
- */
-const LONGEST_PATH = 103
-const SERVED_INTERVAL = 20
+/** The limit for the path of a socket on all Unix systems. A longer path would be cut off. */
+const MAX_PATH_BYTES = 103
+const MAX_PIPE_LENGTH = 256
+/** A slash, an ID with the longest process ID, and an extension. */
+const MAX_FILE_NAME_BYTES = 24
+const SERVED_INTERVAL_MS = 20
+/** Listing /tmp can be slow, so a process without a claim does it only this often. */
+const SCAN_INTERVAL_MS = 1_000
 const CLAIM = '.claim'
+const PORT = '.port'
 const MEMBER = '.member'
-const OTHERS = 0o077
 const IS_WINDOWS = process.platform === 'win32'
+const PIPE_ID = '0-0'
 
-/** A process that wants to run the member, or does. */
-export interface Claimant {
-  readonly id: string
+/** A process that runs the member, or wants to. */
+export interface Claimant extends Rival {
   readonly pid: number
-  /** Where its member is served. */
+  /** The path of its member's socket. */
   readonly socket: string
 }
 
+/** The path at which the process with this ID serves the member. Throws ShareFailed. */
+export function memberPath(share: string, id: string): string {
+  return pathOf(share, id, MEMBER)
+}
+
 export class Place {
-  /** A folder, or on Windows the start of the names of pipes. */
-  readonly folder: string
-  readonly #id = IS_WINDOWS ? '0-0' : `${date().toString(36)}-${process.pid}`
-  #claim: Server | undefined
+  readonly id = IS_WINDOWS ? PIPE_ID : newId()
+  readonly #share: string
+  readonly #claim = new LocalServer(
+    () => pathOf(this.#share, this.id, CLAIM),
+    (socket) => socket.destroy(),
+  )
+  #portFile: string | undefined
+  #directories: string[] = []
+  #scannedAt = Number.NEGATIVE_INFINITY
 
-  /** `share`: a name, or the absolute path of a folder. Throws ShareFailed. */
+  /** `share`: a name, or the absolute path of a directory. Throws ShareFailed. */
   constructor(share: string) {
-    this.folder = IS_WINDOWS ? pipes(share) : folderOf(share)
-    if (this.socket.length > LONGEST_PATH)
-      throw new ShareFailed(`${this.folder} is too long for a socket: at most ${LONGEST_PATH - 30} bytes`)
+    this.#share = share
+    memberPath(share, this.id)
   }
 
-  /** Where this process serves the member, if it runs it. */
-  get socket(): string {
-    return this.#path(this.#id, MEMBER)
+  /** The directory, or on Windows the prefix of the pipes, for error messages. */
+  get location(): string {
+    return IS_WINDOWS ? pipePrefix(this.#share) : ownDirectory(this.#share)
   }
 
+  /** Whether other processes can find the claim. `clean()` may have removed it before it was open. */
   get hasClaim(): boolean {
-    return this.#claim !== undefined
+    const { path } = this.#claim
+    return path !== undefined && (IS_WINDOWS || existsSync(path))
   }
 
-  /** Whether this process came before another one. */
-  isBefore({ id }: Claimant): boolean {
-    return this.#id < id
+  /** Whether a member's socket file exists. If nothing listens there, its process has crashed. */
+  get hasMemberFile(): boolean {
+    return this.#paths().some((path) => path.endsWith(MEMBER))
   }
 
-  /** The other processes with an open claim. */
+  /** The other processes with an open claim or a running member. */
   async others(): Promise<Claimant[]> {
-    const ids = IS_WINDOWS ? ['0-0'] : this.#ids()
-    const others = ids.filter((id) => !(id === this.#id && (this.hasClaim || !IS_WINDOWS)))
-    const open = await Promise.all(others.map((id) => isOpen(this.#path(id, CLAIM))))
-    return others
-      .filter((_, i) => open[i])
-      .map((id) => ({ id, pid: Number(id.split('-')[1]), socket: this.#path(id, MEMBER) }))
+    const found = IS_WINDOWS ? [this.#onWindows()] : this.#claimants(this.#paths())
+    return (await Promise.all(found)).filter((claimant) => claimant !== undefined)
   }
 
-  /** Resolves when another process serves the member, or after this time. */
-  async served(within: number): Promise<void> {
-    for (const end = performance.now() + within; performance.now() < end; await sleep(SERVED_INTERVAL)) {
-      const served = await Promise.all((await this.others()).map(({ socket }) => isOpen(socket)))
-      if (served.includes(true)) return
-    }
+  /** Resolves with whether another process serves the member within so many milliseconds. */
+  async served(within: number): Promise<boolean> {
+    for (const end = performance.now() + within; performance.now() < end; await sleep(SERVED_INTERVAL_MS))
+      if ((await this.others()).some(({ isServing }) => isServing)) return true
+    return false
   }
 
-  /** Opens the claim of this process. */
-  async claim(): Promise<void> {
-    const path = this.#path(this.#id, CLAIM)
-    if (!IS_WINDOWS) {
-      mkdirSync(this.folder, { recursive: true, mode: 0o700 })
-      rmSync(path, { force: true })
+  /** Opens the claim of this process. On Windows this fails silently if another process has it. */
+  async claim(port: number | undefined): Promise<void> {
+    this.release()
+    if (port !== undefined && !IS_WINDOWS) {
+      this.#portFile = pathOf(this.#share, this.id, PORT)
+      writeFileSync(this.#portFile, String(port))
     }
-    const server = createServer((socket) => socket.destroy())
-    this.#claim = await new Promise<Server | undefined>((resolve, reject) => {
-      server.once('error', (error: NodeJS.ErrnoException) => {
-        if (error.code === 'EADDRINUSE') resolve(undefined)
-        else reject(new ShareFailed(error.message, { cause: error }))
-      })
-      // In a worker of `node:cluster`, the primary would otherwise listen for all of them.
-      server.listen({ path, exclusive: true }, () => resolve(server.unref()))
+    if (!(await this.#claim.listen())) this.release()
+  }
+
+  release(): void {
+    this.#claim.close()
+    if (this.#portFile !== undefined) rmSync(this.#portFile, { force: true })
+    this.#portFile = undefined
+  }
+
+  /** Removes the files of processes that have exited. Only the winner of an election may call it. */
+  async clean(): Promise<void> {
+    const paths = this.#paths()
+    const live = await Promise.all(this.#claimants(paths))
+    const kept = new Set([this.id, ...live.map((claimant) => claimant?.id)])
+    for (const path of paths) if (!kept.has(idOf(path))) rmSync(path, { force: true })
+  }
+
+  #paths(): string[] {
+    if (IS_WINDOWS) return []
+    const now = performance.now()
+    if (this.#claim.path !== undefined || now - this.#scannedAt >= SCAN_INTERVAL_MS) {
+      this.#directories = allDirectories(this.#share)
+      this.#scannedAt = now
+    }
+    return this.#directories.flatMap(pathsIn)
+  }
+
+  #claimants(paths: readonly string[]): Promise<Claimant | undefined>[] {
+    const ids = [...new Set(paths.map(idOf))].filter((id) => id !== this.id).sort()
+    return ids.map(async (id) => {
+      const [claim, port, socket] = [CLAIM, PORT, MEMBER].map((kind) =>
+        paths.find((path) => basename(path) === id + kind),
+      )
+      const pid = Number(id.split('-')[1])
+      const isServing = socket !== undefined && (await isOpen(socket))
+      const hasClaim = async () => claim !== undefined && ((await isOpen(claim)) || mayBeFull(claim, pid))
+      if (!isServing && !(await hasClaim())) return undefined
+      return { id, pid, socket: socket ?? '', isServing, port: portIn(port) }
     })
   }
 
-  /**
-   * Whether the others can find the claim of this process. It may have been removed as that of a
-   * dead one before it was open.
-   */
-  get isFindable(): boolean {
-    return IS_WINDOWS ? this.hasClaim : this.#ids().includes(this.#id)
-  }
-
-  /** Whether there are files of processes that have ended without a word. */
-  get hasRemains(): boolean {
-    return !IS_WINDOWS && this.#files.some((file) => file.endsWith(MEMBER))
-  }
-
-  /**
-   * Removes the files of processes that have ended. To be called by the process that runs the
-   * member, and only by that.
-   */
-  async clean(): Promise<void> {
-    if (IS_WINDOWS) return
-    const open = new Set((await this.others()).map(({ id }) => id))
-    for (const file of this.#files) {
-      const id = file.slice(0, file.lastIndexOf('.'))
-      if (id !== this.#id && !open.has(id)) rmSync(join(this.folder, file), { force: true })
-    }
-  }
-
-  /** Gives the claim up, if there is one. */
-  async release(): Promise<void> {
-    const claim = this.#claim
-    this.#claim = undefined
-    if (claim !== undefined) await new Promise((resolve) => claim.close(resolve))
-  }
-
-  /** The folder may be gone, as that of a systemd unit that has stopped. */
-  get #files(): string[] {
-    return existsSync(this.folder) ? readdirSync(this.folder) : []
-  }
-
-  #ids(): string[] {
-    return this.#files
-      .filter((file) => file.endsWith(CLAIM))
-      .map((file) => file.slice(0, -CLAIM.length))
-      .sort()
-  }
-
-  #path(id: string, kind: string): string {
-    return IS_WINDOWS ? `${this.folder}${kind}` : join(this.folder, id + kind)
+  async #onWindows(): Promise<Claimant | undefined> {
+    const socket = memberPath(this.#share, this.id)
+    const isServing = await isOpen(socket)
+    if (!isServing && (this.hasClaim || !(await isOpen(pathOf(this.#share, this.id, CLAIM)))))
+      return undefined
+    return { id: this.id, pid: 0, socket, isServing, port: undefined }
   }
 }
 
-/** Whether a process listens. A socket whose queue is full is open too. */
+/** Threads have the same process ID, and so do the first processes of containers. */
+function newId(): string {
+  const range = 36 ** 8
+  const random = (Math.floor(Math.random() * range) + Number(process.hrtime.bigint() % BigInt(range))) % range
+  return `${random.toString(36).padStart(8, '0')}-${process.pid}`
+}
+
+function idOf(path: string): string {
+  return basename(path, extname(path))
+}
+
+function pathOf(share: string, id: string, kind: string): string {
+  if (id === PIPE_ID) {
+    const pipe = pipePrefix(share) + kind
+    if (pipe.length <= MAX_PIPE_LENGTH) return pipe
+    throw new ShareFailed(`${pipe} is too long for a named pipe: at most ${MAX_PIPE_LENGTH} characters`)
+  }
+  const directory = ownDirectory(share)
+  const path = join(directory, id + kind)
+  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return path
+  const limit = MAX_PATH_BYTES - MAX_FILE_NAME_BYTES
+  throw new ShareFailed(`${directory} is too long for a socket: at most ${limit} bytes`)
+}
+
+function pipePrefix(share: string): string {
+  return `${PIPES}folkmoot-${userInfo().username}-${share.replaceAll(/[\\/:]/g, '-')}`
+}
+
+function portIn(file: string | undefined): number | undefined {
+  try {
+    return file === undefined ? undefined : Number(readFileSync(file, 'utf8'))
+  } catch {
+    // The process has just released its claim.
+    return undefined
+  }
+}
+
+/** Whether a process listens. On Linux, a socket with a full backlog fails with EAGAIN. */
 function isOpen(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path)
@@ -162,36 +198,15 @@ function isOpen(path: string): Promise<boolean> {
   })
 }
 
-function pipes(share: string): string {
-  return `\\\\.\\pipe\\folkmoot-${userInfo().username}-${share.replaceAll(/[\\/:]/g, '-')}`
-}
-
-/** Makes the folder, to which only this user has access. */
-function folderOf(share: string): string {
-  // In a container, `userInfo()` may find no name for the user, and throws.
-  const uid = process.getuid?.() ?? 0
-  // Not `os.tmpdir()`: processes of one user can have different TMPDIR.
-  const parent = isAbsolute(share) ? share : `/tmp/folkmoot-${uid}`
-  const folder = join(parent, isAbsolute(share) ? 'folkmoot' : share)
+/**
+ * macOS and the BSDs also refuse connections to a socket with a full backlog. So a claim counts there
+ * while its process exists. Process IDs from before the last boot mean nothing.
+ */
+function mayBeFull(claim: string, pid: number): boolean {
+  if (process.platform === 'linux') return false
   try {
-    mkdirSync(parent, { recursive: true, mode: 0o700 })
-    if (!isAbsolute(share)) refuseForeign(parent, uid)
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
-  } catch (error) {
-    if (error instanceof ShareFailed) throw error
-    throw new ShareFailed(error instanceof Error ? error.message : String(error), { cause: error })
+    return lstatSync(claim).mtimeMs > date() - uptime() * 1_000 && process.kill(pid, 0)
+  } catch {
+    return false
   }
-  refuseForeign(folder, uid)
-  return folder
-}
-
-/** Refuses a folder in which another user could put a socket, or find one. */
-function refuseForeign(folder: string, uid: number): void {
-  const found = lstatSync(folder)
-  if (!found.isDirectory()) throw new ShareFailed(`${folder} is no folder`)
-  if (found.uid !== uid)
-    throw new ShareFailed(
-      `${folder} belongs to the user ${found.uid}, and this process runs as ${uid}. All processes of a share have one user`,
-    )
-  if ((found.mode & OTHERS) !== 0) throw new ShareFailed(`${folder} is open to other users: chmod 700 it`)
 }

@@ -1,111 +1,132 @@
 /**
- * The actors of a member that the processes of a host share: those of this process, or those of
- * another one.
+ * The actors of a shared member, wherever they run. Calls are queued while there are none.
  *
- *     another process runs the member --> attached --> its end --> the same again, with the state of the member
- *     none does                       --> this one runs it
- *
- * After a crash of the process that ran the member, another one continues it as after a crash of
- * the actors: see `continuation.ts`.
+ *     searching --> attached --> the host process exits --> searching, with the member's state
+ *               --> hosting
+ *               --> waiting: the host process has another protocol, or no process can run the member
  */
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self } from '../../src/actors/mail.ts'
+import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
+import type { Connection, Notice } from '../../src/actors/notices.ts'
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
-import { ActorExited, BindFailed } from '../../src/errors/errors.ts'
-import { ShareFailed } from '../../src/errors/share.ts'
-import type { Settings } from '../../src/options/options.ts'
-import type { Hello, TagsSet } from '../../src/share/mail.ts'
-import type { ReceivedEvents } from '../../src/share/received-events.ts'
+import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
+import { ActorExited, ClusterLeft } from '../../src/errors/errors.ts'
+import { AcceptedEvents, isAcceptedEvent } from '../../src/share/accepted-events.ts'
+import { type Call, CallQueue } from '../../src/share/call-queue.ts'
+import { BUILD, type Hello, PROTOCOL } from '../../src/share/handshake.ts'
+import type { TagsSet } from '../../src/share/mail.ts'
+import { ReceivedEvents } from '../../src/share/received-events.ts'
+import { placeholderOf, replyWhileWaiting } from '../../src/share/waiting.ts'
+import type { LogLevel } from '../../src/util/log-limiter.ts'
 import { VERSION } from '../../src/util/version.ts'
-import { type Previous, startActors } from '../main-thread/start.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
-import { performance, sleep } from '../runtime/timers.ts'
-import { endOf, Link, type LinkEvents, Moved } from './link.ts'
-import { type Claimant, Place } from './place.ts'
+import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
+import { Link, Moved, SILENCE_MS } from './link.ts'
+import { Place } from './place.ts'
+import { Search } from './search.ts'
+import type { Inheritance, SettingsOfShare } from './take-over.ts'
 
-/**
- * Milliseconds between two looks for the process that runs the member: the first time, and at most.
- * As many again are random.
- */
-const RETRY = 15
-const LONGEST_RETRY = 100
-/** Nobody waits longer for another process. */
-const LONGEST_WAIT = 30_000
-/** Milliseconds that a process waits at its end until another one runs the member. */
-const LONGEST_GAP = 3_000
-/**
- * Processes that were attached to a member that has crashed can continue it. So a new one lets them
- * go first.
- */
-const HEAD_START = 500
+/** How long an exiting host process waits for its successor before it announces a restart. */
+const SUCCESSOR_TIMEOUT_MS = 3_000
+/** How long queued events and queries wait for the member to join its cluster. */
+const JOIN_TIMEOUT_MS = 10_000
+const TICK_INTERVAL_MS = 1_000
 
-/** The state of the member that this process was attached to. */
-interface Last {
-  self: Self
-  memory: Uint8Array
-  userEvents: ReceivedEvents
-  knownMembers: Uint8Array
+const CLOCK = {
+  get now(): number {
+    return performance.now()
+  },
 }
 
-type ShareSettings = Settings & { share: NonNullable<Settings['share']> }
-
 export class SharedActors implements Actors {
-  readonly #settings: ShareSettings
+  readonly #settings: SettingsOfShare
   readonly #events: ActorEvents
   readonly #place: Place
-  readonly #actorEvents: ActorEvents
+  readonly #search: Search
+  readonly #queue = new CallQueue()
+  readonly #accepted = new AcceptedEvents()
+  /** The latest message of each type for the actors that are being searched for. */
+  readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
   #actors: Link | Supervisor | undefined
-  /**
-   * The actors with which this process is to continue the member, once the other process has closed
-   * its port.
-   */
-  #next: { actors: Promise<Supervisor>; goOn(last: Last): void; cancel(): void } | undefined
-  /** Resolves when this process has found the member again. Commands wait for it. */
-  #changing: Promise<void> | undefined
-  #isClosed = false
+  /** Undefined until this process attaches for the first time. */
+  #received: ReceivedEvents | undefined
+  #searching: Promise<void> = Promise.resolve()
+  #searchedSince = 0
+  #timer: NodeJS.Timeout | undefined
+  /** Resolves `start`. Undefined afterwards. */
+  #started: (() => void) | undefined
+  /** Why this process waits, and the member's address if it is known. */
+  #waiting: { reason: string; self: Self | undefined } | undefined
+  #holdsEventsUntil = 0
+  /** The crash that `restarted` reports when the member is back. */
+  #death: ActorExited | undefined
+  /** The state that the application knows, and the one that the member has reported. */
+  #connection: Connection = 'isolated'
+  #memberConnection: Connection = 'isolated'
   #hasLeft = false
+  /** The error of all further calls. */
+  #end: Error | undefined
   #shutdown: Promise<void> | undefined
 
-  private constructor(settings: ShareSettings, events: ActorEvents) {
+  private constructor(settings: SettingsOfShare, events: ActorEvents) {
+    const place = new Place(settings.share.place)
     this.#events = events
-    this.#actorEvents = {
-      receive: (mail) => events.receive(mail),
-      crashed: (death) => events.crashed(death),
-      knownMembers: () => events.knownMembers(),
-      restarted: (death) => events.restarted(death),
-      ended: (death) => {
-        // Another process may have more luck.
-        void this.#place.release()
-        events.ended(death)
+    this.#place = place
+    this.#settings = { ...settings, share: { ...settings.share, id: place.id, build: BUILD } }
+    this.#search = new Search({
+      settings: this.#settings,
+      place,
+      actorEvents: {
+        ...events,
+        receive: (mail) => this.#receive(mail),
+        ended: (death) => {
+          // Another process may be able to run the member.
+          place.release()
+          events.ended(death)
+        },
       },
-    }
-    this.#place = new Place(settings.share.place)
-    this.#settings = { ...settings, share: { ...settings.share, socket: this.#place.socket } }
+      hasStarted: () => this.#started === undefined,
+      hasLeft: () => this.#hasLeft,
+      hello: () => this.#hello(),
+      wait: (reason, self) => this.#wait(reason, self),
+      hosting: (supervisor) => this.#found(supervisor),
+      attached: (link) => {
+        this.#received ??= new ReceivedEvents(link.replica.memory, CLOCK, () => events.eventPosition?.())
+        this.#found(link)
+      },
+      receive: (mail) => {
+        if (mail.type === 'events') this.#received?.add(mail)
+        this.#receive(mail)
+      },
+      silent: (error) => {
+        if (error !== undefined) this.#log('error', error.message)
+        this.#show(error === undefined ? this.#memberConnection : 'isolated')
+      },
+      lost: (link) => this.#lost(link),
+    })
   }
 
-  /** Rejects with ShareFailed, and as `startActors` does. */
-  static async start(settings: ShareSettings, events: ActorEvents): Promise<SharedActors> {
-    const shared = new SharedActors(settings, events)
-    shared.#actors = await shared.#find()
-    return shared
+  /** Resolves when this process is attached, hosting or waiting. Rejects as `startActors` does. */
+  static start(settings: SettingsOfShare, events: ActorEvents): Promise<SharedActors> {
+    return new Promise((resolve, reject) => {
+      const shared = new SharedActors(settings, events)
+      shared.#started = () => resolve(shared)
+      shared.#searching = shared.#search.find().catch((error: unknown) => {
+        if (shared.#started === undefined) shared.#giveUp(error)
+        else reject(error)
+      })
+    })
   }
 
-  async ask(command: Command): Promise<Reply<unknown>> {
-    // The process that runs the member writes its files when it ends, which may be now.
-    if (command.type === 'sync' && this.#hasLeft && this.#actors instanceof Link)
-      return { ok: true, value: null, after: 0 }
-    const reply = await this.#whenFound(command)
-    if (command.type === 'leave') this.#hasLeft = true
-    if (!reply.ok || !isTagsSet(reply.value)) return reply
-    const { own, error } = reply.value
-    // The next process that runs the member must learn them too.
-    this.#settings.share.tags = own
-    return error === undefined ? { ...reply, value: null } : { ok: false, error }
+  ask(command: Command): Promise<Reply<unknown>> {
+    return new Promise((resolve, reject) => this.#send({ command, at: performance.now(), resolve, reject }))
   }
 
   credit(mail: DeliveryControl): void {
-    if (this.#changing === undefined) this.#actors?.credit(mail)
+    if (this.#actors !== undefined) this.#actors.credit(mail)
+    // Deliveries of earlier actors have the number 0.
+    else if (mail.type === 'folding' || mail.number > 0) this.#credits.set(mail.type, mail)
   }
 
   shutdown(isRestart = false): Promise<void> {
@@ -114,167 +135,192 @@ export class SharedActors implements Actors {
   }
 
   async #close(isRestart: boolean): Promise<void> {
-    this.#isClosed = true
-    this.#next?.cancel()
-    await this.#changing
+    this.#stop(new ActorExited('gossip'))
+    await Promise.all([this.#search.stop(), this.#searching])
     const actors = this.#actors
-    // The claim of the process that continues the member takes the place of this one.
-    const isSupervisor = actors !== undefined && !(actors instanceof Link)
-    if (isSupervisor && (await actors.handOver(() => this.#place.served(LONGEST_GAP))))
-      await this.#place.release()
+    const place = this.#place
+    const isHost = actors !== undefined && !(actors instanceof Link)
+    // The claim must not keep the next host process from starting, and Windows has only one.
+    if (isHost && (await actors.handOver(() => place.served(SUCCESSOR_TIMEOUT_MS)))) place.release()
     await actors?.shutdown(isRestart)
-    await this.#next?.actors.catch(() => undefined)
-    await this.#place.release()
+    place.release()
   }
 
-  async #whenFound(command: Command): Promise<Reply<unknown>> {
-    for (;;) {
-      while (this.#changing !== undefined) await this.#changing
-      if (this.#actors === undefined) throw new ActorExited('gossip')
-      try {
-        return await this.#actors.ask(command)
-      } catch (error) {
-        if (!(error instanceof Moved)) throw error
-        if (this.#changing === undefined) throw new ActorExited('gossip')
-      }
-    }
-  }
-
-  /** Attaches to the member, or runs it. */
-  async #find(last?: Last): Promise<Link | Supervisor> {
-    const since = performance.now()
-    let retry = RETRY
-    let head = last === undefined && this.#place.hasRemains ? HEAD_START : 0
-    for (;;) {
-      const others = await this.#place.others()
-      for (const host of others) {
-        const link = await this.#attach(host, last)
-        if (link === undefined) continue
-        // Not awaited: the link may end meanwhile.
-        void this.#place.release()
-        return link
-      }
-      const waited = performance.now() - since
-      if (waited > LONGEST_WAIT) {
-        await this.#place.release()
-        throw unanswered(others)
-      }
-      if (this.#isClosed) throw new ActorExited('gossip')
-      if (others.length === 0 && waited >= head) {
-        head = 0
-        if (this.#place.hasClaim && this.#place.isFindable) {
-          const actors = await this.#run(last, waited)
-          if (actors !== undefined) return actors
-        } else {
-          await this.#place.release()
-          await this.#place.claim()
-          continue
-        }
-      } else if (!others.every((other) => this.#place.isBefore(other))) await this.#place.release()
-      await sleep(retry * (1 + Math.random()))
-      retry = Math.min(LONGEST_RETRY, retry * 1.5)
-    }
-  }
-
-  #attach(host: Claimant, last: Last | undefined): Promise<Link | undefined> {
+  #hello(): Hello {
     const { nodeName, label, share } = this.#settings
-    const hello: Hello = { version: VERSION, pid: process.pid, nodeName, label, tags: share.tags }
-    if (last !== undefined) hello.position = last.userEvents.position
-    const events: LinkEvents = {
-      receive: (mail) => this.#events.receive(mail),
-      prepare: (link) => this.#prepare(link),
-      lost: (link) => this.#onLost(link),
+    return {
+      ...{ protocol: PROTOCOL, version: VERSION, pid: process.pid, nodeName, label, tags: share.tags },
+      isReturning: this.#started === undefined && !this.#hasLeft,
+      hasLeft: this.#hasLeft,
+      ...(this.#received && { received: this.#received.summary }),
     }
-    return Link.open(host, hello, events, last?.userEvents)
   }
 
-  /**
-   * Starts the threads while the other process still runs the member. They wait until it has closed
-   * its port.
-   */
-  #prepare(link: Link): void {
-    if (this.#isClosed || this.#hasLeft || this.#next !== undefined) return
-    let goOn: (last: Last) => void = () => undefined
-    let cancel: () => void = () => undefined
-    const ended = new Promise<Last>((resolve, reject) => {
-      goOn = resolve
-      cancel = () => reject(new Moved())
-    })
-    ended.catch(() => undefined)
-    const before: Previous['before'] = async (actors) => {
-      // The first answer shows that the thread runs.
-      await actors.ask({ type: 'metrics', of: 'dispatch' })
-      link.warm()
-      const last = await ended
-      // On Windows there is one claim, which the other process has just given up.
-      if (!this.#place.hasClaim) await this.#place.claim()
-      return { ...last, seeds: [] }
-    }
-    const claimed = this.#place.claim()
-    const actors = claimed.then(() =>
-      startActors(this.#settings, this.#actorEvents, undefined, { memory: link.memory, before }),
+  #send(call: Call): void {
+    const { command } = call
+    const actors = this.#end === undefined ? this.#actors : undefined
+    // The host process writes its files when it exits, which may be now.
+    const isLocal = actors === undefined ? this.#waiting !== undefined || this.#hasLeft : false
+    const isLastSync = command.type === 'sync' && this.#hasLeft && actors instanceof Link
+    const reply = isLocal || isLastSync ? replyWhileWaiting(command, this.#settings) : undefined
+    if (reply !== undefined) return this.#settle(call, reply)
+    if (this.#end !== undefined) return call.reject(this.#end)
+    if (actors === undefined || this.#mustHold(command)) return this.#queue.add(call)
+    actors.ask(this.#received?.withOrigin(command) ?? command).then(
+      (reply) => this.#settle(call, reply),
+      (error: unknown) => (error instanceof Moved ? this.#send(call) : call.reject(error)),
     )
-    actors.catch(() => undefined)
-    this.#next = { actors, goOn, cancel }
   }
 
-  /** Undefined if the port of the member that is to be continued is not free yet. */
-  async #run(last: Last | undefined, waited: number): Promise<Supervisor | undefined> {
-    await this.#place.clean()
-    const previous: Previous | undefined = last && {
-      memory: last.memory,
-      before: () => ({ ...last, seeds: [] }),
+  /** Until the member has joined, nobody would receive an event or a query. */
+  #mustHold({ type }: Command): boolean {
+    const isBroadcast = type === 'user-event' || type === 'query'
+    return isBroadcast && this.#connection === 'joining' && performance.now() < this.#holdsEventsUntil
+  }
+
+  #settle({ command, resolve }: Call, reply: Reply<unknown>): void {
+    if (command.type === 'leave') {
+      this.#hasLeft = true
+      if (this.#waiting !== undefined) this.#giveUp(new ClusterLeft('share'))
     }
-    try {
-      return await startActors(this.#settings, this.#actorEvents, undefined, previous)
-    } catch (error) {
-      if (last !== undefined && error instanceof BindFailed && waited < LONGEST_WAIT) return undefined
-      await this.#place.release()
-      throw error instanceof BindFailed ? this.#explained(error) : error
+    if (reply.ok && isAcceptedEvent(reply.value)) {
+      if (this.#actors instanceof Link) this.#accepted.add(reply.value, performance.now())
+      return resolve({ ...reply, value: { lamportTime: reply.value.lamportTime } })
+    }
+    if (!reply.ok || !isTagsSet(reply.value)) return resolve(reply)
+    const { own, error } = reply.value
+    // The next host process must learn them too.
+    this.#settings.share.tags = own
+    if (this.#waiting !== undefined) {
+      this.#search.tagsChanged()
+      this.#showPlaceholder()
+    }
+    resolve(error === undefined ? { ...reply, value: null } : { ok: false, error })
+  }
+
+  #sendQueued(): void {
+    for (const call of this.#queue.takeAll()) this.#send(call)
+  }
+
+  /** Each host process reports the connection state anew. The application gets only the changes. */
+  #receive(mail: ToFacade): void {
+    if (mail.type !== 'events' || mail.notices.length === 0) return this.#events.receive(mail)
+    const wasJoining = this.#connection === 'joining'
+    const notices = mail.notices.flatMap((notice) => {
+      if (notice.type !== 'connection') return [notice]
+      this.#memberConnection = notice.connection
+      return this.#changeTo(notice.connection)
+    })
+    this.#events.receive({ ...mail, notices })
+    if (wasJoining) this.#sendQueued()
+  }
+
+  #changeTo(connection: Connection): Notice[] {
+    const previous = this.#connection
+    this.#connection = connection
+    return connection === previous ? [] : [{ type: 'connection', connection, previous }]
+  }
+
+  #show(connection: Connection): void {
+    this.#events.receive(emptyDelivery(this.#changeTo(connection)))
+  }
+
+  /** A process that was attached keeps its last member list instead. */
+  #showPlaceholder(): void {
+    if (this.#received !== undefined) return
+    const { advertiseIp, advertisePort, bindIp, bindPort, share } = this.#settings
+    const address = this.#waiting?.self ?? { ip: advertiseIp || bindIp, port: advertisePort || bindPort }
+    this.#events.receive(placeholderOf(this.#settings, address, share.tags))
+  }
+
+  #log(level: LogLevel, message: string): void {
+    this.#events.receive({ type: 'log', actor: 'gossip', level, message })
+  }
+
+  #wait(reason: string, self?: Self): void {
+    if (reason === this.#waiting?.reason || this.#end !== undefined) return
+    this.#waiting = { reason, self: self ?? this.#waiting?.self }
+    this.#log('warn', `waiting for the shared member: ${reason}`)
+    this.#showPlaceholder()
+    this.#show(this.#received === undefined ? 'joining' : 'isolated')
+    this.#startTimer()
+    this.#resolveStart()
+    this.#sendQueued()
+  }
+
+  #found(actors: Link | Supervisor): void {
+    this.#actors = actors
+    if (this.#waiting !== undefined) {
+      this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
+      this.#log('info', 'the shared member is available')
+    }
+    this.#waiting = undefined
+    for (const mail of this.#credits.values()) actors.credit(mail)
+    this.#credits.clear()
+    if (this.#death !== undefined) {
+      actors.ask({ type: 'resend-events', events: this.#accepted.all }).catch(() => undefined)
+      this.#events.restarted(this.#death)
+    }
+    this.#death = undefined
+    this.#resolveStart()
+    this.#sendQueued()
+  }
+
+  #resolveStart(): void {
+    this.#started?.()
+    this.#started = undefined
+  }
+
+  #lost(link: Link): void {
+    this.#actors = undefined
+    if (this.#end !== undefined) return
+    if (link.successor === undefined && !this.#hasLeft) {
+      const { death } = link
+      this.#death = death
+      if (this.#events.crashed(death) === 'end') return this.#giveUp(death)
+    }
+    const { self, replica } = link
+    const knownMembers = this.#events.knownMembers()
+    const inherited: Inheritance = { self, replica, knownMembers, seeds: [], userEvents: this.#received }
+    this.#searchedSince = performance.now()
+    this.#startTimer()
+    this.#searching = this.#searching
+      .then(() => this.#search.find(inherited, link.successor))
+      .catch((error: unknown) => this.#giveUp(error))
+  }
+
+  #startTimer(): void {
+    this.#timer ??= setInterval(() => this.#tick(), TICK_INTERVAL_MS).unref()
+  }
+
+  #tick(): void {
+    const now = performance.now()
+    this.#queue.expire(now)
+    if (this.#actors === undefined) {
+      if (this.#waiting === undefined && now - this.#searchedSince >= SILENCE_MS)
+        this.#wait('no process has taken it over yet')
+    } else if (now >= this.#holdsEventsUntil) {
+      clearInterval(this.#timer)
+      this.#timer = undefined
+      this.#sendQueued()
     }
   }
 
-  #explained(error: BindFailed): BindFailed {
-    const { cause } = error
-    if (!(cause instanceof Error) || !('code' in cause) || cause.code !== 'EADDRINUSE') return error
-    const message = `${cause.message}. If a process of the same share has the port, it has another user, or does not see ${this.#place.folder}`
-    return new BindFailed(error.address, Object.assign(new Error(message), { code: cause.code }))
+  /** This process will not get a member any more. */
+  #giveUp(error: unknown): void {
+    if (this.#end !== undefined) return
+    void this.#search.stop()
+    if (error instanceof ClusterLeft) return this.#stop(error)
+    const death = error instanceof ActorExited ? error : new ActorExited('gossip', error)
+    this.#stop(death)
+    this.#events.ended(death)
   }
 
-  #onLost(link: Link): void {
-    if (this.#isClosed || this.#hasLeft) return
-    const death = endOf(link.host)
-    if (!link.hasMoved && this.#events.crashed(death) === 'end') return this.#events.ended(death)
-    this.#changing = this.#change(link, death)
+  #stop(error: Error): void {
+    this.#end = error
+    clearInterval(this.#timer)
+    this.#sendQueued()
   }
-
-  async #change(link: Link, death: ActorExited): Promise<void> {
-    const { self, lastMemory: memory, userEvents, hasMoved } = link
-    const last = { self, memory, userEvents, knownMembers: this.#events.knownMembers() }
-    const next = this.#next
-    this.#next = undefined
-    try {
-      next?.goOn(last)
-      // If that fails, this process looks for the member like the others.
-      this.#actors = (await next?.actors.catch(() => undefined)) ?? (await this.#find(last))
-    } catch (error) {
-      this.#actors = undefined
-      this.#changing = undefined
-      if (!this.#isClosed)
-        this.#events.ended(error instanceof ActorExited ? error : new ActorExited('gossip', error))
-      return
-    }
-    this.#changing = undefined
-    if (!hasMoved) this.#events.restarted(death)
-  }
-}
-
-function unanswered([host]: readonly Claimant[]): ShareFailed {
-  const who =
-    host === undefined
-      ? 'no process runs it, and none could start it'
-      : `the process ${host.pid} runs it, and does not answer, or has left the cluster without a shutdown()`
-  return new ShareFailed(`${who}. Waited for ${LONGEST_WAIT / 1_000} s`)
 }
 
 function isTagsSet(value: unknown): value is TagsSet {

@@ -65,6 +65,12 @@ export class Coalescing implements EventHold, TimedPart {
     this.wake()
   }
 
+  /** Sends all events now, whether or not the application has handled the earlier ones. */
+  flush(): void {
+    this.#flushUsers()
+    this.delivery.acknowledge(Number.POSITIVE_INFINITY)
+  }
+
   get wakeAt(): number {
     const membersAt = this.delivery.hasCredit ? this.#memberWindow.endsAt : Number.POSITIVE_INFINITY
     return Math.min(membersAt, this.#userWindow.endsAt)

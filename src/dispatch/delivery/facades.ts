@@ -4,8 +4,8 @@
  * delays no other and loses only its own events.
  */
 import { type Clock, firstWake, type TimedPart } from '../../actors/actor.ts'
-import { HeardEvents } from '../../actors/event-position.ts'
 import { appendRecord, EVENT, EventReader, STATUS, withEvent } from '../../actors/event-records.ts'
+import { SummedEvents } from '../../actors/event-summary.ts'
 import type { DeliveryControl, EventDelivery, MirrorUpdate, ToDispatch } from '../../actors/mail.ts'
 import type { ConnectionChange, Notice } from '../../actors/notices.ts'
 import { skipRecord } from '../../actors/query-records.ts'
@@ -33,8 +33,9 @@ export class Facades implements TimedPart {
   /** Undefined for a member that no other process shares. */
   readonly #recent: RecentEvents | undefined
   /** Facades that came back a moment ago, with the user events that they have had. */
-  readonly #returned = new Map<number, { heard: HeardEvents; until: number }>()
+  readonly #returned = new Map<number, { heard: SummedEvents; until: number }>()
   #through = 0
+  #isFlushing = false
   #connection: ConnectionChange | undefined
 
   constructor(
@@ -66,17 +67,30 @@ export class Facades implements TimedPart {
    */
   add(bytes: Uint8Array, through: number): void {
     this.#through = through
-    if (this.#recent !== undefined) this.keep(bytes)
+    if (this.#recent !== undefined) this.#keep(bytes)
     if (this.#attached.size > 0) {
       // Shared memory does not reach another process.
       const own = bytes.buffer instanceof SharedArrayBuffer ? bytes.slice() : bytes
       for (const [facade, one] of this.#attached) one.add(this.#unheard(facade, own), through)
     }
     this.own.add(bytes, through)
+    if (this.#isFlushing) this.flush()
+  }
+
+  /** Takes the events that this process received before it took over the member. */
+  inherit({ bytes, summary }: Extract<ToDispatch, { type: 'recent-events' }>): void {
+    if (summary !== undefined) this.#recent?.all.merge(summary)
+    this.#keep(bytes)
+  }
+
+  /** From now on, other processes get their events immediately, because the member is closing. */
+  flush(): void {
+    this.#isFlushing = true
+    for (const one of this.#attached.values()) one.flush()
   }
 
   /** Keeps user events for facades that come back. */
-  keep(bytes: Uint8Array): void {
+  #keep(bytes: Uint8Array): void {
     // Shared memory has only member events.
     if (bytes.buffer instanceof SharedArrayBuffer) return
     for (const reader = new EventReader(bytes); !reader.atEnd; reader.next())
@@ -99,23 +113,32 @@ export class Facades implements TimedPart {
   /**
    * Begins to deliver to the facade of another process. It gets all members first, with join events
    * for the living ones. A facade that knew this member before gets no join events, but the user
-   * events that it has missed.
+   * events that it has missed, and `lagged` for those that are no longer kept.
    */
-  attach({ facade, position }: Extract<ToDispatch, { type: 'attach' }>): void {
-    const coalescing = new Coalescing(this.#rules, this.#clock, (mail) => this.#deliver(mail, facade))
+  attach({ facade, received }: Extract<ToDispatch, { type: 'attach' }>): void {
+    const records = this.#known(received === undefined)
+    let first = this.#recent && { earlier: this.#recent.all.summary, lagged: 0 }
+    if (received !== undefined && this.#recent !== undefined) {
+      const heard = new SummedEvents()
+      heard.merge(received)
+      this.#returned.set(facade, { heard, until: this.#clock.now + CATCHING_UP })
+      const missed = this.#recent.missedBy(heard)
+      appendRecord(records, missed.records)
+      first = { earlier: this.#recent.all.summary, lagged: missed.dropped }
+    }
+    const coalescing = new Coalescing(this.#rules, this.#clock, (mail) => {
+      if (mail.type === 'mirror' || first === undefined) return this.#deliver(mail, facade)
+      this.#deliver({ ...mail, ...first }, facade)
+      first = undefined
+    })
     this.#attached.set(facade, coalescing)
     this.#all = [this.own, ...this.#attached.values()]
-    // Without members, gossip has not begun, and all events are still to come.
-    if (this.#members.size > 0) coalescing.add(this.#known(position === undefined), this.#through)
-    if (position !== undefined) {
-      const heard = new HeardEvents(position)
-      this.#returned.set(facade, { heard, until: this.#clock.now + CATCHING_UP })
-      const missed = this.#recent?.records((event) => !heard.has(event)) ?? new Uint8Array(0)
-      if (missed.length > 0) coalescing.add(missed, this.#through)
-    }
-    const { connection = 'isolated' } = this.#connection ?? {}
-    if (connection !== 'isolated' && this.#connection !== undefined)
+    // Before the members, so that a process that lists other members is already `joined`.
+    if (this.#connection !== undefined)
       coalescing.delivery.notice({ ...this.#connection, previous: 'isolated' })
+    const bytes = records.take()
+    // Without members, gossip has not begun, and all events are still to come.
+    if (bytes.length > 0) coalescing.add(bytes, this.#through)
   }
 
   detach(facade: number): void {
@@ -138,12 +161,12 @@ export class Facades implements TimedPart {
     return unheard
   }
 
-  #known(areNew: boolean): Uint8Array {
+  #known(areNew: boolean): ByteBuffer {
     const records = new ByteBuffer()
     this.#members.each(({ bytes, at, length, status }) => {
       const kind = areNew && status === STATUS.alive ? EVENT.memberJoin : EVENT.memberRestored
       appendRecord(records, withEvent(bytes.subarray(at, at + length), kind))
     })
-    return records.take()
+    return records
   }
 }

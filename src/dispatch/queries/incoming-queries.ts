@@ -8,7 +8,12 @@
 
 import type { TimedPart } from '../../actors/actor.ts'
 import { EVENT, EventReader } from '../../actors/event-records.ts'
-import { type QueryRecord, readQueryRecord, skipRecord } from '../../actors/query-records.ts'
+import {
+  type QueryOrigin,
+  type QueryRecord,
+  readQueryRecord,
+  skipRecord,
+} from '../../actors/query-records.ts'
 import {
   type FolkmootError,
   OriginUnnamed,
@@ -28,7 +33,7 @@ import { FULL_TAGS } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { MemberFiles } from '../files/member-files.ts'
 import { INTERNAL, type InternalQueries, type InternalQuery } from './internal-queries.ts'
-import type { QueryOrigin, QueryResponses } from './query-responses.ts'
+import type { QueryResponses } from './query-responses.ts'
 import { fits, isAffordable, Patterns } from './tag-filters.ts'
 
 /** Queries that wait for a response. Beyond it the oldest is dropped and counted. */
@@ -90,6 +95,11 @@ export class IncomingQueries implements TimedPart {
     if (now < this.wakeAt) return
     for (const [key, { deadline }] of this.#open) if (deadline < now) this.#open.delete(key)
     this.wakeAt = this.#open.size > 0 ? now + SWEEP_INTERVAL : Number.POSITIVE_INFINITY
+  }
+
+  /** Opens a query that an earlier host process of the share has received. */
+  reopen(query: QueryOrigin & { timeout: number }): void {
+    if (!this.#open.has(keyOf(query.lamportTime, query.id))) this.#keep(query)
   }
 
   /** Sends the response of the application. Returns the error, if there is one. */
@@ -163,7 +173,7 @@ export class IncomingQueries implements TimedPart {
     this.#log.warn(`filter ${shown}`, text, this.#context.clock.now)
   }
 
-  #keep(query: QueryRecord): void {
+  #keep(query: QueryOrigin & { timeout: number }): void {
     const { clock, counters } = this.#context
     const { lamportTime, id, address, port, source, relayFactor, timeout } = query
     if (this.#open.size >= MOST_OPEN) {

@@ -5,6 +5,7 @@
  */
 import type { EventReader } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
+import type { QueryOrigin } from '../../actors/query-records.ts'
 import { longestDirectMessage } from '../../options/encryption.ts'
 import { isEqual } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
@@ -12,16 +13,6 @@ import { MESSAGE } from '../../wire/message-types.ts'
 import { QUERY_FLAG, writeRelay, writeResponse } from '../../wire/messages/queries.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { DispatchContext } from '../context.ts'
-
-/** Where a response goes, and the query that it names. */
-export interface QueryOrigin {
-  lamportTime: number
-  id: number
-  address: Uint8Array
-  port: number
-  source: Uint8Array
-  relayFactor: number
-}
 
 /**
  * The outcome of a response. Sizes are those of Serf's message, without the type byte of

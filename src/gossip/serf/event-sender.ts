@@ -161,10 +161,11 @@ export class EventSender implements TimedPart {
     const message = fits ? numbered : this.#write(call)
     lamport.events.increment()
     broadcasts.noteOwnNews()
+    const copy = fits && this.#context.settings.share !== undefined ? message.slice() : undefined
     this.#apply(message)
     this.#window.onSent(this.#order.own)
     this.#acceptedAt = this.#busyAt = clock.now
-    outbox.reply(call.id, { lamportTime }, 0)
+    outbox.reply(call.id, copy === undefined ? { lamportTime } : { lamportTime, message: copy }, 0)
   }
 
   #sizeError(call: Call): EventTooLarge | undefined {

@@ -5,6 +5,9 @@
 import { Agent, get } from 'node:http'
 import { Cluster } from 'folkmoot'
 import { serveCalls } from '../../../harness/processes/child-process.ts'
+import type { EventRecord } from '../../../src/simulator/checks/event-rule.ts'
+import { EventRecorder } from '../event-recorder.ts'
+import { LOAD_TOLERANT } from '../local.ts'
 
 const PER_SECOND = 500
 
@@ -17,7 +20,9 @@ export interface LoadReport {
   events: string[]
 }
 
-const cluster = await Cluster.create({ nodeName: 'gateway', bind: 'eth0' })
+const cluster = await Cluster.create({ ...LOAD_TOLERANT, nodeName: 'gateway', bind: 'eth0' })
+const records: EventRecord[] = []
+const recorder = new EventRecorder(cluster, { process: 'gateway', add: (record) => records.push(record) })
 const connections = new Agent({ keepAlive: false })
 const open = new Set<Promise<void>>()
 const lost: string[] = []
@@ -25,9 +30,11 @@ const answeredBy = new Set<string>()
 const events: string[] = []
 let sent = 0
 let timer: NodeJS.Timeout | undefined
+let eventTimer: NodeJS.Timeout | undefined
 
 for (const type of ['member-leave', 'member-failed', 'member-join'] as const)
   cluster.on(type, ({ members }) => events.push(...members.map(({ name }) => `${type} ${name}`)))
+cluster.on('name-conflict', ({ name }) => events.push(`name-conflict ${name}`))
 
 function send(): void {
   sent += 1
@@ -50,10 +57,11 @@ function send(): void {
 }
 
 const functions = {
-  /** Waits for the service, and then sends requests until `stop`. */
-  async load(): Promise<void> {
+  /** Waits for the service, and then sends requests and events until `stop`. */
+  async load(eventsPerSecond: number): Promise<void> {
     await cluster.waitFor({ ready: true, name: 'web' }, 1)
     events.length = 0
+    eventTimer = setInterval(() => void recorder.send('load'), 1_000 / eventsPerSecond)
     const startedAt = performance.now()
     const sendDue = () => {
       const due = ((performance.now() - startedAt) * PER_SECOND) / 1_000
@@ -65,11 +73,13 @@ const functions = {
 
   async stop(): Promise<LoadReport> {
     clearInterval(timer)
+    clearInterval(eventTimer)
     await new Promise((resolve) => setImmediate(resolve))
     await Promise.all(open)
     return functions.report()
   },
 
+  records: () => records,
   report: (): LoadReport => ({ sent, lost, answeredBy: answeredBy.size, events }),
 }
 

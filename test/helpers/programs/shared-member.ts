@@ -2,8 +2,12 @@
  * A process that shares a member with others: `SharingProcess` (sharing-process.ts) starts it and
  * calls its functions.
  */
-import { Cluster, type ClusterOptions, type Connection, type Drained } from 'folkmoot'
+import { existsSync, readdirSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
+import type { Cluster, ClusterOptions, Connection, Drained, QueryEvent } from 'folkmoot'
 import { serveCalls } from '../../../harness/processes/child-process.ts'
+import type { EventRecord } from '../../../src/simulator/checks/event-rule.ts'
+import { EventRecorder } from '../event-recorder.ts'
 
 const TYPES = [
   'member-join',
@@ -14,6 +18,8 @@ const TYPES = [
   'query',
   'restarted',
   'lagged',
+  'events-lost',
+  'name-conflict',
   'connection',
   'handler-failed',
 ] as const
@@ -22,6 +28,23 @@ let cluster: Cluster | undefined
 let answer = ''
 const heard: string[] = []
 const log: string[] = []
+const queries: QueryEvent[] = []
+const records: EventRecord[] = []
+let recorder: EventRecorder | undefined
+let sender: NodeJS.Timeout | undefined
+const sent: Promise<boolean>[] = []
+
+export interface Environment {
+  /** The path of the entry module of another build. */
+  entry?: string
+  /** Takes the branches for Windows. The names of pipes become socket files in this directory. */
+  pipesIn?: string
+}
+
+/** Blocks the main thread, without using a CPU, until this file exists. */
+function blockUntil(file: string): void {
+  while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+}
 
 let threads = 0
 process.on('worker', (worker) => {
@@ -37,12 +60,23 @@ function own(): Cluster {
 }
 
 const functions = {
-  async start(options: ClusterOptions): Promise<void> {
+  async start(options: ClusterOptions, { entry, pipesIn }: Environment = {}): Promise<void> {
+    if (pipesIn !== undefined) {
+      process.chdir(pipesIn)
+      Object.defineProperty(process, 'platform', { value: 'win32' })
+    }
+    const specifier = entry === undefined ? 'folkmoot' : pathToFileURL(entry).href
+    const { Cluster }: typeof import('folkmoot') = await import(specifier)
     const keep = (text: string) => void log.push(text)
     cluster = await Cluster.create({
       ...options,
       logger: { debug: keep, info: keep, warn: keep, error: keep },
     })
+    recorder = new EventRecorder(cluster, {
+      process: `process-${process.pid}`,
+      add: (one) => records.push(one),
+    })
+    cluster.on('query', (query) => void queries.push(query))
     cluster.on('fatal', (error) => heard.push(`fatal ${error.message}`))
     for (const type of TYPES)
       cluster.on(type, (event: object) => {
@@ -65,6 +99,32 @@ const functions = {
     answer = text
   },
 
+  /** Takes the records for `EventRule` since the last call. */
+  records: () => records.splice(0),
+  /** Sends a burst of recorded events every `interval` ms, at most `bursts` times. */
+  startSending(interval: number, burst: number, bursts: number): void {
+    let left = bursts
+    functions.send(burst)
+    sender = setInterval(() => functions.send(left-- > 0 ? burst : 0), interval)
+  },
+  /** Kills the host process as soon as it has accepted the first half of the events. */
+  async sendAndKill(count: number, pid: number): Promise<void> {
+    functions.send(count)
+    await sent.at(-count / 2)
+    process.kill(pid, 'SIGKILL')
+  },
+  send(count: number): void {
+    for (let i = 0; i < count; i++) if (recorder !== undefined) sent.push(recorder.send('recorded'))
+  },
+  /** Resolves with the number of recorded events that were accepted. */
+  async stopSending(): Promise<number> {
+    clearInterval(sender)
+    return (await Promise.all(sent)).filter(Boolean).length
+  },
+  /** Responds to the latest query. */
+  respond: (text: string) => queries[queries.length - 1].respond(text),
+  metrics: async () => (await own().metrics()).length,
+
   members: () =>
     own()
       .members()
@@ -76,8 +136,8 @@ const functions = {
   async userEvent(name: string, payload = ''): Promise<number> {
     return (await own().userEvent(name, payload)).lamportTime
   },
-  async query(name: string): Promise<string[]> {
-    const { answers } = await own().query(name, '', { timeout: 2_000 }).finished
+  async query(name: string, timeout = 2_000): Promise<string[]> {
+    const { answers } = await own().query(name, '', { timeout }).finished
     return answers.map(({ from, payload }) => `${from} ${Buffer.from(payload)}`)
   },
   setTags: (tags: Record<string, string>) => own().setTags(tags),
@@ -99,9 +159,20 @@ const functions = {
   leave: () => own().leave(),
   drain: (): Promise<Drained> => own().drain(),
   shutdown: () => own().shutdown(),
-  /** Keeps the main thread busy. */
-  block(duration: number): void {
-    for (const end = performance.now() + duration; performance.now() < end; );
+  /** Responds first, and then blocks. The event after the block is written before anything is read. */
+  blockUntil(file: string, sendsEvent = false): void {
+    setImmediate(() => {
+      blockUntil(file)
+      if (sendsEvent) functions.send(1)
+    })
+  },
+  /** Blocks as soon as this process has a claim in the directory. */
+  blockWithClaim(directory: string, file: string): void {
+    const timer = setInterval(() => {
+      if (!readdirSync(directory).some((name) => name.endsWith(`-${process.pid}.claim`))) return
+      clearInterval(timer)
+      blockUntil(file)
+    }, 1)
   },
 }
 

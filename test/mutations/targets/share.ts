@@ -1,6 +1,35 @@
 import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
-export const TARGETS: readonly Target[] = [{ source: 'workers/share/host.ts', tests: ['test/unit/share/'] }]
+const HOST_STATE = ['test/unit/share/host-state.test.ts', 'test/unit/share/hand-over.test.ts']
 
-export const BUGS: readonly UnitBug[] = []
+export const TARGETS: readonly Target[] = [
+  { source: 'workers/share/host.ts', tests: ['test/unit/share/host.test.ts'] },
+  { source: 'src/share/host-state.ts', tests: HOST_STATE },
+  { source: 'src/share/admission.ts', tests: HOST_STATE },
+  { source: 'src/share/member-tags.ts', tests: HOST_STATE },
+  { source: 'src/share/succession.ts', tests: HOST_STATE },
+  { source: 'src/share/election.ts', tests: ['test/unit/share/election.test.ts'] },
+  { source: 'src/share/call-queue.ts', tests: ['test/unit/share/call-queue.test.ts'] },
+]
+
+export const BUGS: readonly UnitBug[] = [
+  {
+    name: 'the label of a process that attaches is not compared',
+    source: 'src/share/admission.ts',
+    changes: [["['nodeName', 'label']", "['nodeName']"]],
+    test: 'test/unit/share/host-state.test.ts',
+  },
+  {
+    name: 'refused tags are not taken back',
+    source: 'src/share/member-tags.ts',
+    changes: [['processes.setTags(id, tags)', 'processes.setTags(id, own)']],
+    test: 'test/unit/share/host-state.test.ts',
+  },
+  {
+    name: 'a frame that is split stalls',
+    source: 'workers/share/frames.ts',
+    changes: [['this.#length = bytes.length', 'this.#length = 0']],
+    test: 'test/unit/share/frames.test.ts',
+  },
+]

@@ -48,14 +48,6 @@ test('leaves out the tags of a process that drains, until all do', () => {
   assert.deepEqual(processes.tags(), { http: '8080,8081', draining: 'true' })
 })
 
-test('leaves with the last process', () => {
-  const processes = processesWith({}, {}, {})
-  assert.equal(processes.leave(0), false)
-  processes.remove(1)
-  assert.deepEqual(processes.staying, [2])
-  assert.equal(processes.leave(2), true)
-})
-
 test('the version between processes is that of the package', () => {
   const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'))
   assert.equal(VERSION, version)

@@ -11,6 +11,7 @@ import {
 import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts'
 import { Facades } from '../../../../src/dispatch/delivery/facades.ts'
 import { MemberView } from '../../../../src/dispatch/member-view.ts'
+import { ReceivedEvents } from '../../../../src/share/received-events.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { type Sender, userEvent } from '../../../helpers/actors/user-event.ts'
 
@@ -78,6 +79,10 @@ class Shared {
     return events
   }
 
+  lagged(facade: number): number {
+    return (this.got.get(facade) ?? []).reduce((sum, mail) => sum + ('lagged' in mail ? mail.lagged : 0), 0)
+  }
+
   /** The names in the mirror of a facade. */
   known(facade: number): string[] {
     const names = new Set<string>()
@@ -132,17 +137,19 @@ test('a process that comes back gets no join events, but the user events that it
   const shared = new Shared()
   shared.member('m0', 0)
   for (const time of [5, 6, 7]) shared.userEvent(time)
-  const position = { first: 1, next: 6, series: [] }
-  shared.facades.attach({ type: 'attach', facade: 1, position })
+  const received = { streams: [], nextTime: 6, nextAgentTime: 6 }
+  shared.facades.attach({ type: 'attach', facade: 1, received })
   assert.deepEqual(shared.heard(1), [`${EVENT.userEvent} 6`, `${EVENT.userEvent} 7`])
   assert.deepEqual(shared.known(1), ['m0'])
   // Fetched late by the process that continues the member.
   for (const time of [4, 8]) shared.userEvent(time)
   assert.deepEqual(shared.heard(0).slice(-2), [`${EVENT.userEvent} 4`, `${EVENT.userEvent} 8`])
   assert.deepEqual(shared.heard(1).slice(-2), [`${EVENT.userEvent} 7`, `${EVENT.userEvent} 8`])
-  shared.clock.now = 60_000
-  shared.facades.attach({ type: 'attach', facade: 2, position })
+  assert.equal(shared.lagged(1), 0)
+  shared.clock.now = 61_000
+  shared.facades.attach({ type: 'attach', facade: 2, received })
   assert.deepEqual(shared.heard(2), [], 'after a minute they are forgotten')
+  assert.equal(shared.lagged(2), 1)
 })
 
 test('a process that comes back gets each numbered event once, whatever their Lamport times are', () => {
@@ -152,19 +159,59 @@ test('a process that comes back gets each numbered event once, whatever their La
   shared.userEvent(20, from('m1', 4))
   shared.userEvent(19, from('m2', 7))
   // The last one that it has heard of m1 is later than those that it lacks of m2.
-  const series = [
-    { source: 'm1', processNumber: 1, next: 5, lamportTime: 20 },
-    { source: 'm2', processNumber: 1, next: 7, lamportTime: 11 },
-  ]
-  shared.facades.attach({ type: 'attach', facade: 1, position: { first: 10, next: 21, series } })
+  const streams = [['1 m1', [1, 5]] as const, ['1 m2', [1, 7]] as const]
+  shared.facades.attach({ type: 'attach', facade: 1, received: { streams, nextTime: 21, nextAgentTime: 0 } })
   shared.userEvent(12, from('m1', 3))
   shared.userEvent(18, from('m2', 8))
   shared.userEvent(9, from('m3', 1))
-  shared.userEvent(17, from('m3', 2))
   assert.deepEqual(
     shared.heard(1),
-    [19, 18, 17].map((time) => `${EVENT.userEvent} ${time}`),
+    [19, 18, 9].map((time) => `${EVENT.userEvent} ${time}`),
   )
+  assert.equal(shared.lagged(1), 0)
+})
+
+/** What a process remembers of the deliveries that it has got. */
+function receivedBy(shared: Shared, facade: number): ReceivedEvents {
+  const received = new ReceivedEvents(new Uint8Array(0), shared.clock, () => undefined)
+  for (const mail of shared.got.get(facade) ?? []) if (mail.type === 'events') received.add(mail)
+  return received
+}
+
+test('events that only a killed host process had for a slow process are counted in lagged', () => {
+  const killed = new Shared()
+  killed.member('m0', 0)
+  const send = (from: number, to: number) => {
+    for (let number = from; number <= to; number++)
+      killed.userEvent(number, { name: 'm1', processNumber: 1, number })
+  }
+  send(57, 60)
+  killed.facades.attach({ type: 'attach', facade: 1 })
+  send(61, 100)
+  killed.facades.attach({ type: 'attach', facade: 2 })
+  send(101, 103)
+  const slow = receivedBy(killed, 1)
+  const { recent, summary } = receivedBy(killed, 2)
+  const next = new Shared()
+  next.facades.inherit({ type: 'recent-events', bytes: recent, summary })
+  next.member('m0', 0)
+  next.facades.attach({ type: 'attach', facade: 1, received: slow.summary })
+  const delivered = killed.heard(1).length - 1
+  assert.deepEqual([delivered, next.lagged(1), next.heard(1).length], [7, 33, 3])
+  for (const mail of next.got.get(1) ?? []) if (mail.type === 'events') slow.add(mail)
+  next.facades.attach({ type: 'attach', facade: 2, received: slow.summary })
+  assert.deepEqual([next.lagged(2), next.heard(2)], [0, []], 'a second move reports nothing')
+})
+
+test('a slow process gets all its events when the member closes', () => {
+  const shared = new Shared()
+  shared.member('m0', 0)
+  shared.facades.attach({ type: 'attach', facade: 1 })
+  for (let time = 1; time <= 40; time++) shared.userEvent(time)
+  shared.facades.flush()
+  assert.equal(shared.heard(1).length, 41)
+  for (let time = 41; time <= 60; time++) shared.userEvent(time)
+  assert.equal(shared.heard(1).length, 61)
 })
 
 test('a process that detaches gets nothing more, and one that attaches learns of the connection', () => {

@@ -1,0 +1,125 @@
+/** The `HostState` of a share in virtual time, with a member whose replies the test controls. */
+import assert from 'node:assert/strict'
+import type { Reply } from '../../../src/actors/actor.ts'
+import type { Command, SharedState } from '../../../src/actors/commands.ts'
+import type { Self, ToDispatch } from '../../../src/actors/mail.ts'
+import { checkOptions } from '../../../src/options/options.ts'
+import { type Hello, type HelloResponse, PROTOCOL } from '../../../src/share/handshake.ts'
+import { HostState, OWN } from '../../../src/share/host-state.ts'
+import type { Readiness, ToAttached } from '../../../src/share/mail.ts'
+import { crashMemoryOf } from '../../../src/share/member-state.ts'
+import type { Tags } from '../../../src/share/processes.ts'
+
+export const SELF: Self = { name: 'web', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
+export const OK: Reply<unknown> = { ok: true, value: null, after: 0 }
+
+export function helloOf(changes: Partial<Hello> = {}): Hello {
+  return { protocol: PROTOCOL, version: '9.9.9', pid: 2, nodeName: 'web', label: '', tags: {}, ...changes }
+}
+
+export class LoneHost {
+  now = 0
+  readonly crash = crashMemoryOf(new Uint8Array(0))
+  readonly state: HostState
+  /** The commands that the member has got, and its other messages. */
+  readonly asked: Command[] = []
+  readonly told: ToDispatch[] = []
+  readonly disconnected: number[] = []
+  /** `prepared`: the successor was named. `unprepared`: other processes remain. */
+  readonly results: ('prepared' | 'unprepared' | 'last')[] = []
+  readonly #unanswered: { command: Command; done(reply: Reply<unknown>): void }[] = []
+  readonly #sent: { id: number; message: ToAttached | HelloResponse }[] = []
+
+  /** `own`: the tags of the host process. `tags`: those that the member starts with. */
+  constructor({ own = {}, tags = own, shared }: { own?: Tags; tags?: Tags; shared?: SharedState } = {}) {
+    const settings = checkOptions({ share: 'web', nodeName: 'web', tags: own }, 'host')
+    this.state = new HostState(
+      settings,
+      { self: SELF, tags, shared },
+      {
+        pid: 1,
+        memory: this.crash.buffer,
+        now: () => this.now,
+        respond: (id, message) => this.#sent.push({ id, message }),
+        send: (id, message) => this.#sent.push({ id, message }),
+        disconnect: (id) => this.disconnected.push(id),
+        ask: (command, done) => {
+          this.asked.push(command)
+          this.#unanswered.push({ command, done })
+        },
+        tell: (mail) => this.told.push(mail),
+      },
+    )
+  }
+
+  /** The tags of each `set-tags` that the member has got. */
+  get published(): Tags[] {
+    return this.asked.flatMap((command) => (command.type === 'set-tags' ? [command.tags] : []))
+  }
+
+  count(type: Command['type']): number {
+    return this.asked.filter((command) => command.type === type).length
+  }
+
+  hello(id: number, changes?: Partial<Hello>): void {
+    this.state.hello(id, helloOf(changes))
+  }
+
+  /** Sends a command of a process. The returned list gets the reply of the host process's own command. */
+  command(id: number, command: Command): Reply<unknown>[] {
+    const replies: Reply<unknown>[] = []
+    if (id === OWN) this.state.command(OWN, command, (reply) => replies.push(reply))
+    else this.state.receive(id, { type: 'command', number: 1, command })
+    return replies
+  }
+
+  /** The member replies to its oldest command of this type. */
+  reply(type: Command['type'], reply = OK): void {
+    const at = this.#unanswered.findIndex(({ command }) => command.type === type)
+    assert.ok(at >= 0, `the member has got ${type}`)
+    this.#unanswered.splice(at, 1)[0].done(reply)
+  }
+
+  report(id: number, readiness: Readiness): void {
+    this.state.receive(id, { type: 'readiness', readiness })
+  }
+
+  /** Hands over, and then closes the member. */
+  handOver(): void {
+    this.state.handOver((hasOthers) => {
+      this.state.closing()
+      this.state.closed()
+      const isNamed = this.#sent.some(({ message }) => 'successor' in message && message.successor !== 'none')
+      this.results.push(isNamed ? 'prepared' : hasOthers ? 'unprepared' : 'last')
+    })
+  }
+
+  pass(milliseconds: number): void {
+    this.now += milliseconds
+    this.state.tick()
+  }
+
+  responses(id: number): HelloResponse[] {
+    return this.#sent.flatMap(({ id: to, message }) => (to === id && 'state' in message ? [message] : []))
+  }
+
+  states(id: number): string[] {
+    return this.responses(id).map(({ state }) => state)
+  }
+
+  /** The messages of one type that a process has got. */
+  got<Type extends ToAttached['type']>(id: number, type: Type): Extract<ToAttached, { type: Type }>[] {
+    return this.#sent
+      .filter((one) => one.id === id)
+      .map(({ message }) => message)
+      .filter(
+        (message): message is Extract<ToAttached, { type: Type }> =>
+          'type' in message && message.type === type,
+      )
+  }
+
+  /** The processes that have got a message of this type, in order. */
+  receivers(type: ToAttached['type']): number[] {
+    return this.#sent.filter(({ message }) => 'type' in message && message.type === type).map(({ id }) => id)
+  }
+}

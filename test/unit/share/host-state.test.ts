@@ -1,0 +1,311 @@
+/** The host process of a share: admission, routing, tags and the member's leave. */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import type { Reply } from '../../../src/actors/actor.ts'
+import type { Command, QueryRequest } from '../../../src/actors/commands.ts'
+import { BroadcastTimeout, TagsTooLarge } from '../../../src/errors/errors.ts'
+import { serializeError } from '../../../src/errors/serialize.ts'
+import { PROTOCOL } from '../../../src/share/handshake.ts'
+import { OWN } from '../../../src/share/host-state.ts'
+import { LoneHost, OK, SELF } from '../../helpers/actors/lone-host.ts'
+
+const LEAVE: Command = { type: 'leave' }
+const TOO_LARGE: Reply<unknown> = { ok: false, error: serializeError(new TagsTooLarge(600, 512)) }
+const TIMEOUT = serializeError(new BroadcastTimeout('tags'))
+const REQUEST: QueryRequest = {
+  name: 'q',
+  payload: null,
+  nodes: [],
+  tags: {},
+  requestAck: false,
+  relayFactor: 0,
+  timeout: 0,
+}
+const setTags = (tags: Record<string, string>): Command => ({ type: 'set-tags', tags })
+const override = (set: Record<string, string>, ...remove: string[]): Command => ({
+  type: 'set-tags',
+  tags: {},
+  operator: { set, remove },
+})
+
+describe('admission', () => {
+  test('a process with the same protocol attaches, whatever its version is', () => {
+    const host = new LoneHost()
+    const received = { streams: [], nextTime: 7, nextAgentTime: 0 }
+    host.hello(1)
+    host.hello(1)
+    host.hello(2, { received })
+    assert.deepEqual(host.responses(1), [{ state: 'welcome', protocol: PROTOCOL }])
+    assert.deepEqual(host.got(1, 'begin')[0].self, SELF)
+    assert.deepEqual(host.told, [
+      { type: 'attach', facade: 1 },
+      { type: 'attach', facade: 2, received },
+    ])
+  })
+
+  for (const [option, value] of [
+    ['nodeName', 'db'],
+    ['label', 'blue'],
+  ])
+    test(`a process with another ${option} is refused`, () => {
+      const host = new LoneHost()
+      host.hello(1, { [option]: value })
+      assert.deepEqual(host.states(1), ['refused'])
+      assert.match(JSON.stringify(host.responses(1)), new RegExp(`has the ${option} .*${value}`))
+      assert.deepEqual([host.disconnected, host.told], [[1], []])
+    })
+
+  test('a process with another protocol waits, and the member has its tags', () => {
+    const host = new LoneHost({ own: { http: '1' } })
+    host.hello(1, { protocol: PROTOCOL + 1, tags: { http: '2' } })
+    host.hello(1, { protocol: PROTOCOL + 1, tags: { http: '3' } })
+    assert.deepEqual([host.states(1), host.disconnected, host.told], [['wait'], [], []])
+    assert.deepEqual(host.published, [{ http: '1,2' }, { http: '1,3' }])
+    host.command(1, LEAVE)
+    assert.deepEqual(host.disconnected, [1], 'it must not send commands')
+    assert.deepEqual(host.got(1, 'reply'), [])
+  })
+
+  test('a process of 0.3.0 is told to try again', () => {
+    const host = new LoneHost()
+    host.state.hello(1, { version: '0.1.0', pid: 2, nodeName: 'web', label: '', tags: {} })
+    assert.deepEqual([host.states(1), host.disconnected], [['later'], [1]])
+  })
+
+  test('a process whose tags do not fit attaches when they do', () => {
+    const host = new LoneHost()
+    const [a, b] = ['a', 'b'].map((name) => ({ [name]: 'x'.repeat(300) }))
+    host.hello(1, { tags: a })
+    host.hello(2, { tags: b })
+    assert.deepEqual([host.states(2), host.published], [['wait'], [a]])
+    host.state.disconnected(1)
+    assert.deepEqual(
+      [host.states(2), host.published],
+      [
+        ['wait', 'welcome'],
+        [a, b],
+      ],
+    )
+  })
+
+  test('nobody attaches to a member that leaves or closes', () => {
+    const [leaving, closing] = [new LoneHost(), new LoneHost()]
+    leaving.command(OWN, LEAVE)
+    closing.state.closing()
+    for (const host of [leaving, closing]) {
+      host.hello(1)
+      assert.deepEqual(host.states(1), ['later'])
+    }
+  })
+})
+
+describe('routing', () => {
+  test('commands, credit and heartbeats are those of their process', () => {
+    const host = new LoneHost()
+    host.hello(3)
+    const respond = { type: 'respond', lamportTime: 1, queryId: 2, payload: new Uint8Array(0) } as const
+    host.command(3, respond)
+    host.command(3, { type: 'sync' })
+    host.reply('respond')
+    host.state.receive(3, { type: 'control', mail: { type: 'events-handled', number: 4 } })
+    host.state.receive(3, { type: 'beat' })
+    assert.deepEqual(host.asked, [{ ...respond, facade: 3 }, { type: 'sync' }])
+    assert.deepEqual(host.got(3, 'reply'), [{ type: 'reply', number: 1, reply: OK }])
+    assert.deepEqual(host.told.at(-1), { type: 'events-handled', number: 4, facade: 3 })
+    assert.deepEqual(host.receivers('beat'), [3])
+  })
+
+  test('messages of the actors reach their process, with the clocks', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    host.crash.memory.note(1, 2, 3, 4)
+    const mirror = { type: 'mirror', number: 1, through: 1, bytes: new Uint8Array(0) } as const
+    assert.deepEqual([host.state.route(mirror), host.state.route(mirror, 1)], [false, true])
+    assert.equal(host.state.route({ type: 'watchers', ip: '', wanted: [] }, 1), false)
+    const clocks = new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer)
+    assert.deepEqual(host.got(1, 'mail'), [{ type: 'mail', mail: mirror, clocks }])
+  })
+
+  test('processes can use the same numbers, and what they leave open is closed', () => {
+    const host = new LoneHost()
+    const numberOf = (command: Command): number => {
+      host.command(1, command)
+      return Number(Object.values(host.asked.at(-1) ?? {}).find((value) => typeof value === 'number'))
+    }
+    host.hello(1)
+    const [open, ended, closed] = [1, 2, 3].map((query) =>
+      numberOf({ type: 'query', query, request: REQUEST }),
+    )
+    const [reader, endedReader] = [1, 2].map((reader) => numberOf({ type: 'next-pings', reader }))
+    assert.equal(numberOf({ type: 'query-close', query: 3 }), closed)
+    assert.equal(numberOf({ type: 'end-pings', reader: 2 }), endedReader)
+    for (const number of [open, reader, numberOf({ type: 'cancel-join', ticket: 1 })]) assert.ok(number > 1)
+    const answers = { type: 'query-answers', answers: [], acks: [] } as const
+    const end = { type: 'query-ended', silent: [], how: 'answered' } as const
+    assert.equal(host.state.route({ ...answers, query: 1 }), false)
+    host.state.route({ ...answers, query: open })
+    host.state.route({ ...end, query: ended })
+    assert.deepEqual(
+      host.got(1, 'mail').map(({ mail }) => mail),
+      [
+        { ...answers, query: 1 },
+        { ...end, query: 2 },
+      ],
+    )
+    host.asked.length = 0
+    host.state.disconnected(1)
+    assert.deepEqual(host.asked, [
+      { type: 'query-close', query: open },
+      { type: 'end-pings', reader },
+    ])
+    assert.deepEqual(host.told.at(-1), { type: 'detach', facade: 1 })
+  })
+
+  test('attached processes get the replica whenever it changes', () => {
+    const host = new LoneHost()
+    const replicas = () => host.got(1, 'replica').map(({ replica }) => replica)
+    host.hello(1)
+    host.pass(1_000)
+    assert.equal(replicas().length, 1)
+    host.hello(2)
+    assert.equal(replicas().at(-1)?.processes, 2)
+    host.command(2, override({ role: 'db' }))
+    assert.deepEqual(replicas().at(-1)?.overrides, { role: 'db' })
+    host.crash.memory.keys([new Uint8Array(16)])
+    host.pass(1_000)
+    assert.deepEqual([replicas().length, replicas().at(-1)?.memory], [4, host.crash.buffer.slice()])
+  })
+})
+
+describe('tags', () => {
+  test('setTags() changes the tags of one process', () => {
+    const host = new LoneHost({ own: { http: '1' } })
+    host.hello(1, { tags: { http: '2' } })
+    host.reply('set-tags')
+    host.command(OWN, { type: 'keep-tags', tags: { http: '3' } })
+    assert.deepEqual(host.asked.at(-1), { type: 'keep-tags', tags: { http: '3,2' } })
+    const replies = host.command(OWN, setTags({ http: '3' }))
+    host.reply('set-tags', { ok: true, value: null, after: 9 })
+    assert.deepEqual(replies, [{ ok: true, value: { own: { http: '3' } }, after: 9 }])
+    host.command(OWN, setTags({ http: '3' }))
+    assert.deepEqual(host.published, [{ http: '1,2' }, { http: '3,2' }, { http: '3,2' }])
+  })
+
+  test('refused tags are taken back', () => {
+    const host = new LoneHost({ own: { a: '1' } })
+    host.hello(1)
+    host.command(1, setTags({ b: 'long' }))
+    host.reply('set-tags', TOO_LARGE)
+    assert.deepEqual(host.got(1, 'reply')[0].reply, TOO_LARGE)
+    host.command(OWN, override({ c: 'long' }))
+    host.reply('set-tags', TOO_LARGE)
+    host.pass(1_000)
+    host.command(OWN, setTags({ a: '2' }))
+    assert.deepEqual(host.published.slice(2), [{ a: '2' }])
+  })
+
+  test('tags whose broadcast times out stay in force', () => {
+    const host = new LoneHost()
+    const replies = host.command(OWN, setTags({ a: '1' }))
+    host.reply('set-tags', { ok: false, error: TIMEOUT })
+    host.pass(1_000)
+    assert.deepEqual(replies, [{ ok: true, value: { own: { a: '1' }, error: TIMEOUT }, after: 0 }])
+    assert.deepEqual(host.published, [{ a: '1' }])
+  })
+
+  test('the member drains only with its last process', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    assert.equal(host.command(OWN, setTags({ draining: 'true' })).length, 1)
+    assert.deepEqual(host.published, [])
+    host.command(1, setTags({ draining: 'true' }))
+    assert.deepEqual(host.published, [{ draining: 'true' }])
+  })
+
+  test('an override applies to all processes until one of them sets a new value', () => {
+    const host = new LoneHost({ own: { role: 'web', zone: 'a' } })
+    host.command(OWN, override({ role: 'db' }, 'zone'))
+    host.reply('set-tags')
+    host.hello(1, { tags: { role: 'api', zone: 'b' } })
+    assert.deepEqual(host.published, [{ role: 'db' }])
+    for (const tags of [{ role: 'api', zone: 'b' }, { role: 'db' }]) host.command(1, setTags(tags))
+    assert.deepEqual(host.published.slice(1), [{ role: 'db' }, { role: 'db' }])
+    host.command(1, setTags({ zone: 'c' }))
+    assert.deepEqual(host.published.at(-1), { role: 'db', zone: 'a,c' })
+  })
+})
+
+describe('after a take-over', () => {
+  const takeOver = (expected: number) =>
+    new LoneHost({
+      tags: { http: '1,2,3', a: 'b' },
+      shared: { tags: { http: '2' }, overrides: { a: 'b' }, expected },
+    })
+
+  test('the tags stay until the other processes are back', () => {
+    const host = takeOver(2)
+    host.hello(1, { tags: { http: '4' } })
+    for (let i = 0; i < 2; i++) host.hello(2, { protocol: PROTOCOL + 1, isReturning: true })
+    host.pass(4_999)
+    assert.deepEqual(host.published, [])
+    host.hello(3, { tags: { http: '3' }, isReturning: true })
+    assert.deepEqual(host.published, [{ http: '2,4,3', a: 'b' }])
+  })
+
+  test('a process that does not come back loses its tags after 5 s', () => {
+    const restarted = new LoneHost({ own: { http: '2', a: 'b' }, tags: { http: '1,2', a: 'b' } })
+    for (const host of [takeOver(1), restarted]) {
+      host.pass(4_999)
+      assert.deepEqual(host.published, [])
+      host.pass(1)
+      assert.deepEqual(host.published, [{ http: '2', a: 'b' }])
+    }
+  })
+
+  test('the member neither drains nor leaves before the other processes are back', () => {
+    const host = takeOver(2)
+    host.command(OWN, setTags({ draining: 'true' }))
+    const replies = host.command(OWN, LEAVE)
+    assert.deepEqual([host.asked, replies], [[], []])
+    host.hello(1, { isReturning: true })
+    assert.deepEqual([host.count('leave'), replies.length], [0, 1])
+  })
+})
+
+describe('leave', () => {
+  test('the member leaves once, with the last process', () => {
+    const host = new LoneHost({ own: { http: '1' } })
+    host.hello(1, { tags: { http: '2' } })
+    host.hello(2, { hasLeft: true })
+    assert.deepEqual(host.command(OWN, LEAVE), [{ ok: true, value: { told: 0 }, after: 0 }])
+    assert.equal(host.count('leave'), 0)
+    host.command(1, LEAVE)
+    host.command(2, LEAVE)
+    host.reply('leave', { ok: true, value: { told: 3 }, after: 9 })
+    const left = { ok: true, value: { told: 3 }, after: 0 }
+    assert.deepEqual(
+      [1, 2].map((id) => host.got(id, 'reply')[0].reply),
+      [left, left],
+    )
+    assert.deepEqual([host.command(OWN, LEAVE), host.count('leave')], [[left], 1])
+    assert.deepEqual(host.published, [{ http: '1,2' }, { http: '2' }])
+  })
+
+  test('an error of the leave reaches the process', () => {
+    const host = new LoneHost()
+    const replies = host.command(OWN, LEAVE)
+    host.reply('leave', TOO_LARGE)
+    assert.deepEqual(replies, [TOO_LARGE])
+  })
+
+  test('the member stays for a waiting process, and leaves when that exits', () => {
+    const host = new LoneHost()
+    host.hello(1, { protocol: PROTOCOL + 1 })
+    host.hello(2)
+    host.command(OWN, LEAVE)
+    host.command(2, LEAVE)
+    assert.equal(host.count('leave'), 0)
+    host.state.disconnected(1)
+    assert.equal(host.count('leave'), 1)
+  })
+})

@@ -1,0 +1,71 @@
+/** The handshake of a process that wants to attach. It lasts as long as the process has to wait. */
+import { connect } from 'node:net'
+import type { Self } from '../../src/actors/mail.ts'
+import { ShareFailed } from '../../src/errors/share.ts'
+import type { Hello, HelloResponse, MemberState } from '../../src/share/handshake.ts'
+import type { ToAttached, ToHost } from '../../src/share/mail.ts'
+import { clearTimeout, setTimeout } from '../runtime/timers.ts'
+import { Frames } from './frames.ts'
+import { Link, type LinkEvents } from './link.ts'
+import type { Claimant } from './place.ts'
+
+const RESPONSE_TIMEOUT_MS = 5_000
+
+export interface GreetingEvents extends LinkEvents {
+  hello(): Hello
+  /** This process cannot attach yet. `self` is undefined if the host process does not send it. */
+  wait(reason: string, self?: Self): void
+  /** The host process has closed the member, and no attached process takes it over. */
+  vacant(member: MemberState): void
+  /** Called before any message of the link. */
+  attached(link: Link): void
+}
+
+export class Greeting {
+  /** Resolves with whether this process is attached. Rejects with ShareFailed if it is refused. */
+  readonly result: Promise<boolean>
+  readonly #frames: Frames<ToHost, ToAttached | HelloResponse>
+  readonly #events: GreetingEvents
+  #link: Link | undefined
+
+  constructor({ pid, socket: path }: Claimant, events: GreetingEvents) {
+    const socket = connect(path)
+    const timer = setTimeout(() => socket.destroy(), RESPONSE_TIMEOUT_MS)
+    let settle: (result: boolean | Promise<boolean>) => void = () => undefined
+    this.result = new Promise((resolve) => {
+      settle = resolve
+    })
+    this.#events = events
+    this.#frames = new Frames(socket, (message) => {
+      clearTimeout(timer)
+      if (!('state' in message)) {
+        if (message.type !== 'begin') return this.#link?.receive(message)
+        this.#link = new Link(pid, this.#frames, message, events)
+        events.attached(this.#link)
+        return settle(true)
+      }
+      if (message.state === 'welcome') return
+      if (message.state === 'wait') return events.wait(message.reason, message.self)
+      socket.destroy()
+      if (message.state === 'vacant') events.vacant(message.member)
+      if (message.state !== 'refused') return
+      // 0.3.0 refuses every other version.
+      if (message.protocol === undefined) events.wait(`the host process ${pid} has Folkmoot 0.3.0`)
+      else settle(Promise.reject(new ShareFailed(message.reason)))
+    })
+    this.repeat()
+    socket.once('close', () => {
+      clearTimeout(timer)
+      settle(false)
+    })
+  }
+
+  /** Sends the current tags of this process. */
+  repeat(): void {
+    if (this.#link === undefined) this.#frames.sendJson(this.#events.hello())
+  }
+
+  abort(): void {
+    if (this.#link === undefined) this.#frames.socket.destroy()
+  }
+}

@@ -1,0 +1,86 @@
+/** Starts the member of a share in this process: a new one, or that of an earlier host process. */
+import type { Self } from '../../src/actors/mail.ts'
+import type { ActorEvents } from '../../src/cluster/environment.ts'
+import type { Settings } from '../../src/options/options.ts'
+import type { ShareSettings } from '../../src/options/share.ts'
+import type { Replica } from '../../src/share/mail.ts'
+import type { ReceivedEvents } from '../../src/share/received-events.ts'
+import type { Before } from '../main-thread/continuation.ts'
+import { startActors } from '../main-thread/start.ts'
+import type { Supervisor } from '../main-thread/supervisor.ts'
+
+export type SettingsOfShare = Settings & { share: ShareSettings }
+
+/** What this process knows of the member that an earlier host process ran. */
+export interface Inheritance {
+  readonly self: Self
+  readonly replica: Replica
+  /** The member list as packed records. Empty if this process was never attached. */
+  readonly knownMembers: Uint8Array
+  /** Live members to join, for a process without a member list. */
+  readonly seeds: readonly string[]
+  readonly userEvents: ReceivedEvents | undefined
+}
+
+/** Rejects as `startActors` does. */
+export function runMember(
+  settings: SettingsOfShare,
+  events: ActorEvents,
+  inherited: Inheritance | undefined,
+): Promise<Supervisor> {
+  if (inherited === undefined) return startActors(settings, events)
+  const rejoin = { ...settings.rejoin, seeds: [...new Set([...settings.rejoin.seeds, ...inherited.seeds])] }
+  const previous = { memory: inherited.replica.memory, before: () => stateOf(settings, inherited) }
+  return startActors({ ...settings, rejoin }, events, undefined, previous)
+}
+
+/** The member's thread, started while the host process still has the port. */
+export class PreparedThread {
+  /** Resolves with whether the thread has started. */
+  readonly started: Promise<boolean>
+  readonly #actors: Promise<Supervisor>
+  #decide: (inherited: Inheritance | undefined) => void = () => undefined
+
+  constructor(settings: SettingsOfShare, events: ActorEvents, memory: Uint8Array) {
+    const decided = new Promise<Inheritance | undefined>((resolve) => {
+      this.#decide = resolve
+    })
+    let settle: (hasStarted: boolean) => void = () => undefined
+    this.started = new Promise((resolve) => {
+      settle = resolve
+    })
+    this.#actors = startActors(settings, events, undefined, {
+      memory,
+      before: async (actors) => {
+        // The first reply shows that the thread runs.
+        await actors.ask({ type: 'metrics', of: 'dispatch' })
+        settle(true)
+        const inherited = await decided
+        if (inherited === undefined) throw new Error('another process takes over')
+        return stateOf(settings, inherited)
+      },
+    })
+    this.#actors.catch(() => settle(false))
+  }
+
+  run(inherited: Inheritance): Promise<Supervisor> {
+    this.#decide(inherited)
+    return this.#actors
+  }
+
+  /** Resolves when the thread has exited. */
+  async cancel(): Promise<void> {
+    this.#decide(undefined)
+    await this.#actors.catch(() => undefined)
+  }
+}
+
+function stateOf({ share }: SettingsOfShare, inherited: Inheritance): Before {
+  const { self, replica, knownMembers, userEvents } = inherited
+  return {
+    ...{ self, knownMembers, seeds: [] },
+    memory: userEvents?.rewound(replica.memory) ?? replica.memory,
+    shared: { tags: share.tags, overrides: replica.overrides, expected: replica.processes - 1 },
+    ...(userEvents && { userEvents }),
+  }
+}
