@@ -18,6 +18,7 @@ export {
 } from './scenarios/run.ts'
 export {
   type Bounds,
+  EPISODES,
   FAULTS,
   type Fault,
   FEATURES,

@@ -41,7 +41,7 @@ export interface WorldOptions {
    * Whether a transition is kept in `transitions`. In large clusters, all of them would fill the
    * memory. Default: all.
    */
-  keep?(transition: Transition): boolean
+  keep?(transition: Transition, observer: SimulatedNode): boolean
   /** Wraps the gossip actor of a node, to plant a bug. */
   tamper?(actor: Actor<ToGossip>, node: SimulatedNode): Actor<ToGossip>
 }
@@ -259,7 +259,7 @@ export class World {
   }
 
   #onTransition(node: SimulatedNode, transition: Transition): void {
-    if (this.#options.keep?.(transition) ?? true) this.transitions.push(transition)
+    if (this.#options.keep?.(transition, node) ?? true) this.transitions.push(transition)
     const { at, observer, kind, name, detail, member } = transition
     const text = `${at} ${observer} ${kind} ${name} ${detail} ${member?.status} ${member?.incarnation}\n`
     for (let i = 0; i < text.length; i++) this.#hash = Math.imul(this.#hash ^ text.charCodeAt(i), 0x01000193)

@@ -44,5 +44,6 @@ test('shrinks a scenario to the faults and members that make it fail', () => {
   assert.equal(least.chaos, 20_001)
   assert.deepEqual(least.features, [])
   assert.deepEqual([least.weather.loss, least.weather.duplicates, least.weather.breaks], [0, 0, 0])
+  assert.deepEqual([least.traffic?.habits, least.traffic?.episodes], [[], []])
   assert.ok(trials < 400, String(trials))
 })

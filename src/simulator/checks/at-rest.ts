@@ -1,7 +1,7 @@
 /**
  * Checks of a cluster at rest. The table of gossip, the peers of the detector and the members of
  * dispatch must agree. So must the mirror of the application and the events that it has seen. No
- * broadcast may be left in a queue, and no user event may be missing.
+ * broadcast may be left in a queue.
  */
 import { STATUS } from '../../actors/event-records.ts'
 import { type Member, memberOf } from '../../actors/member.ts'
@@ -18,8 +18,6 @@ export const REST_RULES: Readonly<Record<string, (world: World, node: SimulatedN
   "at rest the host's mirror is the table's": mirrorAgrees,
   'at rest what listeners heard adds up to the mirror': listenersAgree,
   'at rest every broadcast has been retired': queuesAreEmpty,
-  'at rest everybody has all user events in order, or knows of their loss': (world, node) =>
-    world.checks.eventOrder.broken(node),
 }
 
 /** Limits that hold at any time. They are checked during the faults. */

@@ -8,7 +8,6 @@ import { NODE_STATE } from '../../gossip/membership/protocol-rules.ts'
 import { Counters } from '../../util/counters.ts'
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
-import { EventOrderChecks } from './event-order.ts'
 import { EventChecks, InvariantBroken } from './events.ts'
 import { type Change, nameOf, TableChecks } from './member-table.ts'
 
@@ -24,18 +23,7 @@ interface Life {
   highest: Map<string, number>
   /** The three Lamport clocks after the last turn. */
   clocks: Clocks
-  /**
-   * The Lamport times below which user events are refused, and since when. The last one
-   * is in force.
-   */
-  minimums: { time: number; since: number }[]
 }
-
-/**
- * The longest way from gossip to a listener in milliseconds, with coalesced events, slow actors
- * and a late application.
- */
-const LONGEST_WAY = 15_000
 
 type Clocks = readonly number[]
 const NO_CLOCKS: Clocks = [0, 0, 0]
@@ -48,7 +36,6 @@ export class Checks {
   readonly #reused = new Set<string>()
   readonly #names = new Set<string>()
   readonly #now: () => number
-  readonly eventOrder = new EventOrderChecks()
   /** Numbers of rare cases, such as `suspect > alive`. */
   readonly sometimes = new Counters<string>()
 
@@ -61,7 +48,6 @@ export class Checks {
     const { name, settings } = node
     if (this.#names.has(name)) this.#reused.add(name)
     this.#names.add(name)
-    this.eventOrder.onStart(node)
     const table = new TableChecks(
       name,
       () => node.mayLeave,
@@ -71,7 +57,7 @@ export class Checks {
       (change) => this.#onChange(node, change),
     )
     const host = new EventChecks(settings.gossipToTheDeadTime)
-    this.#lives.set(node, { host, table, highest: new Map(), clocks: NO_CLOCKS, minimums: [] })
+    this.#lives.set(node, { host, table, highest: new Map(), clocks: NO_CLOCKS })
   }
 
   /** The gossip actor has finished a turn. */
@@ -87,10 +73,6 @@ export class Checks {
       throw new InvariantBroken('Lamport clocks never go back and never wrap', what)
     }
     life.clocks = clocks
-    const time = inside.gossip.events.seen.minTime
-    // The minimum from a snapshot is in force before any event can come.
-    if (life.minimums.length === 0) life.minimums.push({ time, since: Number.NEGATIVE_INFINITY })
-    else if (time !== life.minimums.at(-1)?.time) life.minimums.push({ time, since: this.#now() })
   }
 
   /** The application sees a transition. */
@@ -98,10 +80,6 @@ export class Checks {
     const life = this.#lives.get(node)
     this.sometimes.add(`host: ${transition.kind}`)
     life?.host.check(transition)
-    this.eventOrder.onTransition(node, transition)
-    // Sequence numbers decide for events that have a sender.
-    if (transition.kind === 'user' && transition.source === undefined && life !== undefined)
-      this.#checkMinimum(life, transition)
     const { member } = transition
     const holding = member && life?.table.of(member.name)
     if (member === undefined || holding === undefined) return
@@ -110,20 +88,6 @@ export class Checks {
     if (holding.place !== place || member.incarnation <= highest) return
     const what = `${node.name} shows ${member.name} at ${member.incarnation}, its table has ${holding.incarnation}`
     throw new InvariantBroken('a mirror is never ahead of the table', what)
-  }
-
-  /** Checks that a user event is not older than the minimum when gossip received it. */
-  #checkMinimum({ minimums }: Life, { at, observer, name, detail }: Transition): void {
-    const first = minimums.findLastIndex(({ since }) => since <= at - LONGEST_WAY)
-    if (first < 0) return
-    // During a join, the minimum can rise and fall again.
-    const least = Math.min(...minimums.slice(first).map(({ time }) => time))
-    if (least === 0) return
-    const lamportTime = Number(detail.split(' ', 1)[0])
-    this.sometimes.add('host: user, where old ones are refused')
-    if (lamportTime >= least) return
-    const what = `${observer} at ${at.toFixed(1)} ms: ${name} of ${lamportTime}, refused below ${least}`
-    throw new InvariantBroken("no user event is older than the join's minimum", what)
   }
 
   /** The table after the last turn, and the events of the application. */

@@ -13,6 +13,7 @@ import type { FalseFailures } from '../checks/false-failures.ts'
 import { CALM } from '../network.ts'
 import type { SimulatedNode } from '../node/node.ts'
 import type { World } from '../world.ts'
+import type { Applications } from './applications.ts'
 import type { Fault, Scenario, What } from './scenario.ts'
 
 const KEYS = [1, 2, 3].map((number) => new Uint8Array(32).fill(number))
@@ -25,15 +26,17 @@ const LEAVING = 6_000
 const LEAST_UP = 2
 /** In a vote about a name, this many members can have a majority besides the two with the name. */
 const LEAST_VOTERS = 5
+const MAX_BURST_EVENTS = 24
 const LONGEST_DISPUTE = 120_000
 /** The shortest and the longest blackout in milliseconds. */
 const BLACKOUT = { least: 50, most: 500 }
 
 /** The options of all members of a scenario. */
-export function optionsOf({ profile, features, isLean }: Scenario): ClusterOptions {
+export function optionsOf({ profile, features, isLean, traffic }: Scenario): ClusterOptions {
   return {
     profile,
     compression: !isLean,
+    ...(traffic && { eventBuffer: traffic.eventBuffer }),
     // All members have two keys from the start. So a member that was away during a change of the
     // primary key can still decrypt messages.
     ...(features.includes('keys') && { encryptionKeys: KEYS.slice(0, 2) }),
@@ -41,6 +44,12 @@ export function optionsOf({ profile, features, isLean }: Scenario): ClusterOptio
     ...(features.includes('files') && features.includes('keys') && { keyringFile: 'keys' }),
     ...(features.includes('coalescing') && { coalescePeriod: 3_000, quiescentPeriod: 1_000 }),
   }
+}
+
+interface FaultParts {
+  scenario: Scenario
+  falseFailures: FalseFailures
+  applications: Applications
 }
 
 export class Faults {
@@ -54,19 +63,17 @@ export class Faults {
   readonly #impostors: SimulatedNode[] = []
   readonly #frozen = new Set<SimulatedNode>()
   readonly #falseFailures: FalseFailures
+  readonly #applications: Applications
   readonly fired: Partial<Record<What, number>> = {}
   readonly #counted = new Map<string, number>()
   #events = 0
 
-  constructor(
-    world: World,
-    nodes: SimulatedNode[],
-    { scenario, falseFailures }: { scenario: Scenario; falseFailures: FalseFailures },
-  ) {
+  constructor(world: World, nodes: SimulatedNode[], { scenario, falseFailures, applications }: FaultParts) {
     this.#world = world
     this.#nodes = nodes
     this.#scenario = scenario
     this.#falseFailures = falseFailures
+    this.#applications = applications
     for (const node of nodes) this.#answer(node)
   }
 
@@ -214,7 +221,8 @@ export class Faults {
 
   #send(what: What, node: SimulatedNode, other: SimulatedNode, number: number): boolean {
     this.#events += 1
-    if (what === 'event') this.#world.event(node, `event-${this.#events}`, 'payload')
+    if (what === 'event') this.#applications.send(node, 'event')
+    else if (what === 'burst') this.#applications.send(node, 'burst', 2 + ((7 * number) % MAX_BURST_EVENTS))
     else if (what === 'query')
       node.queries.ask({ name: `query-${this.#events}`, requestAck: true, relayFactor: number % 3 })
     else if (what === 'tags') node.command({ type: 'set-tags', tags: { role: `role-${this.#events}` } })
@@ -289,6 +297,7 @@ export class Faults {
     const up = this.#nodes.filter((candidate) => candidate.isUp && candidate !== node)
     if (oldEvents === 'ignore') this.#world.joinWithoutOldEvents(node, ...up.slice(0, 8))
     else this.#world.join(node, ...up.slice(0, 8))
+    this.#applications.onStart(node)
     return true
   }
 
@@ -301,6 +310,7 @@ export class Faults {
     this.#nodes[this.#nodes.indexOf(node)] = moved
     const up = this.#nodes.filter((candidate) => candidate.isUp && candidate !== moved)
     this.#world.join(moved, ...up.slice(0, 8))
+    this.#applications.onStart(moved)
     return true
   }
 

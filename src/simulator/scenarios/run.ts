@@ -1,7 +1,7 @@
 /**
  * Plays a scenario: faults first, then calm. In calm, all running members must agree within a
  * time that follows from the protocol. Then a user event, a query, keys and the detection of a
- * failure are checked.
+ * failure are checked. The episodes come last. `EventRule` judges all user events of the run.
  */
 import type { Actor } from '../../actors/actor.ts'
 import type { ToGossip } from '../../actors/mail.ts'
@@ -13,6 +13,8 @@ import { FalseFailures } from '../checks/false-failures.ts'
 import { keyringsFollow } from '../checks/keyrings.ts'
 import type { SimulatedNode } from '../node/node.ts'
 import { World } from '../world.ts'
+import { Applications } from './applications.ts'
+import { Episodes } from './episodes.ts'
 import { EXTRA_KEY, Faults, optionsOf } from './faults.ts'
 import { print, type Scenario, scenarioOf } from './scenario.ts'
 
@@ -21,7 +23,7 @@ export interface ChaosReport {
   seed: number
   nodes: number
   hash: number
-  /** Faults that took effect, and events of the network, by name. */
+  /** Faults that took effect, episodes, and events of the network, by name. */
   fired: Record<string, number>
   /** Rare cases by name: see `Checks`. */
   sometimes: Record<string, number>
@@ -84,6 +86,8 @@ const RECONNECT = 30_000
 /** Milliseconds without any change in calm. */
 const QUIET = 20_000
 const REST_CHECK_MS = 500
+const EVENT_CHECK_MS = 2_000
+const MAX_SHOWN_VIOLATIONS = 4
 
 class Run {
   readonly #scenario: Scenario
@@ -91,6 +95,9 @@ class Run {
   readonly #nodes: SimulatedNode[]
   readonly #faults: Faults
   readonly #falseFailures: FalseFailures
+  readonly #applications: Applications
+  /** Episodes cut and restart members without telling `FalseFailures`. */
+  #isInEpisodes = false
 
   constructor(scenario: Scenario, { tamper }: ChaosOptions) {
     const options: ClusterOptions = optionsOf(scenario)
@@ -99,16 +106,25 @@ class Run {
       seed: scenario.seed,
       options,
       handling: scenario.isLean ? 'pass' : 'clone',
-      keep: (transition) => {
-        this.#falseFailures.see(transition, world.nodes)
+      keep: (transition, observer) => {
+        if (!this.#isInEpisodes) this.#falseFailures.see(transition, world.nodes)
+        this.#applications.see(observer, transition)
         return true
       },
       ...(tamper && { tamper }),
     })
     this.#world = world
     this.#falseFailures = new FalseFailures(world.network, () => world.now)
+    const applications = new Applications(world, scenario.traffic?.habits ?? [])
+    this.#applications = applications
     this.#nodes = world.pool(scenario.nodes)
-    this.#faults = new Faults(world, this.#nodes, { scenario, falseFailures: this.#falseFailures })
+    applications.found(this.#nodes[0])
+    for (const node of this.#nodes) applications.onStart(node)
+    this.#faults = new Faults(world, this.#nodes, {
+      scenario,
+      falseFailures: this.#falseFailures,
+      applications,
+    })
   }
 
   play(): ChaosReport {
@@ -131,7 +147,33 @@ class Run {
     this.#checkAtRest()
     this.#checkMessages()
     this.#checkKeys()
-    return this.#report(healedIn, this.#checkDetection())
+    this.#checkEvents()
+    const detectedIn = this.#checkDetection()
+    this.#playEpisodes()
+    return this.#report(healedIn, detectedIn)
+  }
+
+  #playEpisodes(): void {
+    this.#isInEpisodes = true
+    const episodes = new Episodes(this.#world, this.#applications, this.#scenario)
+    for (const episode of this.#scenario.traffic?.episodes ?? []) {
+      episodes.play(episode)
+      this.#checkEvents()
+    }
+  }
+
+  /** Waits until the guarantee about user events holds. Only a missing event can still be repaired. */
+  #checkEvents(): void {
+    const isDecided = () => {
+      const kinds = this.#applications.violations().map(({ kind }) => kind)
+      return kinds.length === 0 || kinds.some((kind) => kind !== 'missing' && kind !== 'unsettled')
+    }
+    this.#world.runUntilEvery(EVENT_CHECK_MS, isDecided, this.#bound)
+    const violations = this.#applications.violations()
+    if (violations.length === 0) return
+    const { kind } = violations.find((one) => one.kind !== 'missing') ?? violations[0]
+    const messages = violations.filter((one) => one.kind === kind).map(({ message }) => message)
+    throw new InvariantBroken(`no user event is ${kind}`, messages.slice(0, MAX_SHOWN_VIOLATIONS).join(' | '))
   }
 
   #check(rules: typeof REST_RULES, nodes = this.#world.nodes): void {
@@ -233,7 +275,7 @@ class Run {
     const up = this.#up
     const [speaker] = up
     const from = world.transitions.length
-    world.event(speaker, 'calm')
+    this.#applications.send(speaker, 'calm')
     const query = speaker.queries.ask({ name: 'who', requestAck: true })
     const heard = () =>
       new Set(
@@ -311,6 +353,7 @@ class Run {
       // The fault `cut` has the same name.
       if (count > 0) fired[`network ${name}`] = count
     }
+    for (const { what } of this.#scenario.traffic?.episodes ?? []) fired[what] = (fired[what] ?? 0) + 1
     const sometimes: Record<string, number> = {}
     for (const [name, count] of this.#faults.counted) sometimes[name] = count
     return {

@@ -1,8 +1,8 @@
 /**
- * Makes a failing scenario smaller. Faults are removed in smaller and smaller groups, then members,
- * then time. This repeats until nothing more can be removed.
+ * Makes a failing scenario smaller. Traffic is removed first, then faults in smaller and smaller
+ * groups, then members, then time. This repeats until nothing more can be removed.
  */
-import type { Fault, Scenario } from './scenario.ts'
+import type { Episode, Fault, Scenario, Traffic } from './scenario.ts'
 
 /** The most scenarios that are played for this. */
 const MOST_TRIALS = 400
@@ -20,6 +20,7 @@ export function shrink(scenario: Scenario, fails: (scenario: Scenario) => boolea
   }
   for (let before = ''; before !== JSON.stringify(least); ) {
     before = JSON.stringify(least)
+    reduceTraffic(() => least, accepts)
     dropFaults(() => least, accepts)
     dropNodes(() => least, accepts)
     shorten(() => least, accepts)
@@ -30,8 +31,27 @@ export function shrink(scenario: Scenario, fails: (scenario: Scenario) => boolea
 
 type Accepts = (candidate: Scenario) => boolean
 
+/** Removes episodes and habits, and makes the remaining episodes plainer. */
+function reduceTraffic(least: () => Scenario, accepts: Accepts): void {
+  const reduce = (change: (traffic: Traffic) => Partial<Traffic>): void => {
+    const { traffic } = least()
+    const reduced = traffic && { ...traffic, ...change(traffic) }
+    if (reduced && JSON.stringify(reduced) !== JSON.stringify(traffic))
+      accepts({ ...least(), traffic: reduced })
+  }
+  for (const episode of least().traffic?.episodes ?? [])
+    reduce(({ episodes }) => ({ episodes: episodes.filter((one) => one !== episode) }))
+  for (const habit of least().traffic?.habits ?? [])
+    reduce(({ habits }) => ({ habits: habits.filter((one) => one !== habit) }))
+  const plainer: Partial<Episode>[] = [{ isStormy: false }, { isForgetful: false }, { partition: 0 }]
+  for (const plain of plainer)
+    reduce(({ episodes }) => ({ episodes: episodes.map((one) => ({ ...one, ...plain })) }))
+}
+
 /** Removes halves, then quarters, down to single faults. */
 function dropFaults(least: () => Scenario, accepts: Accepts): void {
+  // An episode can fail without any fault.
+  if (least().faults.length > 1) accepts({ ...least(), faults: [] })
   for (let size = Math.max(1, least().faults.length >> 1); size >= 1; size >>= 1) {
     for (let from = 0; from < least().faults.length; ) {
       const faults = least().faults.toSpliced(from, size)
