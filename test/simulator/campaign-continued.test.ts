@@ -1,7 +1,16 @@
-/** More seeds of campaign.test.ts. They have a file of their own, so that neither takes long. */
+/** Further seeds beside those of campaign.test.ts. */
 import { test } from 'node:test'
-import { heldCampaign } from '../../harness/simulated/campaigns.ts'
+import { assertFewFalsePositives, playSeed, SMALL_SEEDS, seedsOfSize } from './campaigns.ts'
+import { STORED } from './stored-seeds.ts'
 
-test('keeps all invariants in 80 more scenarios of random faults', async () => {
-  await heldCampaign(121, 200)
+const SEEDS = 40
+
+test(`keeps all invariants in ${SEEDS} more scenarios of random faults`, () => {
+  const seeds = SMALL_SEEDS.filter((seed) => !STORED.campaign.includes(seed))
+  assertFewFalsePositives(seeds.slice(0, SEEDS).map(playSeed))
+})
+
+test('keeps all invariants in a cluster of more than 30 members', () => {
+  const [seed] = seedsOfSize(31, Number.POSITIVE_INFINITY)
+  playSeed(seed)
 })

@@ -1,29 +1,17 @@
 /**
  * `lead()` against stores, networks, processes and clocks that fail. The rules that must hold
- * are in leaders/run.ts.
+ * are in leaders/run.ts, and planted-bugs.test.ts proves that they can fail.
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
+import { IS_RELEASE, SEED, scaled } from '../helpers/scale.ts'
 import { playLeads } from './leaders/campaign.ts'
-import { LEAD_BUGS } from './leaders/planted.ts'
 
-const SEEDS = 40
-const MOST_SEEDS = 120
+const SEEDS = scaled(IS_RELEASE ? 1_000 : 100)
 
 test(`one member leads at a time, over ${SEEDS} seeds`, async () => {
-  const { sums, failures } = await playLeads(1, SEEDS)
+  const { sums, failures } = await playLeads((SEED - 1) * SEEDS + 1, SEED * SEEDS)
   assert.deepEqual(failures, [])
   for (const [what, count] of Object.entries(sums))
     assert.ok(count > SEEDS / 2, `hardly any ${what}: ${count}`)
 })
-
-for (const bug of Object.keys(LEAD_BUGS)) {
-  test(`a planted bug is found: ${bug}`, async () => {
-    const file = join(import.meta.dirname, 'leaders', 'planted-run.js')
-    const { stdout } = await promisify(execFile)(process.execPath, [file, bug, String(MOST_SEEDS)])
-    assert.notEqual(stdout.trim(), 'null', `not within ${MOST_SEEDS} seeds`)
-  })
-}

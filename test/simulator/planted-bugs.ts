@@ -1,28 +1,57 @@
-/**
- * The proof that the invariants can fail: bugs are planted into a compiled module as it loads, and
- * an invariant must find each.
- */
+/** Searches for seeds that break a rule while a bug is planted. */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
-import { test } from 'node:test'
-import { promisify } from 'node:util'
-import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
-import { BUGS } from './planted.ts'
+import { once } from 'node:events'
+import { Worker } from 'node:worker_threads'
+import { SMALL_POOLS, scenarioOf } from '../../src/simulator/index.ts'
+import { modulePath } from '../helpers/checkout.ts'
+import type { Replacement } from '../mutations/hooks.ts'
+import { withBug } from '../mutations/replacement.ts'
+import type { PlantedBug } from './planted.ts'
+import { seedRange } from './stored-seeds.ts'
+import { TRIALS, type Trial } from './trials.ts'
 
-/** Far fewer seeds than the thousand that are allowed, so that bugs are found soon. */
-const MOST_SEEDS = 120
+export interface Search {
+  replacement: Replacement
+  trial: Trial
+  seeds: readonly number[]
+  wanted: number
+}
 
-/** One test for each second bug. Two files have them, so that neither takes long. */
-export function findPlantedBugs(half: 0 | 1): void {
-  for (const bug of Object.keys(BUGS).filter((_, i) => i % 2 === half)) {
-    test(`finds a planted bug: ${bug}`, async () => {
-      const file = join(import.meta.dirname, 'planted-run.js')
-      const { stdout } = await promisify(execFile)(process.execPath, [file, bug, String(MOST_SEEDS)])
-      assert.notEqual(stdout.trim(), 'null', `not within ${MOST_SEEDS} seeds`)
-      if (!BUGS[bug].isBurst) return
-      const { slowest: _, ...wrong } = playBurst({ ...ON_BAD_NETWORK, seed: JSON.parse(stdout).seed })
-      assert.deepEqual(wrong, WHOLE, 'the network alone has caused it')
-    })
+export interface Finding {
+  seed: number
+  rule: string
+}
+
+const MAX_SEEDS = 120
+/** A campaign tolerates a few scenarios with a false positive, so it takes more to show a bug. */
+const MIN_FALSE_POSITIVES = 4
+
+/** Scenarios with few members come first, because they play fastest. */
+function candidates(trial: Trial): number[] {
+  const seeds = seedRange(1, MAX_SEEDS)
+  if (trial === 'burst' || trial === 'leaders') return seeds
+  const distance = (seed: number): number => Math.abs(scenarioOf(seed, SMALL_POOLS).nodes - 4)
+  return seeds.sort((a, b) => distance(a) - distance(b))
+}
+
+const rulesWithoutBug = new Map<string, string | undefined>()
+
+/**
+ * Returns seeds that break a rule with the bug and none without it. The search begins with
+ * `stored`, so an outdated seed costs time but does not fail the test.
+ */
+export async function findBug(bug: PlantedBug, stored: readonly number[] = []): Promise<Finding[]> {
+  const { trial = 'invariants' } = bug
+  const wanted = trial === 'false-positives' ? MIN_FALSE_POSITIVES : 1
+  const seeds = [...new Set([...stored, ...candidates(trial)])]
+  const workerData: Search = { replacement: withBug(bug), trial, seeds, wanted }
+  const worker = new Worker(modulePath('test/simulator/planted-worker.ts'), { workerData })
+  const [findings]: Finding[][] = await once(worker, 'message').finally(() => worker.terminate())
+  assert.equal(findings.length, wanted, `not found within ${MAX_SEEDS} seeds`)
+  for (const { seed } of findings) {
+    const key = `${trial} ${seed}`
+    if (!rulesWithoutBug.has(key)) rulesWithoutBug.set(key, await TRIALS[trial](seed))
+    assert.equal(rulesWithoutBug.get(key), undefined, `seed ${seed} fails without the bug too`)
   }
+  return findings
 }

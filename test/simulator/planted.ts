@@ -1,29 +1,23 @@
-/** The bugs to plant: the compiled module, the text to replace, and the new text. */
-export interface Plan {
-  module: string
-  changes: (readonly [right: string, wrong: string])[]
-  /** Whether the count of false failures must find it, and not an invariant. */
-  isCounted?: boolean
-  /** Whether a burst of user events must find it. The scenarios have few of them. */
-  isBurst?: boolean
+/** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
+import type { Bug } from '../mutations/replacement.ts'
+import type { Trial } from './trials.ts'
+
+export interface PlantedBug extends Bug {
+  /** The kind of run that must find the bug. The default is `invariants`. */
+  trial?: Trial
 }
 
-export function isPlan(value: unknown): value is Plan {
-  const { module, changes } = Object(value)
-  return typeof module === 'string' && Array.isArray(changes)
-}
-
-export const BUGS: Readonly<Record<string, Plan>> = {
+export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'refutations are not sent': {
-    module: 'gossip/local/refutation.js',
-    changes: [['    refute(suspected) {', '    refute(suspected) { return;']],
+    source: 'src/gossip/local/refutation.ts',
+    changes: [['refute(suspected: number): void {', 'refute(suspected: number): void { return;']],
   },
   'wrong comparison of incarnations': {
-    module: 'gossip/membership/protocol-rules.js',
+    source: 'src/gossip/membership/protocol-rules.ts',
     changes: [['return incarnation > known', 'return incarnation >= known']],
   },
   'coalescer losing a change': {
-    module: 'actors/waiting-members.js',
+    source: 'src/actors/waiting-members.ts',
     changes: [
       [
         'foldEvents(waiting.known, [...waiting.events, event])',
@@ -32,39 +26,39 @@ export const BUGS: Readonly<Record<string, Plan>> = {
     ],
   },
   'dedup off by one': {
-    module: 'gossip/serf/event-buffer.js',
+    source: 'src/gossip/serf/event-buffer.ts',
     changes: [['candidates.some(', 'candidates.slice(1).some(']],
   },
   'a broadcast never retired': {
-    module: 'gossip/broadcast/broadcast-queue.js',
+    source: 'src/gossip/broadcast/broadcast-queue.ts',
     changes: [['if (item.sends < limit)', 'if (item.sends < limit + 1_000_000)']],
   },
   'probe list not shuffled': {
-    module: 'detector/probe/probe-list.js',
+    source: 'src/detector/probe/probe-list.ts',
     changes: [['swap(order, i, this.#random.below(i + 1))', 'this.#random.below(i + 1)']],
   },
   'mirror updated before the table': {
-    module: 'gossip/membership/membership.js',
+    source: 'src/gossip/membership/membership.ts',
     changes: [
-      ['members.incarnation.set(row, claim.incarnation);', ''],
-      ...['onChange', 'onAlive'].map((told): [string, string] => [
-        `this.#statuses.${told}(row);\n        return true;`,
-        `this.#statuses.${told}(row);\n        this.#context.members.incarnation.set(row, claim.incarnation); return true;`,
+      ['members.incarnation.set(row, claim.incarnation)', ''],
+      ...['onChange', 'onAlive'].map((method): [string, string] => [
+        `this.#statuses.${method}(row)\n    return true`,
+        `this.#statuses.${method}(row); this.#context.members.incarnation.set(row, claim.incarnation); return true;`,
       ]),
     ],
   },
   'a failed probe is a death': {
-    module: 'gossip/membership/membership.js',
+    source: 'src/gossip/membership/membership.ts',
     changes: [['this.corrections.notifySuspect(row, this.#ownName())', 'this.declareDead(row)']],
-    isCounted: true,
+    trial: 'false-positives',
   },
   // One more bug for each check that those above do not need.
   'a query is handled again': {
-    module: 'gossip/serf/event-buffer.js',
+    source: 'src/gossip/serf/event-buffer.ts',
     changes: [['if (isSameTime && slot.ids.has(id))', 'if (isSameTime && slot.ids.has(id) && length < 0)']],
   },
   'a forced leave of this node is believed': {
-    module: 'gossip/serf/member-status.js',
+    source: 'src/gossip/serf/member-status.ts',
     changes: [
       [
         "if (row === self.row && self.phase === 'alive' && lamportTime >= members.statusTime(row))",
@@ -73,63 +67,63 @@ export const BUGS: Readonly<Record<string, Plan>> = {
     ],
   },
   'a Lamport clock goes back': {
-    module: 'util/lamport-clock.js',
+    source: 'src/util/lamport-clock.ts',
     changes: [['if (time >= this.#time)', 'if (time >= 0)']],
   },
   'unencrypted packets are accepted': {
-    module: 'wire/framing/packet.js',
+    source: 'src/wire/framing/packet.ts',
     changes: [['else if (encryption?.verifyIncoming)', 'else if (encryption === null)']],
   },
   'the loser of a vote stays': {
-    module: 'dispatch/queries/name-conflict-vote.js',
+    source: 'src/dispatch/queries/name-conflict-vote.ts',
     changes: [['if (ours >= majority)', 'if (ours >= 0)']],
   },
   'Serf misses a death': {
-    module: 'gossip/serf/member-status.js',
-    changes: [['status[row] = STATUS.failed;', '']],
+    source: 'src/gossip/serf/member-status.ts',
+    changes: [['status[row] = STATUS.failed', '']],
   },
   'the probe list keeps dead members': {
-    module: 'detector/probe/probe-list.js',
-    changes: [['this.#states[row] = GONE;', '']],
+    source: 'src/detector/probe/probe-list.ts',
+    changes: [['this.#states[row] = GONE', '']],
   },
   'events from before a join are delivered': {
-    module: 'gossip/serf/event-buffer.js',
+    source: 'src/gossip/serf/event-buffer.ts',
     changes: [["by === 'content' && lamportTime < this.minTime", 'length < 0']],
   },
   'a key is installed and not stored': {
-    module: 'dispatch/files/keyring.js',
+    source: 'src/dispatch/files/keyring.ts',
     changes: [["kind === 'install' ? next.add(key)", "kind === 'install' ? undefined"]],
   },
   'tags change and the incarnation does not': {
-    module: 'gossip/membership/membership.js',
-    changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)));', '']],
+    source: 'src/gossip/membership/membership.ts',
+    changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))', '']],
   },
   'an event of another member is dropped': {
-    module: 'gossip/serf/event-buffer.js',
+    source: 'src/gossip/serf/event-buffer.ts',
     changes: [
       [
-        "if (slot === undefined || slot.lamportTime !== lamportTime)\n            return 'new';",
-        "if (slot === undefined || slot.lamportTime !== lamportTime)\n            return lamportTime % 3 === 0 ? 'seen' : 'new';",
+        "if (slot === undefined || slot.lamportTime !== lamportTime) return 'new'",
+        "if (slot === undefined || slot.lamportTime !== lamportTime) return lamportTime % 3 === 0 ? 'seen' : 'new'",
       ],
     ],
   },
   'a member skips a number': {
-    module: 'gossip/serf/event-sender.js',
+    source: 'src/gossip/serf/event-sender.ts',
     changes: [
       [
-        'outbox.reply(call.id, { lamportTime }, 0);',
+        'outbox.reply(call.id, { lamportTime }, 0)',
         'outbox.reply(call.id, { lamportTime }, 0); this.#order.own.next += 1;',
       ],
     ],
-    isBurst: true,
+    trial: 'burst',
   },
   'missing events are not asked for': {
-    module: 'gossip/serf/event-repair.js',
-    changes: [['this.#routes.send(peer, question, isRelayed);', ';']],
-    isBurst: true,
+    source: 'src/gossip/serf/event-repair.ts',
+    changes: [['this.#routes.send(peer, question, isRelayed)', ';']],
+    trial: 'burst',
   },
   'a queue without a bound': {
-    module: 'gossip/broadcast/broadcast-queue.js',
+    source: 'src/gossip/broadcast/broadcast-queue.ts',
     changes: [
       [
         'while (this.#size > most)',
@@ -138,9 +132,39 @@ export const BUGS: Readonly<Record<string, Plan>> = {
     ],
   },
   'a view without updates': {
-    module: 'dispatch/member-view.js',
+    source: 'src/dispatch/member-view.ts',
     changes: [
       ['this.#records.put(reader)', 'if (reader.kind !== EVENT.memberUpdate) this.#records.put(reader)'],
     ],
+  },
+  'etcd takes writes of former terms': {
+    source: 'src/etcd/etcd-lock.ts',
+    changes: [["{ key, target: 'CREATE', createRevision: String(token) },", '']],
+    trial: 'leaders',
+  },
+  'Consul takes writes of former terms': {
+    source: 'src/consul/consul-lock.ts',
+    changes: [["{ Verb: 'check-session', Key: this.#key, Session: session },", '']],
+    trial: 'leaders',
+  },
+  'a delayed write overtakes a later one': {
+    source: 'src/etcd/etcd-lock.ts',
+    changes: [["{ key, target: 'VERSION', version: String(version) },", '']],
+    trial: 'leaders',
+  },
+  'a leader relies on a session that Consul ends early': {
+    source: 'src/consul/consul-lock.ts',
+    changes: [['Math.min(options.ttl, MOST_DELAY)', 'options.ttl']],
+    trial: 'leaders',
+  },
+  'any answer with status 200 counts': {
+    source: 'src/lead/answers.ts',
+    changes: [['isAnswer(answer)', 'true']],
+    trial: 'leaders',
+  },
+  'a term lasts longer than its session': {
+    source: 'src/lead/term.ts',
+    changes: [['const OWN_SHARE = 0.9', 'const OWN_SHARE = 1.6']],
+    trial: 'leaders',
   },
 }

@@ -1,4 +1,0 @@
-/** The second half of the planted bugs. */
-import { findPlantedBugs } from './planted-bugs.ts'
-
-findPlantedBugs(1)

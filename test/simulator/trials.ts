@@ -1,0 +1,42 @@
+/** The kinds of runs that find planted bugs. */
+import { chaos, ScenarioFailed } from '../../src/simulator/index.ts'
+import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
+import { LeadBroken, runLead } from './leaders/run.ts'
+
+/** Each returns the rule that the run of a seed breaks, if any. */
+export const TRIALS = {
+  invariants(seed: number): string | undefined {
+    try {
+      chaos({ seed })
+      return undefined
+    } catch (error) {
+      if (error instanceof ScenarioFailed) return error.rule
+      throw error
+    }
+  },
+  'false-positives'(seed: number): string | undefined {
+    try {
+      return chaos({ seed }).falselyFailed > 0 ? 'no healthy member is declared failed' : undefined
+    } catch (error) {
+      if (error instanceof ScenarioFailed) return undefined
+      throw error
+    }
+  },
+  /** The scenarios have too few user events for some bugs. */
+  burst(seed: number): string | undefined {
+    const result = playBurst({ ...ON_BAD_NETWORK, seed })
+    const count = Object.keys(WHOLE).find((name) => Reflect.get(result, name) > 0)
+    return count === undefined ? undefined : `no event of a burst is ${count}`
+  },
+  async leaders(seed: number): Promise<string | undefined> {
+    try {
+      await runLead(seed)
+      return undefined
+    } catch (error) {
+      if (error instanceof LeadBroken) return error.rule
+      throw error
+    }
+  },
+}
+
+export type Trial = keyof typeof TRIALS
