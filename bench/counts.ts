@@ -1,17 +1,15 @@
 /**
  * Counts that are the same on every machine: the length of messages, the memory of a member in the
- * tables of this package, the garbage of a packet or an event, and the traffic of a simulated
- * cluster. A test compares them with `counts.json`, which `node dist/bench/counts.js` writes anew.
+ * tables of this package, and the garbage of a packet or an event. A test compares them with
+ * `counts.json`, which `node dist/bench/counts.js` writes anew.
  */
 
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { aliveMessage, eventMessage, stateOf } from '../harness/messages.ts'
-import { median } from '../harness/report/statistics.ts'
 import { EVENT, STATUS, writeMemberRecord } from '../src/actors/event-records.ts'
 import { MemberTable } from '../src/gossip/membership/member-table.ts'
-import { World } from '../src/simulator/index.ts'
 import { ByteBuffer } from '../src/util/byte-buffer.ts'
 import { SeededRandom } from '../src/util/random.ts'
 import { compress } from '../src/wire/framing/lzw.ts'
@@ -27,7 +25,6 @@ export type Counts = Record<string, number>
 const FILE = join(import.meta.dirname, '..', '..', 'bench', 'counts.json')
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const MEMBERS = 10_000
-const MINUTE = 60_000
 const ORIGIN = { source: bytes('member-000002'), processNumber: 3_000_000_000, number: 1_000 }
 
 /** The length of messages as they are sent, with memberlist's type byte. */
@@ -73,47 +70,6 @@ function memory(): Counts {
   }
 }
 
-/** The medians of nine clusters of 32, since in one of five a member waits for a tick. */
-function forming(): Counts {
-  const runs = Array.from({ length: 9 }, (_, i) => {
-    const world = new World({ seed: i + 1, handling: 'share' })
-    world.pool(32)
-    const took = world.runUntil(() => world.isOneView(), 5 * MINUTE)
-    return { took, sent: world.network.counters.get('sent') }
-  })
-  return {
-    'simulator, 32 members: ms until all see all': Math.round(median(runs.map(({ took }) => took))),
-    'simulator, 32 members: datagrams to form the cluster': median(runs.map(({ sent }) => sent)),
-  }
-}
-
-/**
- * The traffic of 32 members until all know each other, in five minutes at rest, and until one
- * event has reached all.
- */
-function simulated(): Counts {
-  const world = new World({ seed: 7, handling: 'share' })
-  const pool = world.pool(32)
-  world.runUntil(() => world.isOneView(), 5 * MINUTE)
-  const joined = { ...world.network.counters.snapshot() }
-  world.run(5 * MINUTE)
-  const rested = { ...world.network.counters.snapshot() }
-  world.event(pool[0], 'deploy', 'x'.repeat(32))
-  world.run(5_000)
-  const informed = { ...world.network.counters.snapshot() }
-  const memberMinutes = 5 * pool.length
-  const reached = world.transitions.filter(({ kind }) => kind === 'user').length
-  return {
-    ...forming(),
-    'simulator, 32 members: datagrams a member-minute at rest': (rested.sent - joined.sent) / memberMinutes,
-    'simulator, 32 members: bytes a member-minute at rest': Math.round(
-      (rested.bytes - joined.bytes) / memberMinutes,
-    ),
-    'simulator, 32 members: members that heard one event in 5 s': reached,
-    'simulator, 32 members: datagrams in the 5 s of that event': informed.sent - rested.sent,
-  }
-}
-
 /**
  * With these flags garbage can be counted: one thread optimizes the code at the same point of each
  * run, and the young generation is never collected.
@@ -133,7 +89,7 @@ function allocations(): Counts {
 }
 
 export function count(): Counts {
-  return { ...messages(), ...memory(), ...allocations(), ...simulated() }
+  return { ...messages(), ...memory(), ...allocations() }
 }
 
 if (process.argv[1] === import.meta.filename) writeFileSync(FILE, `${JSON.stringify(count(), null, 2)}\n`)

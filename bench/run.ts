@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: the benchmarks, in which Folkmoot and Serf take turns if Serf is installed. All
- * sections take 40 minutes. It prints the tables of each, and writes a report.
+ * `npm run bench`: the benchmarks, in which Folkmoot and Serf take turns if Serf is installed. The
+ * default sections take 40 minutes. It prints the tables of each, and writes a report.
  *
  *     npm run bench -- [--only SECTION,...] [--quick] [--out FOLDER] [--compare FILE]
  *                      [--tries N] [--release]
@@ -26,17 +26,23 @@ import {
   unmeasuredAim,
 } from '../harness/report/report.ts'
 import { svg } from '../harness/report/svg.ts'
+import { accuracy } from './sections/accuracy.ts'
 import { eventIntake } from './sections/event-intake.ts'
 import { growth } from './sections/growth.ts'
 import { httpLatency } from './sections/http-latency.ts'
+import { lifeguard } from './sections/lifeguard.ts'
 import { manyInOne } from './sections/many-in-one-process.ts'
+import { massJoin } from './sections/mass-join.ts'
 import { memberCost } from './sections/member-cost.ts'
 import { micro } from './sections/micro.ts'
 import { newsSection } from './sections/news.ts'
 import { pingLatency } from './sections/ping-latency.ts'
 import { poolSize } from './sections/pool-size.ts'
 import { processPools } from './sections/process-pools.ts'
+import { reality } from './sections/reality.ts'
 import { sharedMember } from './sections/shared-member.ts'
+import { simulatedTraffic } from './sections/simulated-traffic.ts'
+import { starts } from './sections/starts.ts'
 import { stateMerge } from './sections/state-merge.ts'
 
 const SECTIONS: readonly Section[] = [
@@ -51,8 +57,15 @@ const SECTIONS: readonly Section[] = [
   newsSection,
   manyInOne,
   poolSize,
+  simulatedTraffic,
+  massJoin,
+  starts,
   micro,
 ]
+
+/** These take up to an hour each, and run only when `--only` names them. */
+const LONG_SECTIONS: readonly Section[] = [accuracy, lifeguard, reality]
+const ALL_SECTIONS = [...SECTIONS, ...LONG_SECTIONS]
 
 const root = join(import.meta.dirname, '..', '..')
 
@@ -75,9 +88,9 @@ function flags() {
 function chosen(only: string | undefined): readonly Section[] {
   if (only === undefined) return SECTIONS
   return only.split(',').map((name) => {
-    const section = SECTIONS.find((one) => one.name === name)
+    const section = ALL_SECTIONS.find((one) => one.name === name)
     if (section !== undefined) return section
-    throw new Error(`no section ${name}; there are ${SECTIONS.map((one) => one.name).join(', ')}`)
+    throw new Error(`no section ${name}; there are ${ALL_SECTIONS.map((one) => one.name).join(', ')}`)
   })
 }
 
@@ -134,7 +147,7 @@ function merged(report: Report, folder: string): Report {
     ...before.results.filter(({ name }) => !report.results.some((one) => one.name === name)),
     ...report.results,
   ]
-  const order = SECTIONS.map(({ name }) => name)
+  const order = ALL_SECTIONS.map(({ name }) => name)
   return { ...report, results: all.sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name)) }
 }
 

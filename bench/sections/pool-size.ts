@@ -5,7 +5,15 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Context, Plot, Result, Section, Table } from '../../harness/report/report.ts'
+import {
+  type Aim,
+  aim,
+  type Context,
+  type Plot,
+  type Result,
+  type Section,
+  type Table,
+} from '../../harness/report/report.ts'
 import { formatNumber, slopeOf } from '../../harness/report/statistics.ts'
 import type { Scale, ScaleOrder } from '../simulated/pool-size.ts'
 
@@ -101,6 +109,16 @@ function plots(scales: readonly Scale[]): Plot[] {
   ]
 }
 
+function aims(scales: readonly Scale[]): Aim[] {
+  const { members, eventAll, memory } = scales[scales.length - 1]
+  const gib = (memory * members * members) / 2 ** 30
+  const count = formatNumber(members)
+  return [
+    aim(`an event reaches ${count} members within 2.6 s`, `${Math.round(eventAll)} ms`, eventAll <= 2_600),
+    aim(`a simulation of ${count} members needs less than 4 GiB`, `${formatNumber(gib)} GiB`, gib < 4),
+  ]
+}
+
 const METHOD = `Folkmoot’s actors in virtual time with the LAN profile, delays of 0.1 to 1 ms, no loss, and seed ${SEED}. Every member has all three actors and its table of all others. Pools of a thousand and more are made with full tables instead of joins.`
 
 async function runAll(context: Context): Promise<Result> {
@@ -120,7 +138,7 @@ async function runAll(context: Context): Promise<Result> {
     method: METHOD,
     tables: [table, growth(found)],
     plots: plots(found),
-    aims: [],
+    aims: aims(found),
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The counts that are the same on every machine: bytes of messages, memory of a member, garbage of
- * a packet, and traffic of a simulated cluster.
+ * The counts that are the same on every machine: bytes of messages, memory of a member, and
+ * garbage of a packet.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -13,11 +13,6 @@ const FILE = join(checkout, 'bench', 'counts.json')
 
 const HOW_TO_UPDATE = 'if this is meant: node dist/bench/counts.js writes the file anew'
 /**
- * The traffic of a simulated cluster depends on every random number in it. Up to this share it
- * may change by accident.
- */
-const SIMULATOR_TOLERANCE = 0.25
-/**
  * V8's optimizations change the garbage by up to a tenth between runs. `counts.json` is from Node
  * 20; newer versions have other object layouts, which change it by up to a quarter.
  */
@@ -25,7 +20,6 @@ const GARBAGE_TOLERANCE = process.version.startsWith('v20.') ? 0.15 : 0.35
 const LEAST_GARBAGE = 64
 
 function tolerance(name: string, expected: number): number {
-  if (name.startsWith('simulator')) return expected * SIMULATOR_TOLERANCE
   return name.startsWith('allocated') ? Math.max(LEAST_GARBAGE, expected * GARBAGE_TOLERANCE) : 0
 }
 

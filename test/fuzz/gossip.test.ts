@@ -1,15 +1,16 @@
 /**
  * A malicious peer that knows the protocol: random valid messages and some random bytes, sent to
- * one node with real actors. The invariants are checked after each message. The seeds are fixed;
- * the long run is `npm run long -- fuzz-member`.
+ * one node with real actors. The invariants are checked after each message. `SCALE` adds
+ * seeds, and up to ten times the messages for each.
  */
 import { test } from 'node:test'
+import { SEED, scaled } from '../helpers/scale.ts'
 import { LoneNode } from './lone-node.ts'
 
-const SEEDS = 12
-const STEPS = 400
+const SEEDS = scaled(12)
+const STEPS = Math.min(scaled(400), 4_000)
 
-for (let seed = 1; seed <= SEEDS; seed++) {
+for (let seed = SEED; seed < SEED + SEEDS; seed++) {
   test(`keeps all invariants after ${STEPS} random messages (seed ${seed})`, () => {
     const node = new LoneNode(seed)
     for (let i = 0; i < STEPS; i++) {

@@ -1,6 +1,6 @@
 /**
  * Every decoder as a function of bytes that must not throw, with checks of its result. All calls
- * are counted for the report of a long run.
+ * are counted.
  */
 import assert from 'node:assert/strict'
 import { Counters } from '../../src/util/counters.ts'

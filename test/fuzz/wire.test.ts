@@ -1,20 +1,32 @@
 /**
  * Random bytes for both codecs, with a fixed number of inputs and a fixed seed. No decoder may
  * throw or expand beyond its limit, a stream may arrive in any pieces, and both codecs must agree.
- * The long run is `npm run long -- fuzz-codec`.
+ * The heap may not grow. `SCALE=300` makes a hundred million decoder calls.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
 import { SeededRandom } from '../../src/util/random.ts'
 import { Claim, readAlive } from '../../src/wire/messages/claim.ts'
 import { readUserEvent, UserEventCursor } from '../../src/wire/messages/user-events.ts'
+import { SEED, scaled } from '../helpers/scale.ts'
 import { CodecFuzz } from './codec.ts'
 
-const SEED = 20_261_122
+const WARM_UP_ROUNDS = 1_000
+const MAX_HEAP_GROWTH_BYTES = 8 * 1024 * 1024
+
+setFlagsFromString('--expose-gc')
+const gc: () => void = runInNewContext('gc')
 
 test('decodes random inputs without an exception, alike in both codecs', () => {
   const fuzz = new CodecFuzz(new SeededRandom(SEED))
-  for (let i = 0; i < 3_000; i++) fuzz.round(8)
+  for (let i = 0; i < WARM_UP_ROUNDS; i++) fuzz.round(8)
+  const before = heldBytes(gc)
+  for (let i = 0; i < scaled(2_000); i++) fuzz.round(8)
+  const growth = heldBytes(gc) - before
+  assert.ok(growth < MAX_HEAP_GROWTH_BYTES, `the heap grew by ${growth} bytes`)
   const { tally, drops, kinds } = fuzz
   assert.ok(tally.total > 500_000, `${tally.total}`)
   for (const reason of ['compound', 'compress', 'crc', 'empty', 'depth', 'label', 'decrypt'])

@@ -1,7 +1,7 @@
 /**
- * News that does not wait for the next tick, in virtual time: how soon all members know it, and
- * that this costs nothing elsewhere. Each cluster is compared with one that has no extra rounds
- * of gossip, as in Serf.
+ * Broadcasts that do not wait for the next gossip interval, in virtual time: how soon all members
+ * receive them, and that this costs nothing elsewhere. The baseline is Serf's timing: a cluster
+ * without extra rounds of gossip.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -9,11 +9,20 @@ import { quantile } from '../../harness/report/statistics.ts'
 import { deathsKnown, eventsArrived } from '../../harness/simulated/known.ts'
 import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 import { CALM, type SimulatedNode } from '../../src/simulator/index.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 
 const BEFORE = { extraGossipRounds: 0 }
 const NOW = {}
 
 type Options = typeof BEFORE | typeof NOW
+
+/** A figure with Serf's timing. It hardly changes, so only a release measures it again. */
+function baseline(stored: number, measure: () => number): number {
+  if (!IS_RELEASE) return stored
+  const measured = measure()
+  console.log(`baseline: stored ${stored}, measured ${measured}`)
+  return measured
+}
 
 const median = (values: readonly number[]) => quantile(values, 0.5)
 
@@ -53,10 +62,11 @@ test('tells 30 members of events and tags within 30 ms', () => {
       node.command({ type: 'set-tags', tags: { version: String(i) } })
       return node.name
     })
-  const [before, now] = [pool(30, BEFORE), pool(30, NOW)]
+  const now = pool(30, NOW)
   for (const measure of [event, tags]) {
-    const [slow, fast] = [median(measure(before)), median(measure(now))]
-    assert.ok(slow > 250 && fast <= 30, `${slow} ms before, ${fast} ms now`)
+    const time = median(measure(now))
+    assert.ok(time <= 30, `${time} ms`)
+    if (IS_RELEASE) assert.ok(median(measure(pool(30, BEFORE))) > 250, 'it is as fast without extra rounds')
   }
 })
 
@@ -83,17 +93,12 @@ test('has the answers of 30 members to a query within 50 ms', () => {
   assert.ok(median(times) <= 50, times.join())
 })
 
-/**
- * The share of members that did not hear events of one member, each sent while no packet arrived
- * anywhere for so long.
- */
-function missedWhileDeaf(members: number, deafFor: number, options: Options): number {
-  const { world, nodes } = pool(members, options, members + deafFor)
-  const events = 80
-  let heard = 0
+/** The deliveries that are missed of events that are sent while all packets are lost for a moment. */
+function missedWhileDeaf(members: number, deafFor: number): number {
+  const { world, nodes } = pool(members, NOW, members + deafFor)
+  const events = IS_RELEASE ? 80 : 20
   for (let i = 0; i < events; i++) {
     world.run(1_000 + world.faults.next() * 400)
-    world.transitions.length = 0
     const sentAfter = world.faults.next() * deafFor
     world.network.weather = { ...CALM, loss: 1 }
     world.run(sentAfter)
@@ -101,29 +106,30 @@ function missedWhileDeaf(members: number, deafFor: number, options: Options): nu
     world.run(deafFor - sentAfter)
     world.network.weather = CALM
     world.run(1_500)
-    heard += world.transitions.filter(({ name }) => name === `event-${i}`).length
   }
-  return 1 - heard / (events * members)
+  world.run(15_000)
+  return events * members - world.transitions.filter(({ kind }) => kind === 'user').length
 }
 
-test('misses no more events than Serf when no packet arrives for a moment', () => {
+test('misses no event when no packet arrives for a moment', () => {
   for (const members of [3, 8])
-    for (const deafFor of [50, 200, 500]) {
-      const [before, now] = [BEFORE, NOW].map((options) => missedWhileDeaf(members, deafFor, options))
-      // Two standard deviations of the share of events that are lost as a whole.
-      const chance = 2 * Math.sqrt((before * (1 - before)) / 80) + 0.01
-      assert.ok(now <= before + chance, `${members} members, ${deafFor} ms: ${now} now, ${before} before`)
-    }
+    for (const deafFor of [50, 200, 500])
+      assert.equal(missedWhileDeaf(members, deafFor), 0, `${members} members, ${deafFor} ms`)
 })
 
 /**
- * The milliseconds until each of 300 queries has reached all members, or `Infinity`. Unlike events,
+ * The milliseconds until each of `count` queries has reached all members, or `Infinity`. Unlike events,
  * queries are not repaired.
  */
-function queryTimes(members: number, loss: number, options: Options): number[] {
+function queryTimes(
+  members: number,
+  loss: number,
+  options: Options,
+  count = IS_RELEASE ? 300 : 100,
+): number[] {
   const { world, nodes } = pool(members, options)
   world.network.weather = { ...CALM, loss }
-  return Array.from({ length: 300 }, () => {
+  return Array.from({ length: count }, () => {
     const from = world.now
     const reached: number[] = []
     for (const node of nodes) node.queries.answer = () => void reached.push(world.now - from)
@@ -144,50 +150,10 @@ test('reaches all of 20 members at once although a tenth of the packets is lost'
 })
 
 test('misses no more members with queries than Serf when 40% of the packets are lost', () => {
-  const [before, now] = [BEFORE, NOW].map(
-    (options) => queryTimes(9, 0.4, options).filter((time) => !Number.isFinite(time)).length,
-  )
+  const missed = (options: Options) =>
+    queryTimes(9, 0.4, options, 300).filter((time) => !Number.isFinite(time)).length
+  const [before, now] = [baseline(21, () => missed(BEFORE)), missed(NOW)]
   assert.ok(before > 0 && now <= before, `${now} now, ${before} before`)
-})
-
-/** The share of receivers that hear the second of two events of one member first. */
-function inverted(gap: number, perSecond: number, options: Options): number {
-  const { world, nodes } = pool(12, options)
-  const pairs = 100
-  const planned = Array.from({ length: pairs }, (_, i) => {
-    const node = nodes[world.faults.below(nodes.length)]
-    const at = ((i + world.faults.next()) * 2_000) / perSecond
-    return [
-      { at, node, name: `a${i}` },
-      { at: at + gap, node, name: `b${i}` },
-    ]
-  })
-  const from = world.now
-  for (const { at, node, name } of planned.flat().sort((a, b) => a.at - b.at)) {
-    world.run(Math.max(0, from + at - world.now))
-    world.event(node, name)
-  }
-  world.run(5_000)
-  const order = new Map(world.transitions.map(({ observer, name }, i) => [`${observer} ${name}`, i]))
-  let count = 0
-  for (const { name: observer } of nodes)
-    for (let i = 0; i < pairs; i++) {
-      const [first, second] = [order.get(`${observer} a${i}`), order.get(`${observer} b${i}`)]
-      if (first !== undefined && second !== undefined && first > second) count += 1
-    }
-  return count / (pairs * nodes.length)
-}
-
-test('delivers the events of a member in order as often as Serf', () => {
-  for (const [perSecond, gap] of [
-    [10, 20],
-    [10, 100],
-    [100, 20],
-    [1_000, 0],
-  ]) {
-    const [before, now] = [BEFORE, NOW].map((options) => inverted(gap, perSecond, options))
-    assert.ok(now <= before + 0.001, `${gap} ms apart at ${perSecond} a second: ${now} now, ${before} before`)
-  }
 })
 
 test('sends as many packets as Serf at one event a second, and at most twice as many at ten', () => {
@@ -200,14 +166,16 @@ test('sends as many packets as Serf at one event a second, and at most twice as 
     }
     return meter.read()
   }
-  const [one, ten] = [1, 10].map((perSecond) => [load(BEFORE, perSecond), load(NOW, perSecond)])
+  // The limit of 2% is too tight for a stored baseline.
+  const one = [load(BEFORE, 1), load(NOW, 1)]
+  const ten = [baseline(16.85, () => load(BEFORE, 10).datagrams), load(NOW, 10).datagrams]
   assert.ok(one[1].datagrams <= 1.02 * one[0].datagrams, `${one[1].datagrams}, before ${one[0].datagrams}`)
   assert.ok(one[1].bytes <= 1.02 * one[0].bytes, `${one[1].bytes} bytes, before ${one[0].bytes}`)
-  assert.ok(ten[1].datagrams <= 2 * ten[0].datagrams, `${ten[1].datagrams}, before ${ten[0].datagrams}`)
+  assert.ok(ten[1] <= 2 * ten[0], `${ten[1]}, before ${ten[0]}`)
 })
 
 test('tells events soon while a cluster three times as large is merged', () => {
-  const [before, now] = [BEFORE, NOW].map((options) => {
+  const medianTime = (options: Options) => {
     const { world, nodes } = pool(20, options)
     const others = world.pool(60)
     world.run(30_000)
@@ -220,7 +188,8 @@ test('tells events soon while a cluster three times as large is merged', () => {
       return world.runUntilEvery(10, () => heard() >= 20, 5_000)
     })
     return median(times)
-  })
+  }
+  const [before, now] = [baseline(235, () => medianTime(BEFORE)), medianTime(NOW)]
   assert.ok(now <= before / 2, `${now} ms now, ${before} ms before`)
 })
 

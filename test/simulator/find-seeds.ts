@@ -19,18 +19,29 @@ function fewestSeeds(reports: readonly ChaosReport[]): number[] {
   return kept.map(({ seed }) => seed).sort((a, b) => a - b)
 }
 
+function save(seeds: StoredSeeds): void {
+  // The formatter wants each list on one line.
+  const text = JSON.stringify(seeds, null, 2).replace(
+    /\[[^\]]*\]/g,
+    (list) => `[${JSON.parse(list).join(', ')}]`,
+  )
+  writeFileSync(SEEDS_FILE, `${text}\n`)
+}
+
 const [only] = process.argv.slice(2)
 const seeds: StoredSeeds = { ...STORED }
 if (only !== 'bugs') {
   seeds.campaign = fewestSeeds(playUntilCovered(STORED.campaign))
+  save(seeds)
   console.log(`campaign: ${seeds.campaign.join(' ')}`)
 }
 if (only !== 'campaign') {
-  seeds.bugs = {}
+  seeds.bugs = Object.fromEntries(Object.keys(BUGS).map((name) => [name, STORED.bugs[name] ?? []]))
   for (const [name, bug] of Object.entries(BUGS)) {
     try {
-      const findings = await findBug(bug, STORED.bugs[name])
+      const findings = await findBug(bug, seeds.bugs[name])
       seeds.bugs[name] = findings.map(({ seed }) => seed)
+      save(seeds)
       console.log(`${name}: ${seeds.bugs[name].join(' ')} (${findings[0].rule})`)
     } catch (error) {
       console.log(`${name}: ${error}`)
@@ -38,9 +49,3 @@ if (only !== 'campaign') {
     }
   }
 }
-// The formatter wants each list on one line.
-const text = JSON.stringify(seeds, null, 2).replace(
-  /\[[^\]]*\]/g,
-  (list) => `[${JSON.parse(list).join(', ')}]`,
-)
-writeFileSync(SEEDS_FILE, `${text}\n`)

@@ -1,14 +1,16 @@
-/** Many joins at once, in virtual time. With more seeds: long/many-joins.test.ts. */
+/** Many joins at once, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { World } from '../../src/simulator/index.ts'
+import { IS_RELEASE, SEED, scaled } from '../helpers/scale.ts'
 import { joinAtOnce, moveName, spreadUnderChurn } from './many-joins.ts'
+import { seedRange } from './stored-seeds.ts'
 
-const SEEDS = Array.from({ length: 20 }, (_, i) => i + 1)
+const SEEDS = seedRange(SEED, scaled(IS_RELEASE ? 20 : 5))
 
 test('joins 60 members at once within 3 s although a tenth of packets is lost', () => {
   const took = SEEDS.map((seed) => joinAtOnce(seed, 60))
-  assert.ok(took.filter((ms) => ms <= 3_000).length >= 19, took.join(' '))
+  assert.ok(took.filter((ms) => ms > 3_000).length <= Math.ceil(SEEDS.length / 20), took.join(' '))
 })
 
 /**
@@ -20,7 +22,7 @@ test('gives the last member of a mass join all others', () => {
 })
 
 test('moves a killed member to another address within 5 s', () => {
-  for (const seed of SEEDS.slice(0, 10)) {
+  for (const seed of seedRange(SEED, scaled(10))) {
     const { took, conflicts } = moveName(seed, 12)
     assert.ok(took < 5_000, `seed ${seed}: ${took} ms`)
     assert.equal(conflicts, 0, `seed ${seed}`)

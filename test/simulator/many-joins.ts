@@ -1,7 +1,4 @@
-/**
- * Scenarios with many members at once, for the tests and for the long runs. Each result
- * depends only on the seed.
- */
+/** Scenarios with many members at once. Each result depends only on the seed. */
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
 import { statsIn } from '../helpers/stats.ts'
 

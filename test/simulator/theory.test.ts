@@ -1,7 +1,7 @@
 /**
  * Measured values compared with theory: how fast events spread, in which period a death is first
- * probed, the traffic at rest, and the effect of Lifeguard. Larger clusters and more runs are in
- * long/theory.test.ts and long/lifeguard.test.ts.
+ * probed, the traffic at rest, and the effect of Lifeguard. `SCALE` adds runs, which narrow the
+ * limits, and larger clusters: 1,000 members from 10, and 10,000 from 100.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -9,29 +9,36 @@ import { detection } from '../../harness/simulated/detection.ts'
 import { CONFIGURATIONS, type Configuration, interval } from '../../harness/simulated/lifeguard.ts'
 import { Meter, restingPool } from '../../harness/simulated/pool.ts'
 import { assertWithinFormulas, spread } from '../../harness/simulated/spread.ts'
+import { SCALE, scaled } from '../helpers/scale.ts'
+
+const LARGE_CLUSTERS = [1_000, 10_000].filter((members) => members <= 100 * SCALE)
 
 for (const [members, loss] of [
   [10, 0],
   [60, 0],
   [60, 0.25],
+  ...LARGE_CLUSTERS.flatMap((members) => [0, 0.1, 0.25].map((loss) => [members, loss])),
 ]) {
   test(`spreads an event to ${members} as fast as theory says at ${loss * 100}% loss`, () => {
-    assertWithinFormulas(spread({ seed: 1, members, loss, events: 10 }))
+    assertWithinFormulas(spread({ seed: 1, members, loss, events: members > 100 ? 12 : scaled(10) }))
   })
 }
 
 test('detects a death in the period that the SWIM paper gives', () => {
+  const kills = scaled(40)
   const { firstPeriod, swimPeriod, silent, suspicion, allFailed, falsePositives } = detection({
     seed: 7,
     members: 32,
     loss: 0,
-    kills: 40,
+    kills,
     // Probes alone find the dead, as in the paper.
     options: { restartGrace: 3_600_000, extraGossipRounds: 0 },
   })
-  // Periods are geometric with a standard deviation of 0.96, so that of the mean of forty is 0.15.
-  // Three of those are allowed.
-  assert.ok(Math.abs(firstPeriod - swimPeriod) < 0.46, `${firstPeriod}, SWIM ${swimPeriod}`)
+  // Periods are geometric with a standard deviation of 0.96. Their mean may be off by three of its own.
+  assert.ok(
+    Math.abs(firstPeriod - swimPeriod) < (3 * 0.96) / Math.sqrt(kills),
+    `${firstPeriod}, SWIM ${swimPeriod}`,
+  )
   // The suspicion follows a second after the probe, and its confirmations within two more
   // rounds of probes.
   assert.ok(allFailed >= suspicion && allFailed <= silent + suspicion + 3_000, `${allFailed} ms`)
@@ -39,7 +46,7 @@ test('detects a death in the period that the SWIM paper gives', () => {
 })
 
 test('sends two packets per second and member at rest', () => {
-  for (const members of [10, 60]) {
+  for (const members of [10, 60, ...LARGE_CLUSTERS]) {
     const pool = restingPool(members, { seed: 3, keep: () => false })
     const meter = new Meter(pool)
     pool.world.run(60_000)

@@ -1,0 +1,49 @@
+/** False positives in simulated clusters that lose a quarter of all datagrams. */
+import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
+import { formatNumber } from '../../harness/report/statistics.ts'
+import { isFailure, restingPool } from '../../harness/simulated/pool.ts'
+import type { ClusterOptions } from '../../src/options/options.ts'
+
+const LOSS = 0.25
+const FULL = { members: 64, minutes: 100, clusters: 16 }
+const QUICK = { members: 16, minutes: 2, clusters: 1 }
+
+function measure({ members, minutes, clusters }: typeof FULL, options: ClusterOptions) {
+  const found = { 'member-minutes': members * minutes * clusters, suspicions: 0, 'false positives': 0 }
+  for (let seed = 1; seed <= clusters; seed++) {
+    const { world, nodes } = restingPool(members, { seed, options, keep: isFailure })
+    world.network.weather = { ...world.network.weather, loss: LOSS }
+    world.run(minutes * 60_000)
+    found['false positives'] += world.transitions.length
+    for (const node of nodes) found.suspicions += node.stats()['memberlist.msg.suspect'] ?? 0
+  }
+  return found
+}
+
+async function run({ size }: Context): Promise<Result> {
+  const plan = size === 'quick' ? QUICK : FULL
+  const withTcp = measure(plan, {})
+  const withoutTcp = measure({ ...plan, clusters: Math.ceil(plan.clusters / 8) }, { tcpFallbackPings: false })
+  const title = 'False positives at 25% packet loss'
+  const rows = [
+    { 'TCP pings': 'on', ...withTcp },
+    { 'TCP pings': 'off', ...withoutTcp },
+  ]
+  const count = withTcp['false positives']
+  return {
+    name: 'accuracy',
+    title,
+    method: `Clusters of ${plan.members} members in virtual time, with the LAN profile. No member fails.`,
+    tables: [{ title, rows, note: 'Each member that reports a suspicion or a failure counts.' }],
+    plots: [],
+    aims: [
+      aim(
+        `no false positive in ${formatNumber(withTcp['member-minutes'])} member-minutes`,
+        String(count),
+        count === 0,
+      ),
+    ],
+  }
+}
+
+export const accuracy: Section = { name: 'accuracy', run }

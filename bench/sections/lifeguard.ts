@@ -1,0 +1,91 @@
+/** The two experiments of the Lifeguard paper in virtual time. The aims are the paper's ratios. */
+import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
+import { formatNumber, median, quantile } from '../../harness/report/statistics.ts'
+import { CONFIGURATIONS, interval, threshold } from '../../harness/simulated/lifeguard.ts'
+import type { ClusterOptions } from '../../src/options/options.ts'
+
+const FULL = {
+  members: 128,
+  intervals: { seeds: 3, counts: [4, 16, 32], durationsMs: [2_048, 8_192, 32_768] },
+  thresholds: { seeds: 12, counts: [1, 4, 8, 16] },
+}
+const QUICK: typeof FULL = {
+  members: 16,
+  intervals: { seeds: 1, counts: [4], durationsMs: [8_192] },
+  thresholds: { seeds: 1, counts: [2] },
+}
+/** Longer than an unconfirmed suspicion, which lasts six times 5 log10(128) probe intervals. */
+const THRESHOLD_MS = 80_000
+
+/** Some members are blocked again and again. */
+function falsePositives({ members, intervals }: typeof FULL, options: ClusterOptions) {
+  const sums = { 'false positives': 0, 'at healthy members': 0, datagrams: 0, bytes: 0 }
+  for (let seed = 1; seed <= intervals.seeds; seed++)
+    for (const concurrent of intervals.counts)
+      for (const lasting of intervals.durationsMs) {
+        const anomalies = { concurrent, lasting, pausing: 64, length: 60_000 }
+        const found = interval({ seed, members, options, anomalies })
+        sums['false positives'] += found.all
+        sums['at healthy members'] += found.atHealthy
+        sums.datagrams += found.datagrams
+        sums.bytes += found.bytes
+      }
+  return sums
+}
+
+/** Some members are blocked once, until all others have declared them failed. */
+function latencies({ members, thresholds }: typeof FULL, options: ClusterOptions) {
+  const runs = thresholds.counts.flatMap((concurrent) => {
+    const anomalies = { concurrent, lasting: THRESHOLD_MS, pausing: 0, length: THRESHOLD_MS }
+    return Array.from({ length: thresholds.seeds }, (_, i) =>
+      threshold({ seed: i + 1, members, options, anomalies }),
+    )
+  })
+  const full = runs.flatMap((one) => one.full)
+  return {
+    'first detection, ms': median(runs.flatMap((one) => one.first)),
+    'detected by all, ms': median(full),
+    'detected by all, 99%, ms': quantile(full, 0.99),
+    undetected: runs.reduce((sum, { missed }) => sum + missed, 0),
+  }
+}
+
+async function run({ size, log }: Context): Promise<Result> {
+  const plan = size === 'quick' ? QUICK : FULL
+  const rows = Object.entries(CONFIGURATIONS).map(([configuration, options]) => {
+    log(`lifeguard: ${configuration}`)
+    return { configuration, ...falsePositives(plan, options), ...latencies(plan, options) }
+  })
+  const { SWIM: swim, Lifeguard: ours } = Object.fromEntries(rows.map((row) => [row.configuration, row]))
+  const atMost = (figure: Exclude<keyof typeof swim, 'configuration'>, percent: number): Aim =>
+    aim(
+      `${figure}: at most ${percent}% of SWIM`,
+      `${formatNumber(ours[figure])} against ${formatNumber(swim[figure])}`,
+      swim[figure] > 0 && ours[figure] <= (swim[figure] * percent) / 100,
+    )
+  const title = 'Lifeguard compared with SWIM'
+  return {
+    name: 'lifeguard',
+    title,
+    method: `${plan.members} members in virtual time. A blocked member can neither send nor receive.`,
+    tables: [
+      {
+        title,
+        rows,
+        note: 'Counts and traffic are sums over the runs with repeated blocks. Times are medians of the runs with one long block.',
+      },
+    ],
+    plots: [],
+    aims: [
+      atMost('false positives', 3),
+      atMost('at healthy members', 4),
+      atMost('datagrams', 115),
+      atMost('bytes', 105),
+      atMost('first detection, ms', 102),
+      atMost('detected by all, ms', 102),
+      aim('all members detect each long block', `${ours.undetected} undetected`, ours.undetected === 0),
+    ],
+  }
+}
+
+export const lifeguard: Section = { name: 'lifeguard', run }
