@@ -56,7 +56,6 @@ test('gets acknowledgements of a leave although a third of all packets is lost',
   assert.deepEqual(leave(slow.world, slow.nodes[0]), { told: 5 })
 })
 
-// With 200 members: test/long/leaving.test.ts.
 test('is seen leaving by 49 members when its process ends after 2 s', () => {
   const { world, nodes } = formed(5, 50)
   const leaver = nodes[7]
@@ -105,7 +104,6 @@ test('finishes a leave without any reachable member', () => {
   assert.equal(nodes[0].members.get(nodes[0].name)?.status, 'left')
 })
 
-// Fifty of 250 members: test/long/leaving.test.ts.
 test('erases 30 pruned members everywhere', () => {
   const { world, nodes } = formed(9, 40, { reconnectInterval: 0 })
   const gone = nodes.slice(10)

@@ -355,6 +355,20 @@ test('finds imports between folders in one direction alone', () => {
   assert.deepEqual(layered.flatMap(importsFromAbove), [])
 })
 
+test('finds what tests and benchmarks share in harness alone', () => {
+  const avoids =
+    (...directories: string[]): Rule =>
+    (source) =>
+      importedBy(source)
+        .filter((target) => directories.includes(target.split('/')[0]))
+        .map((target) => `${source.path} imports ${target}`)
+  enforce(avoids('test', 'bench'), sources('harness'), "import '../bench/run.ts'")
+  enforce(avoids('test'), sources('bench'), "import '../test/run.ts'")
+  // The tests in test/bench/ are about the benchmarks themselves.
+  const tests = sources('test').filter(({ path }) => !path.startsWith('test/bench/'))
+  enforce(avoids('bench'), tests, "import '../bench/run.ts'")
+})
+
 test('finds no circle of imports', () => {
   const [one, two] = [
     parse('src/a/one.ts', "import { two } from './two.ts'"),
