@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { quantile } from '../../harness/report/statistics.ts'
-import { deathsKnown, eventsArrived } from '../../harness/simulated/known.ts'
 import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 import { CALM, type SimulatedNode } from '../../src/simulator/index.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
@@ -191,21 +190,4 @@ test('tells events soon while a cluster three times as large is merged', () => {
   }
   const [before, now] = [baseline(235, () => medianTime(BEFORE)), medianTime(NOW)]
   assert.ok(now <= before / 2, `${now} ms now, ${before} ms before`)
-})
-
-const TRIES = { loss: 0, seed: 1, repeat: 30, options: NOW }
-
-test('knows within 3 s of 24 of 30 processes that are killed at once', () => {
-  const times = deathsKnown({ ...TRIES, members: 30, repeat: 5 }, 24, 'killed')
-  assert.ok(Math.max(...times) <= 3_000, times.join())
-})
-
-test('knows within 20 s of 8 of 10 members that fall silent, nine times in ten', () => {
-  const times = deathsKnown({ ...TRIES, members: 10 }, 8, 'silent')
-  assert.ok(quantile(times, 0.9) <= 20_000, times.join())
-})
-
-test('delivers 99.9% of 5,000 events a second within 100 ms', () => {
-  const { soon, ever } = eventsArrived({ ...TRIES, members: 20 }, 5_000, 2)
-  assert.ok(soon >= 0.999 && ever === 1, `${soon} in time, ${ever} in all`)
 })

@@ -1,6 +1,13 @@
 /** What a campaign of random scenarios must reach, and what it may not break. */
 import assert from 'node:assert/strict'
-import { type Bounds, type ChaosReport, FAULTS, play, scenarioOf } from '../../src/simulator/index.ts'
+import {
+  type Bounds,
+  type ChaosReport,
+  EPISODES,
+  FAULTS,
+  play,
+  scenarioOf,
+} from '../../src/simulator/index.ts'
 import { seedRange } from './stored-seeds.ts'
 
 /** One cluster in sixteen may be large. The others find as much in a tenth of the time. */
@@ -46,6 +53,7 @@ const RARE = [
   'host: reap',
   'host: query',
   'host: user',
+  'host: lost',
   'host: user, where old ones are refused',
   'folkmoot.refuted',
   'deaths.disproved',
@@ -58,6 +66,9 @@ const RARE = [
   'serf.member.flap',
   'drop.decrypt',
 ]
+
+/** Only one seed in 70 has a flood, and it plays slowly. */
+const COMMON_EPISODES = EPISODES.filter((episode) => episode !== 'flood')
 
 export function playSeed(seed: number): ChaosReport {
   return play(scenarioOf(seed, POOLS))
@@ -76,7 +87,9 @@ export const SMALL_SEEDS: readonly number[] = seedsOfSize(0, MAX_SMALL_CLUSTER)
 /** The faults and rare branches that none of these runs has reached. */
 export function missingFrom(reports: readonly ChaosReport[]): string[] {
   return [
-    ...[...FAULTS, ...NETWORK_FAULTS].filter((fault) => !reports.some(({ fired }) => fired[fault] > 0)),
+    ...[...FAULTS, ...NETWORK_FAULTS, ...COMMON_EPISODES].filter(
+      (fault) => !reports.some(({ fired }) => fired[fault] > 0),
+    ),
     ...RARE.filter((branch) => !reports.some(({ sometimes }) => sometimes[branch] > 0)),
   ]
 }
