@@ -113,8 +113,6 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
       const hasArrived = () => subjects.every(({ received }) => received.includes(event))
       await eventually(`all receive ${event}`, hasArrived, { within: 60_000 })
     }
-    // Without an earlier event, a restarted member takes one that precedes its rejoin for an old one.
-    await allReceive('before')
     for (const [round, actor] of ACTORS.entries()) {
       await Promise.all(subjects.map((subject, i) => crash(subject, actor, CASES[i].faults[round])))
       await allReceive(`after-${actor}`)

@@ -11,6 +11,7 @@ import { MemberHost } from '../../harness/processes/member-host.ts'
 import type { KeyStep, News } from '../../harness/processes/member-program.ts'
 import type { RpcClient } from '../../src/agent/rpc/client.ts'
 import { dialAgent } from '../../workers/cli/connect.ts'
+import { eventually } from '../helpers/eventually.ts'
 import { inNamespace, type Place } from '../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'
 import type { MemberKind, RunRecord } from './record.ts'
@@ -371,6 +372,12 @@ export class AgentMember implements PoolMember {
   async kill(): Promise<void> {
     this.#client?.close()
     await kill(this.#child)
+  }
+
+  /** Waits until its process has exited by itself, as after a leave. */
+  async exited(): Promise<void> {
+    await eventually(`${this.name} exits`, () => !isRunning(this.#child))
+    this.#client?.close()
   }
 
   async restart(): Promise<void> {

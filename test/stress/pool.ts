@@ -104,6 +104,10 @@ export class StressPool {
     return this.#options.duration
   }
 
+  get hasSerf(): boolean {
+    return this.#options.hasSerf
+  }
+
   /** A second cluster that writes into the same record. */
   beside(prefix: string): StressPool {
     return new StressPool({ ...this.#options, prefix, record: this.record, random: this.random.fork() })
@@ -250,14 +254,14 @@ export class StressPool {
 
   /**
    * Waits after the faults until all members list each other as alive, and no visitor, for `bound`
-   * milliseconds at most.
+   * milliseconds at most. A scenario with other members names the wrong views by `findDiffering`.
    */
-  async recover(bound: number): Promise<Recovery> {
+  async recover(bound: number, findDiffering = () => this.#differing()): Promise<Recovery> {
     const from = performance.now()
-    let differing = await this.#differing()
+    let differing = await findDiffering()
     while (differing.length > 0 && performance.now() - from < bound) {
       await sleep(CHECK_EVERY)
-      differing = await this.#differing()
+      differing = await findDiffering()
     }
     const after = performance.now() - from
     await this.#countSuspicions()

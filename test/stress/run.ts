@@ -5,9 +5,10 @@
  *     npm run stress -- [--list] [--only NAME,...] [--for 60s] [--seed N] [--out FOLDER] [--loopback]
  *
  * `--for` is how long the faults of each scenario last. Starting and recovering take some more
- * time. Without it all scenarios together take a quarter of an hour. Partitions have a fixed
+ * time. Without it all scenarios together take about twenty minutes. Partitions have a fixed
  * length. `everything` repeats its faults in rounds, and judges memory from forty minutes on:
- * `--only everything --for 1h`. The same seed gives the same faults, but machines differ.
+ * `--only everything --for 1h`. `--list` names the other scenarios that judge memory in long runs.
+ * The same seed gives the same faults, but machines differ.
  *
  * `--out` is the folder for the report (default `stress-report`, which git ignores). It
  * keeps the results of scenarios that are not played this time. The status is 1 if a verdict

@@ -28,7 +28,8 @@ const MOST_NAMED = 4
 /** One verdict for each part of the record in which something happened. */
 export function verdictsOf(record: RunRecord): Verdict[] {
   return [
-    noFalseFailure(record),
+    // Some scenarios have no members in processes, and check failures themselves.
+    ...(record.members.size > 0 ? [noFalseFailure(record)] : []),
     noError(record),
     ...(record.eventsSent > 0 ? [nothingTwice(record)] : []),
     ...(record.restarts.length > 0 ? [noLostSnapshot(record)] : []),

@@ -1,14 +1,18 @@
 /** The scenarios of `npm run stress`, in the order in which they are played. */
 import type { Scenario } from '../pool.ts'
+import { calls } from './busy-application.ts'
 import { churn } from './churn.ts'
 import { flood, quota } from './event-flood.ts'
 import { everything } from './everything.ts'
 import { freeze } from './frozen-processes.ts'
 import { keys } from './key-rotation.ts'
-import { forged, hostile } from './malformed-packets.ts'
+import { forged, fuzz, hostile } from './malformed-packets.ts'
 import { flap, halves, lossy, partition } from './network-faults.ts'
+import { commands } from './random-commands.ts'
 import { restart } from './restart.ts'
 import { mix } from './short-mix.ts'
+import { simulated } from './simulated-days.ts'
+import { crowd } from './slow-in-a-crowd.ts'
 import { deaf } from './slow-listeners.ts'
 import { pushPull, storm } from './traffic.ts'
 
@@ -26,9 +30,14 @@ export const SCENARIOS: readonly Scenario[] = [
   freeze,
   restart,
   keys,
+  commands,
   deaf,
+  crowd,
   hostile,
   forged,
+  fuzz,
+  calls,
+  simulated,
   everything,
 ]
 

@@ -6,15 +6,19 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { connect } from 'node:net'
 import { crc32 } from 'node:zlib'
+import { memoryOf } from '../../../harness/processes/process-cost.ts'
 import { encodeTree, type Tree } from '../../../src/wire/index.ts'
 import { Inputs } from '../../fuzz/inputs.ts'
 import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
+import { ackTimes } from '../ack-times.ts'
 import type { Scenario, StressPool } from '../pool.ts'
-import type { FolkmootMember, PoolMember } from '../pool-members.ts'
+import { FolkmootMember, type PoolMember } from '../pool-members.ts'
 import { newKey } from './key-rotation.ts'
 
 const PACKETS = 1_500
 const STREAMS = 15
+const FUZZED_PER_SECOND = 10_000
+const MAX_FUZZ_GROWTH_MIB = 400
 const STREAM_PATIENCE = 2_000
 const LARGEST = 60_000
 const BOUND = 20_000
@@ -212,6 +216,40 @@ export const forged: Scenario = {
     await pool.start({ folkmoot: 3, serf: 2, key: newKey() })
     const until = pool.end()
     await Promise.all([forgeries(pool, PACKETS, until), pool.sendEvents(10, until, () => pool.members)])
+    await pool.recover(BOUND)
+  },
+}
+
+export const fuzz: Scenario = {
+  name: 'fuzz',
+  title: 'The inputs of the fuzz tests, at real sockets',
+  about: `One member without a key gets ${FUZZED_PER_SECOND} mutated recordings a second, and one in a hundred as a stream. \`--for 100s\` sends a million.`,
+  places: 1,
+  // Some inputs are valid and name any address, which the member probes. A namespace contains that.
+  needsFirewall: true,
+  duration: 20_000,
+  async play(pool) {
+    // The recordings are about a member of this name.
+    const member = await FolkmootMember.start('alpha', pool.places.next(), {}, pool.record)
+    pool.add(member)
+    const inputs = new Inputs(pool.random.fork())
+    const before = memoryOf(member.pid).resident
+    const until = pool.end()
+    const [sent, { pings, unanswered }] = await Promise.all([
+      send(pool, [member], () => inputs.next().subarray(0, LARGEST), FUZZED_PER_SECOND, until),
+      ackTimes(pool, member, until),
+    ])
+    pool.record.check(
+      'most pings are answered meanwhile',
+      `${pings - unanswered} of ${pings}, beside ${sent} packets of which ${await dropped([member])} were dropped`,
+      unanswered < pings / 2 ? 'met' : 'not met',
+    )
+    const growth = Math.round((memoryOf(member.pid).peak - before) / 2 ** 20)
+    pool.record.check(
+      `resident memory grows by less than ${MAX_FUZZ_GROWTH_MIB} MiB`,
+      `${growth} MiB`,
+      growth < MAX_FUZZ_GROWTH_MIB ? 'met' : 'not met',
+    )
     await pool.recover(BOUND)
   },
 }

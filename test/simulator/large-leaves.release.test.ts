@@ -5,8 +5,9 @@
  */
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
-import { longTest } from '../helpers/long-test.ts'
+import { SEED } from '../helpers/scale.ts'
 
 const MINUTE = 60_000
 const LEAVERS = 10
@@ -77,6 +78,10 @@ function traffic(world: World, time: number): number {
   return world.network.counters.get('bytes') - before
 }
 
-longTest('spreads leaves and prunes in clusters of 200 members and more', (seed) => {
-  return Promise.resolve({ leaves: leaves(seed), prunes: prunes(seed) })
+test('tells 99% of 200 members of a leave within two seconds', (t) => {
+  t.diagnostic(JSON.stringify(leaves(SEED)))
+})
+
+test('spreads fifty prunes among 200 members, and is quiet after a minute', (t) => {
+  t.diagnostic(JSON.stringify(prunes(SEED)))
 })
