@@ -105,8 +105,8 @@ export async function assertReloads(
     async () => (await gateway.call('report')).answeredBy > processes,
   )
   writeFileSync(join(directory, 'stop'), '')
-  const { sent, lost, events } = await gateway.call('stop')
-  assert.deepEqual(lost, [])
+  const { sent, seconds, lost, events } = await gateway.call('stop')
+  assert.deepEqual([...new Set(lost)], [], `${lost.length} of ${sent} requests have failed`)
   // The last process of 0.3.0 does not know that others wait, so it leaves.
   assert.deepEqual(events, from === undefined ? [] : ['member-leave web', 'member-join web'])
   assert.deepEqual(await agent.failures(), [])
@@ -130,7 +130,7 @@ export async function assertReloads(
   )
   const count = (type: string) => records.filter((one) => one.type === type).length
   t.diagnostic(
-    `${sent} requests; ${count('accepted')} events accepted, ${count('rejected')} rejected; ${count('lost')} events-lost`,
+    `${sent} requests in ${seconds.toFixed(0)} s; ${count('accepted')} events accepted, ${count('rejected')} rejected; ${count('lost')} events-lost`,
   )
 }
 

@@ -10,10 +10,13 @@ import { EventRecorder } from '../event-recorder.ts'
 import { LOAD_TOLERANT } from '../local.ts'
 
 const PER_SECOND = 500
+/** On a machine that cannot keep up, the rate falls, and requests do not time out in a queue. */
+const MAX_IN_FLIGHT = 50
 
 /** What has come of the requests, and the events since they began. */
 export interface LoadReport {
   sent: number
+  seconds: number
   lost: string[]
   /** Number of processes that have answered. */
   answeredBy: number
@@ -29,6 +32,7 @@ const lost: string[] = []
 const answeredBy = new Set<string>()
 const events: string[] = []
 let sent = 0
+let startedAt = 0
 let timer: NodeJS.Timeout | undefined
 let eventTimer: NodeJS.Timeout | undefined
 
@@ -62,10 +66,10 @@ const functions = {
     await cluster.waitFor({ ready: true, name: 'web' }, 1)
     events.length = 0
     eventTimer = setInterval(() => void recorder.send('load'), 1_000 / eventsPerSecond)
-    const startedAt = performance.now()
+    startedAt = performance.now()
     const sendDue = () => {
       const due = ((performance.now() - startedAt) * PER_SECOND) / 1_000
-      for (let i = 0; i < 10 && sent < due; i++) send()
+      for (let i = 0; i < 10 && sent < due && open.size < MAX_IN_FLIGHT; i++) send()
     }
     // Where this process stood still, it hears first which ports are left.
     timer = setInterval(() => setImmediate(sendDue), 2)
@@ -80,7 +84,13 @@ const functions = {
   },
 
   records: () => records,
-  report: (): LoadReport => ({ sent, lost, answeredBy: answeredBy.size, events }),
+  report: (): LoadReport => ({
+    sent,
+    seconds: (performance.now() - startedAt) / 1_000,
+    lost,
+    answeredBy: answeredBy.size,
+    events,
+  }),
 }
 
 export type GatewayFunctions = typeof functions
