@@ -103,10 +103,15 @@ for (const nodes of [3, 4, 8])
     const { sim, failures } = await running(t, { nodes })
     const [ill, ...others] = sim.nodes
     breakFirewall(sim, ill)
-    // The firewall opens at the worst moment: the first verdict is made, and not yet sent.
     await sim.until(() => failures.some((line) => line.startsWith(`${ill.name}:`)), '3s')
+    // The worst case: the firewall opens for one member, before the others can refute the verdicts.
     sim.heal()
+    for (const other of others.slice(1)) {
+      sim.cut(ill, other)
+      sim.cut(other, ill)
+    }
     await sim.advance('5s')
+    sim.heal()
     await sim.until(() => sim.isOneView, '40s')
     const amongOthers = others.flatMap((one) => others.map((other) => `${one.name}: ${other.name}`))
     assert.deepEqual(
