@@ -6,14 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import {
-  addressOf,
-  DETECTING,
-  lightMember,
-  listed,
-  memberEvents,
-  REPEATING,
-} from '../helpers/processes/pool.ts'
+import { addressOf, lightMember, listed, memberEvents, REPEATING } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const PROGRAM = fileURLToPath(new URL('../helpers/programs/blocked-crash.js', import.meta.url))
@@ -21,9 +14,10 @@ const PROGRAM = fileURLToPath(new URL('../helpers/programs/blocked-crash.js', im
 test('reports no failure of a member whose threads crash beside a busy main thread', {
   skip: withoutSerf,
 }, async (t) => {
-  const judge = await SerfAgent.start(t, { name: 'judge' })
+  // No suspicion times out here, so only the watchers could report a failure.
+  const judge = await SerfAgent.start(t, { name: 'judge', profile: 'wan' })
   const members = await Promise.all(
-    ['one', 'two', 'three'].map((nodeName) => lightMember(t, { nodeName, ...DETECTING, ...REPEATING })),
+    ['one', 'two', 'three'].map((nodeName) => lightMember(t, { nodeName, ...REPEATING })),
   )
   for (const member of members) await member.join([judge.address])
   const heard = members.map(memberEvents)

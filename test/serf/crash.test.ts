@@ -31,6 +31,9 @@ const ALL_CASES: Case[] = [
 /** cluster/actor-crash.test.ts has each fault of each actor, without agents. */
 const CASES = IS_RELEASE ? ALL_CASES : ALL_CASES.slice(-1)
 
+/** With `lan` a restart must take less than five seconds, which needs spare CPU. */
+const AGENT_PROFILE = IS_RELEASE ? 'lan' : 'wan'
+
 interface Subject {
   cluster: Cluster
   faults: Faults
@@ -86,8 +89,8 @@ async function crash({ cluster, faults, restarts }: Subject, actor: ActorName, f
 describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
   test('keeps its membership when an actor throws, ends or lacks memory', async (t) => {
     const [old, key] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')]
-    const one = await SerfAgent.start(t, { name: 'agent-one', encrypt: old })
-    const two = await SerfAgent.start(t, { name: 'agent-two', encrypt: old })
+    const one = await SerfAgent.start(t, { name: 'agent-one', encrypt: old, profile: AGENT_PROFILE })
+    const two = await SerfAgent.start(t, { name: 'agent-two', encrypt: old, profile: AGENT_PROFILE })
     await two.join([one.address])
     const folder = folderOf(t)
     const subjects = await Promise.all(

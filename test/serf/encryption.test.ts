@@ -103,7 +103,7 @@ describe('encryption', WITH_SERF, () => {
     assert.ok(!said.join('\n').includes(key) && !JSON.stringify(await member.stats()).includes(key))
   })
 
-  test('changes five members to encryption and back without a failure', async (t) => {
+  test('changes a cluster to encryption and back without a failure', async (t) => {
     const key = keyOf(32)
     const pool = await ChangingCluster.start(t)
     await pool.checkAgent(t, { name: 'plain-agent' })
@@ -120,9 +120,9 @@ describe('encryption', WITH_SERF, () => {
   })
 })
 
-const NAMES = ['a', 'b', 'c', 'd', 'e']
+const NAMES = IS_RELEASE ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c']
 
-/** Five members that restart with new options, one after another, while all others watch. */
+/** Members that restart with new options, one after another, while all others watch. */
 class ChangingCluster {
   readonly #members = new Map<string, Cluster>()
   readonly #received: string[][] = []
@@ -171,7 +171,7 @@ class ChangingCluster {
       threads: 'none',
       suspicionMult: 100,
       gossipInterval: 20,
-      // Among five members a broadcast sometimes misses one. The next push/pull brings it.
+      // A broadcast sometimes misses a member. The next push/pull brings it.
       pushPullInterval: 1_000,
       leavePropagateDelay: 100,
       ...options,

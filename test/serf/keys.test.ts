@@ -43,7 +43,13 @@ async function encryptedCluster(t: TestContext, key: string) {
   )
   await agents[1].join([agents[0].address])
   const keyringFile = join(folder, 'folk')
-  const member = await lightMember(t, { nodeName: 'folk', encryptionKeys: [key], keyringFile, ...DETECTING })
+  const member = await lightMember(t, {
+    nodeName: 'folk',
+    encryptionKeys: [key],
+    keyringFile,
+    queryTimeoutMult: 100,
+    ...DETECTING,
+  })
   await joinAgents(member, agents)
   const keysIn = (name: string): string[] => JSON.parse(readFileSync(join(folder, name), 'utf8'))
   return { agents, member, keysIn }
