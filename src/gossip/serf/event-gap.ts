@@ -97,8 +97,7 @@ export class EventGap {
     this.#forget(next - 1)
     const last = this.#detected.at(-1)
     if (last?.number === number) return
-    if (last !== undefined && this.#detected.length > this.#due && now < last.at + TOGETHER_MS)
-      last.number = number
+    if (last !== undefined && now < last.at + TOGETHER_MS) last.number = number
     else this.#detected.push({ number, at: now })
   }
 

@@ -58,6 +58,7 @@ export class EventRepair implements TimedPart {
     for (const [series, gap] of [...this.#order.gaps]) {
       if (gap.wakeAt > now) continue
       this.#expire(series, gap)
+      if (this.#order.gaps.get(series) !== gap) continue
       const missed = gap.request(now)
       counters.add('events.missed', sizeOf(missed))
       this.#request(series, gap, missed)
@@ -131,7 +132,7 @@ export class EventRepair implements TimedPart {
 
   #routeToOther({ source }: EventSeries, preferred: Uint8Array | undefined): Route | undefined {
     const peer = this.#routes.otherThan(source, preferred)
-    return peer && { peer, isSender: false, isRelayed: false }
+    return peer === undefined ? undefined : { peer, isSender: false, isRelayed: false }
   }
 
   #send(series: EventSeries, { peer, isRelayed }: Route, numbers: number[], probe: number): void {

@@ -61,7 +61,6 @@ export class EventResponder {
       if (since > 0) answer.marks = series?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
       return this.#routes.send(from, writeEventAnswer(answer), isRelayed)
     }
-    if (series === undefined) return this.#sendEvents(question, answer, [])
     const found = isOwn
       ? this.#kept.ownWithin(numbers.map((number, i) => (i % 2 === 0 ? Math.max(number, first) : number)))
       : this.#kept.othersWithin(series, numbers)
@@ -70,7 +69,6 @@ export class EventResponder {
 
   /** A response to a probe attracts the next request, so only a member that is of use responds. */
   #canHelp({ from, source, numbers, since }: EventQuestion, series: EventSeries | undefined): boolean {
-    if (series === undefined) return false
     const isFlowControl = isEqual(from, source)
     return isFlowControl || since > 0 || this.#kept.othersWithin(series, numbers).next().done !== true
   }

@@ -91,9 +91,9 @@ export class EventSender implements TimedPart {
 
   wake(): void {
     this.#polledAt = this.#context.clock.now
-    while (this.#calls.length > 0 && this.#hasRoom) {
-      const call = this.#calls.shift()
-      if (call !== undefined) this.#accept(call)
+    for (let call = this.#calls.first; call !== undefined && this.#hasRoom; call = this.#calls.first) {
+      this.#calls.shift()
+      this.#accept(call)
     }
     if (this.#calls.length > 0) this.#window.onWaiting(this.#order.own)
     if (this.#flushes.length > 0) this.#endFlushes()
@@ -163,7 +163,7 @@ export class EventSender implements TimedPart {
     broadcasts.noteOwnNews()
     const copy = fits && this.#context.settings.share !== undefined ? message.slice() : undefined
     this.#apply(message)
-    this.#window.onSent(this.#order.own)
+    if (fits) this.#window.onSent(this.#order.own)
     this.#acceptedAt = this.#busyAt = clock.now
     outbox.reply(call.id, copy === undefined ? { lamportTime } : { lamportTime, message: copy }, 0)
   }

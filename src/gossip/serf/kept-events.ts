@@ -48,7 +48,7 @@ export class KeptEvents {
   }
 
   /** Events of another sender within ranges. */
-  *othersWithin(series: EventSeries, ranges: readonly number[]): Generator<NumberedEvent> {
+  *othersWithin(series: EventSeries | undefined, ranges: readonly number[]): Generator<NumberedEvent> {
     for (const event of this.others.events)
       if (event.series === series && isWithin(event.number, ranges)) yield event
   }

@@ -47,7 +47,7 @@ export class SendHistory {
   /** Adds the marks of another member. */
   merge(told: readonly AgedMark[], now: number): void {
     const all = [...this.#marks, ...told.map(({ number, ageMs }) => ({ number, at: now - ageMs }))]
-    all.sort((a, b) => a.at - b.at || b.number - a.number)
+    all.sort((a, b) => a.at - b.at)
     this.#marks = []
     for (const mark of all) if (mark.number > (this.#marks.at(-1)?.number ?? 0)) this.#marks.push(mark)
     this.#thin(now)

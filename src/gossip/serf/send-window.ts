@@ -53,7 +53,7 @@ export class SendWindow {
 
   /** An event of this process was accepted. */
   onSent(own: EventSeries): void {
-    if (own.newest > 0 && own.newest % PROBE_EVERY_EVENTS === 0) this.#probe(own)
+    if (own.newest % PROBE_EVERY_EVENTS === 0) this.#probe(own)
   }
 
   /** Calls are waiting. The last probes may have been lost. */

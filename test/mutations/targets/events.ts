@@ -5,10 +5,13 @@ const TESTS = [
   'event-order',
   'event-repair',
   'event-sender',
+  'old-events',
   'send-history',
   'stream-starts',
   'user-events',
 ].map((name) => `test/unit/gossip/serf/${name}.test.ts`)
+
+const SHORTCUT = 'saves work, and changes no result'
 
 const target = (name: string, accepted: Target['accepted'] = {}): Target => ({
   source: `src/gossip/serf/${name}.ts`,
@@ -17,19 +20,33 @@ const target = (name: string, accepted: Target['accepted'] = {}): Target => ({
 })
 
 export const TARGETS: readonly Target[] = [
-  target('event-gap'),
-  target('event-order'),
-  target('event-repair'),
+  target('event-gap', {
+    'probe: !this.#isWaitingForResponse -> false':
+      'without a request in flight, a probe would name no events',
+  }),
+  target('event-order', {
+    'begin: series.parked.size > 0 -> true': SHORTCUT,
+    'take: number === series.next && !this.#waits(series) -> false': SHORTCUT,
+    '#forgetOldest: oldest === undefined -> false (2)':
+      'a full table has other streams; this narrows the type',
+  }),
+  target('event-repair', { 'wake: gap.wakeAt > now -> false': SHORTCUT }),
   target('event-responder'),
-  target('event-sender'),
+  target('event-sender', { 'wake: this.#flushes.length > 0 -> true': SHORTCUT }),
   target('event-series'),
   target('kept-events'),
   target('newest-numbers'),
   target('old-events'),
-  target('repair-routes'),
+  target('repair-routes', {
+    'isRunning: row >= 0 -> true': 'avoids reading outside the table',
+    'runningPeers: this.isRunning(name) -> true': SHORTCUT,
+  }),
   target('send-history'),
   target('send-window'),
-  target('series-table'),
+  target('series-table', {
+    'find: last?.processNumber === processNumber && hasName(last, bytes, start, end) -> false': SHORTCUT,
+    'remove: others.length === 0 -> false': 'only frees memory',
+  }),
   target('stream-starts'),
   { source: 'src/cluster/events/event-calls.ts', tests: ['test/unit/cluster/events/event-calls.test.ts'] },
 ]

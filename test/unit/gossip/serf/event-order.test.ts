@@ -180,3 +180,10 @@ test('forgets the stream that was silent for longest, and delivers none of its e
   assert.equal(order.latest.get('c')?.newest, 2)
   assert.ok(order.table.all.has(order.own))
 })
+
+test('keeps a stream whose process number a forgotten stream shared', () => {
+  const { table } = new EventMember().gossip.events.order
+  const [a, b] = [table.add(utf8('a'), 7), table.add(utf8('b'), 7)]
+  table.remove(a)
+  assert.deepEqual([table.find(utf8('a'), 0, 1, 7), table.find(utf8('b'), 0, 1, 7)], [undefined, b])
+})

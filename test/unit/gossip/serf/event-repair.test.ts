@@ -207,6 +207,7 @@ test('ignores responses about unknown streams, and pings without events', () => 
   const member = new EventMember()
   member.receive(answer({ events: [numbered('a', 1)] }), newest('b', 'a', 0))
   assert.deepEqual([member.heard(), asked(member, 1_000)], [[], []])
+  assert.equal(member.gossip.events.order.table.all.size, 0)
 })
 
 test('responds with its own events, and with those of others', () => {
@@ -313,4 +314,19 @@ test('has pings carry one number however long its name is', () => {
   member.receive(numbered('x'.repeat(300), 1))
   member.advance(250)
   assert.ok(member.toDetector.some((mail) => mail.type === 'newest-events' && mail.bytes.length > 300))
+})
+
+test('does not let a probe delay the next request', () => {
+  const member = withEvents(1, 3)
+  member.advance(105)
+  member.receive(numbered('a', 5))
+  assert.deepEqual(asked(member, 80), ['request a 2,2', 'probe a 2,2', 'request a 4,4'])
+})
+
+test('does not take the sender for another member', () => {
+  const member = withEvents(1)
+  member.receive(newest('a', 'a', 2))
+  member.advance(280)
+  member.questions()
+  assert.equal(asked(member, 100).length, 2)
 })

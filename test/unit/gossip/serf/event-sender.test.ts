@@ -31,7 +31,9 @@ function flushTime(member: EventMember, meanwhile: () => void = () => undefined)
 
 test('lets calls wait in order while four packets of events are unsent', () => {
   const member = new EventMember()
+  member.receive(newest('b', 'b', 0))
   const ids = member.send(40, 400)
+  assert.deepEqual(member.questions(), [], 'no receiver is behind')
   assert.equal(accepted(member, ids), 13)
   assert.equal(member.stats()['events.waiting'], 27)
   const [tooLarge] = member.send(1, 600)
@@ -80,10 +82,12 @@ test('rejects a call whose event has outgrown the limit while it waited', () => 
 
 test('sends an event that fills a packet or the largest size without a number', () => {
   for (const udpBufferSize of [1_400, 20_000]) {
-    const member = new EventMember({ peers: [], options: { userEventSizeLimit: 9_216, udpBufferSize } })
+    const member = new EventMember({ options: { userEventSizeLimit: 9_216, udpBufferSize } })
+    member.receive(newest('b', 'b', 0))
     let length = Math.min(9_216, udpBufferSize)
     while (accepted(member, member.send(1, length)) === 0) length -= 1
     assert.equal(member.gossip.events.order.own.newest, 0)
+    assert.deepEqual([member.heard(), member.questions()], [['own'], []])
     member.send(1, length - 40)
     assert.equal(member.gossip.events.order.own.newest, 1)
   }
@@ -191,4 +195,12 @@ test('flushes while calls wait for a receiver', () => {
   member.dispatchBacklog = 100_000
   member.send()
   assert.equal(flushTime(member), 1_000)
+})
+
+test('does not wait for a member of version 0.3, whose responses have no probe id', () => {
+  const member = fast()
+  member.receive(newest('b', 'b', 0))
+  member.send(128)
+  member.receive(answer({ ...member.gossip.events.order.own, first: 0 }))
+  assert.equal(accepted(member, member.send(600)), 600)
 })

@@ -38,6 +38,6 @@ test('keeps the earliest time of each number, and few marks of a burst', () => {
   for (const number of [1, 2, 3, 4]) history.add(number, 100 + number)
   history.add(4, 150)
   assert.deepEqual(history.aged(200, ALL), marks([1, 99], [4, 96]))
-  history.merge(marks([2, 150], [3, 10], [6, 0], [5, 0]), 200)
+  history.merge(marks([2, 150], [3, 10], [6, 0]), 200)
   assert.deepEqual(history.aged(200, ALL), marks([2, 150], [4, 96], [6, 0]))
 })

@@ -44,9 +44,9 @@ test('begins after the numbers of the first state, also with low Lamport times',
 test('decides by ages if another member may have listed this one already', () => {
   const twoSeeds = newcomer()
   twoSeeds.gossip.events.starts.summarize('join')
-  twoSeeds.advance(100)
-  twoSeeds.join({ streams: BUSY })
-  assert.equal(firstOfA(twoSeeds), 6, 'from the first state that it sent')
+  twoSeeds.advance(600)
+  twoSeeds.join({ streams: [stream('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
+  assert.equal(firstOfA(twoSeeds), 5, 'from the first state that it sent')
   const restarted = newcomer()
   restarted.join({ listing: 'alive', streams: BUSY })
   assert.equal(firstOfA(restarted), 5, 'from the start of the process')
@@ -148,16 +148,24 @@ test('begins where a sender of version 0.3 says', () => {
 test('counts the whole stream if nobody responds', () => {
   const member = throughAgent()
   member.receive(numbered('a', 3))
-  member.advance(4_100)
+  member.advance(1_000)
+  member.receive(answer({ first: 0 }))
+  member.advance(1_010)
+  assert.deepEqual(
+    member.questions().filter(({ probe }) => probe === 0),
+    [],
+    'it requests nothing yet',
+  )
+  member.advance(2_100)
   assert.deepEqual(member.heard(), ['2 of a lost', 'a-3'])
 })
 
 test('takes events that a member of version 0.3 returns for old by their Lamport times', () => {
   const member = throughAgent()
-  member.receive(newest('b', 'a', 3))
-  member.receive(answer({ first: 0, events: [numbered('a', 2, 7, 99), numbered('a', 3, 7, 100)] }))
-  member.advance(2_100)
-  assert.deepEqual(member.heard(), ['a-3'])
+  member.receive(newest('b', 'a', 4))
+  member.receive(answer({ first: 0, events: [numbered('a', 2, 7, 99), numbered('a', 4, 7, 100)] }))
+  member.advance(4_100)
+  assert.deepEqual(member.heard(), ['1 of a lost', 'a-4'])
 })
 
 test('waits for the first state while it joins', () => {
@@ -184,8 +192,9 @@ test('begins with the events that it has if no state arrives, or none is expecte
   assert.deepEqual(joining.heard(), ['a-8'])
   const passive = newcomer({ restored: SNAPSHOT })
   passive.receive(numbered('a', 8, 7, 20), numbered('a', 9, 7, 21))
-  passive.advance(20_000)
   assert.deepEqual(passive.heard(), ['a-9'])
+  passive.advance(20_000)
+  assert.deepEqual(passive.heard(), [])
 })
 
 test('replays old events if the join wants them, but not after newer ones of their sender', () => {
@@ -219,10 +228,15 @@ test('continues where another process stopped, and announces its streams', () =>
   const member = new EventMember({ hasJoined: false, restored: { ...SNAPSHOT, crash } })
   member.advance(300)
   assert.ok(member.toDetector.some((mail) => mail.type === 'newest-events' && mail.bytes.length > 0))
-  member.receive(numbered('a', 4, 7, 20), numbered('a', 5, 7, 15), userEvent('plain', 19))
+  member.receive(
+    numbered('a', 4, 7, 20),
+    numbered('a', 5, 7, 15),
+    userEvent('plain', 19),
+    numbered('c', 5, 7, 30),
+  )
   member.join({ oldEvents: 'unasked', streams: [stream('c', marks([3, 6_000], [4, 4_000]))] })
   member.receive(numbered('c', 3), numbered('c', 4))
-  assert.deepEqual(member.heard(), ['a-5', 'c-4'])
+  assert.deepEqual(member.heard(), ['a-5', 'c-4', 'c-5'])
 })
 
 test('lists the streams of the last day, with their recent history for a join', () => {
