@@ -9,7 +9,7 @@
 
 /** The advantage of processes that have the member's state, or that the host process has chosen. */
 export const HEAD_START_MS = 500
-/** A rival that has not started the member after this time is considered blocked. */
+/** A rival whose `beat` has not changed for this long is considered blocked. */
 const STALLED_MS = 2_000
 /** The pause after a failed start, in which other processes can try. It doubles each time. */
 const FIRST_BACKOFF_MS = 1_500
@@ -20,6 +20,8 @@ export interface Rival {
   readonly id: string
   /** The port that it binds to take over the member. Undefined if it starts a new member. */
   readonly port: number | undefined
+  /** A number that changes as long as its event loop runs. */
+  readonly beat: number
   /** Whether it accepts connections for the member. */
   readonly isServing: boolean
 }
@@ -39,6 +41,7 @@ export type Step = 'run' | 'claim' | 'keep' | 'release'
 export class Election {
   #notBefore = Number.NEGATIVE_INFINITY
   #backoff = FIRST_BACKOFF_MS
+  /** When the current beat of each rival was first seen. */
   #firstSeen = new Map<string, number>()
 
   /** Lets other processes go first. */
@@ -56,7 +59,7 @@ export class Election {
     // The processes that are attached to a rival have the member's state, which this one lacks.
     if (self.port === undefined && rivals.some(({ isServing }) => isServing))
       this.yieldUntil(now + HEAD_START_MS)
-    this.#firstSeen = new Map(rivals.map(({ id }) => [id, this.#firstSeen.get(id) ?? now]))
+    this.#firstSeen = new Map(rivals.map(keyOf).map((key) => [key, this.#firstSeen.get(key) ?? now]))
     if (now < this.#notBefore) return 'release'
     const blocking = rivals.filter((rival) => !this.#mayIgnore(self, rival, now))
     if (blocking.length === 0) return self.hasClaim ? 'run' : 'claim'
@@ -65,6 +68,10 @@ export class Election {
 
   #mayIgnore(self: Contender, rival: Rival, now: number): boolean {
     if (rival.isServing || self.port === undefined || rival.port !== self.port) return false
-    return self.isChosen || now - (this.#firstSeen.get(rival.id) ?? now) >= STALLED_MS
+    return self.isChosen || now - (this.#firstSeen.get(keyOf(rival)) ?? now) >= STALLED_MS
   }
+}
+
+function keyOf({ id, beat }: Rival): string {
+  return `${id} ${beat}`
 }

@@ -147,7 +147,7 @@ export class HostState {
         send(id, { type: 'beat' })
         break
       case 'readiness':
-        this.#handOver?.succession.report(id, mail.readiness)
+        this.#handOver?.succession.report(id, mail.readiness, this.#environment.now())
         this.#advanceHandOver()
         break
       default:
@@ -281,7 +281,7 @@ export class HostState {
     this.#attached.set(id, { queries: new Set(), readers: new Set() })
     this.#respond(id, { state: 'welcome' })
     send(id, { type: 'begin', self: this.#self, replica: this.#replica() })
-    tell({ type: 'attach', facade: id, ...(hello.received && { received: hello.received }) })
+    tell({ type: 'attach', facade: id, received: hello.received })
   }
 
   /** Draws the consequences of any change among the processes. */

@@ -8,7 +8,7 @@ import type { DeliveryControl, Self, ToFacade } from '../actors/mail.ts'
 import type { SerializedError } from '../errors/serialize.ts'
 import type { Overrides, Tags } from './processes.ts'
 
-/** A process reports its progress after `prepare`. `unable`: it cannot start the member's thread. */
+/** The progress after `prepare`. `preparing` is repeated. `unable`: the thread cannot be started. */
 export type Readiness = 'preparing' | 'ready' | 'unable'
 
 export type ToHost =
@@ -47,7 +47,7 @@ export type ToAttached =
  */
 export interface TagsSet {
   own: Tags
-  error?: SerializedError
+  error?: SerializedError | undefined
 }
 
 /** The size of the incarnation and the Lamport clocks at the start of the crash memory. */

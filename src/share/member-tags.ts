@@ -35,7 +35,7 @@ export class MemberTags {
     const processes = this.#processes
     const own = processes.ownTags(id, given)
     const reply = (after: number, error?: SerializedError) => {
-      const value: TagsSet = { own, ...(error && { error }) }
+      const value: TagsSet = { own, error }
       done({ ok: true, value, after })
     }
     const [tags, overrides] = [processes.tagsOf(id), processes.overrides]

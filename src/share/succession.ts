@@ -2,17 +2,17 @@
  * Chooses the process that takes over when the host process shuts down.
  *
  * The newest process is asked first, because the older ones exit soon in a rolling restart. The
- * next one is asked as well if the last one is busy, slow, unable or gone. The first process that
- * reports `ready` is the successor.
+ * next one is asked as well if the last one is blocked, unable or gone. A process that is only slow
+ * keeps reporting `preparing`, and is waited for: more threads would slow a busy machine further.
+ * The first process that reports `ready` is the successor.
  */
 import type { Readiness } from './mail.ts'
 
-/** A process whose event loop runs acknowledges `prepare` within this time. */
-const ACK_TIMEOUT_MS = 500
-/** The time for a process to start the member's thread before the next one is asked. */
-const START_TIMEOUT_MS = 3_000
-/** Leaves time for the rest of the shutdown within the 10 s of `docker stop`. */
-const CHOICE_TIMEOUT_MS = 7_000
+/** A process that has reported nothing for this long is considered blocked. */
+const SILENCE_MS = 1_500
+/** The wait for blocked processes leaves time for the shutdown within the 10 s of `docker stop`. */
+const BLOCKED_TIMEOUT_MS = 6_000
+const SLOW_TIMEOUT_MS = 15_000
 
 export interface Candidates {
   /** The processes that could take over, oldest first. */
@@ -23,17 +23,16 @@ export interface Candidates {
 
 export class Succession {
   readonly #send: (id: number, type: 'prepare' | 'dismiss') => void
-  readonly #endsAt: number
-  readonly #asked = new Map<number, { readiness: Readiness | 'asked'; at: number }>()
+  readonly #startedAt: number
+  readonly #asked = new Map<number, { readiness: Readiness; at: number }>()
 
   constructor(send: (id: number, type: 'prepare' | 'dismiss') => void, now: number) {
     this.#send = send
-    this.#endsAt = now + CHOICE_TIMEOUT_MS
+    this.#startedAt = now
   }
 
-  report(id: number, readiness: Readiness): void {
-    const asked = this.#asked.get(id)
-    if (asked !== undefined) asked.readiness = readiness
+  report(id: number, readiness: Readiness, now: number): void {
+    if (this.#asked.has(id)) this.#asked.set(id, { readiness, at: now })
   }
 
   /** Asks the next process if that is due. Returns the successor, or whether there can be one. */
@@ -44,18 +43,16 @@ export class Succession {
       for (const id of able) if (id !== ready && this.#asked.has(id)) this.#send(id, 'dismiss')
       return ready
     }
-    if (now >= this.#endsAt || (able.length === 0 && !mayGrow)) return 'nobody'
+    const isAwaited = able.some(
+      (id) => now - (this.#asked.get(id)?.at ?? Number.NEGATIVE_INFINITY) < SILENCE_MS,
+    )
+    const isOver = now - this.#startedAt >= (isAwaited ? SLOW_TIMEOUT_MS : BLOCKED_TIMEOUT_MS)
     const next = able.find((id) => !this.#asked.has(id))
-    if (next !== undefined && !able.some((id) => this.#isInTime(id, now))) {
-      this.#asked.set(next, { readiness: 'asked', at: now })
+    if (isOver || (able.length === 0 && !mayGrow)) return 'nobody'
+    if (next !== undefined && !isAwaited) {
+      this.#asked.set(next, { readiness: 'preparing', at: now })
       this.#send(next, 'prepare')
     }
     return 'undecided'
-  }
-
-  #isInTime(id: number, now: number): boolean {
-    const asked = this.#asked.get(id)
-    if (asked === undefined) return false
-    return now - asked.at < (asked.readiness === 'asked' ? ACK_TIMEOUT_MS : START_TIMEOUT_MS)
   }
 }

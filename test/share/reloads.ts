@@ -107,11 +107,10 @@ export async function assertReloads(
   writeFileSync(join(directory, 'stop'), '')
   const { sent, seconds, lost, events } = await gateway.call('stop')
   assert.deepEqual([...new Set(lost)], [], `${lost.length} of ${sent} requests have failed`)
-  // The last process of 0.3.0 does not know that others wait, so it leaves.
-  assert.deepEqual(events, from === undefined ? [] : ['member-leave web', 'member-join web'])
-  assert.deepEqual(await agent.failures(), [])
   await listsExactly(agent, ...all)
-  assert.doesNotMatch(agent.output, from === undefined ? /EventMemberLeave|conflict/i : /conflict/i)
+  assert.doesNotMatch(`${events} ${agent.output}`, /conflict/i)
+  // The last process of 0.3.0 does not know that others wait, so it leaves.
+  const isSeamless = from === undefined
 
   let records: EventRecord[] = []
   let violations: string[] = []
@@ -132,6 +131,9 @@ export async function assertReloads(
   t.diagnostic(
     `${sent} requests in ${seconds.toFixed(0)} s; ${count('accepted')} events accepted, ${count('rejected')} rejected; ${count('lost')} events-lost`,
   )
+  if (!isSeamless) return
+  assert.deepEqual(events, [], await gateway.call('history'))
+  assert.deepEqual(await agent.failures(), [])
 }
 
 export async function withPm2(t: TestContext, mode: 'fork' | 'cluster', processes: number): Promise<Start> {

@@ -7,7 +7,7 @@
  *
  * Processes look in all of these, because they can create different ones concurrently.
  */
-import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, type Stats } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { messageOf } from '../../src/util/error-text.ts'
@@ -59,7 +59,7 @@ function ownParent(): string {
   try {
     mkdirSync(parent, { mode: 0o700 })
   } catch (error) {
-    if (lstatSync(parent, { throwIfNoEntry: false }) === undefined) throw error
+    if (statsOf(parent) === undefined) throw error
   }
   return secure(parent) ? parent : (fallbackParents().find(secure) ?? mkdtempSync(`${parent}-`))
 }
@@ -69,13 +69,13 @@ function ownParent(): string {
  * the directories of a volume to the `fsGroup` at each start.
  */
 function secure(directory: string): boolean {
-  const found = lstatSync(directory, { throwIfNoEntry: false })
+  const found = statsOf(directory)
   if (!found?.isDirectory() || found.uid !== uid()) return false
   if ((found.mode & GROUP_AND_OTHERS) === 0) return true
   chmodSync(directory, 0o700)
   for (const name of namesIn(directory)) {
     const path = join(directory, name)
-    const entry = lstatSync(path, { throwIfNoEntry: false })
+    const entry = statsOf(path)
     if (entry?.uid !== uid() && !entry?.isDirectory()) rmSync(path, { force: true })
   }
   return true
@@ -87,5 +87,14 @@ function namesIn(directory: string): string[] {
   } catch {
     // The directory can be removed at any time, and /tmp need not be readable.
     return []
+  }
+}
+
+/** Undefined if the path does not exist, or is in a directory that this user cannot access. */
+function statsOf(path: string): Stats | undefined {
+  try {
+    return lstatSync(path)
+  } catch {
+    return undefined
   }
 }

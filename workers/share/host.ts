@@ -74,7 +74,7 @@ export class Host {
         }
         await member.begin(actor, self, restored)
         this.#tickEvery(TICK_INTERVAL_MS)
-        if (!(await this.#server.listen())) throw new Error('another process already serves the member')
+        await this.#server.listen()
       },
       handOver: () => {
         this.#tickEvery(HAND_OVER_TICK_INTERVAL_MS)

@@ -28,8 +28,8 @@ export class LocalServer {
     return this.#server === undefined ? undefined : this.#path
   }
 
-  /** Resolves with false if another process has the name. Rejects with ShareFailed. */
-  async listen(): Promise<boolean> {
+  /** Rejects with ShareFailed. */
+  async listen(): Promise<void> {
     const path = this.#pathOf()
     const isFile = !path.startsWith(PIPES)
     this.close()
@@ -40,12 +40,10 @@ export class LocalServer {
     this.#path = path
     if (isFile) this.#timer = setInterval(() => this.#check(server), CHECK_INTERVAL_MS).unref()
     return new Promise((resolve, reject) => {
-      server.on('error', (error: NodeJS.ErrnoException) => {
-        if (error.code === 'EADDRINUSE') resolve(false)
-        else reject(new ShareFailed(error.message, { cause: error }))
-      })
+      server.on('error', (error) => reject(new ShareFailed(error.message, { cause: error })))
+      server.once('close', resolve)
       // Without `exclusive`, the primary of `node:cluster` would listen for all its workers.
-      server.listen({ path, exclusive: true }, () => resolve(true))
+      server.listen({ path, exclusive: true }, resolve)
     })
   }
 
@@ -66,4 +64,10 @@ export class LocalServer {
         utimes(this.#path, date() / 1_000, date() / 1_000, () => undefined)
     })
   }
+}
+
+/** Whether the cause of an error is that another process has the port or the pipe. */
+export function isAddressInUse(error: unknown): boolean {
+  const cause = error instanceof Error ? error.cause : undefined
+  return cause instanceof Error && 'code' in cause && cause.code === 'EADDRINUSE'
 }

@@ -2,27 +2,29 @@
  * The files by which the processes of a share find each other. `election.ts` has the rules.
  *
  *     ID.claim     a socket of each process that wants to run the member. The kernel closes it when the process exits
- *     ID.port      the port that this process binds, if it takes over an existing member
+ *     ID.port      the port that it binds to take over a member. The file is touched until the member runs
  *     ID.member    the socket of the member, to which the other processes attach
  *
  * Windows has named pipes instead of files. A pipe's name can be taken only once, so all processes
  * use the same ID there.
  */
-import { existsSync, lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { uptime, userInfo } from 'node:os'
 import { basename, extname, join } from 'node:path'
 import { ShareFailed } from '../../src/errors/share.ts'
 import type { Rival } from '../../src/share/election.ts'
-import { date, performance, sleep } from '../runtime/timers.ts'
+import { clearInterval, date, performance, setInterval, sleep } from '../runtime/timers.ts'
 import { allDirectories, ownDirectory, pathsIn } from './directories.ts'
-import { LocalServer, PIPES } from './local-server.ts'
+import { isAddressInUse, LocalServer, PIPES } from './local-server.ts'
 
 /** The limit for the path of a socket on all Unix systems. A longer path would be cut off. */
 const MAX_PATH_BYTES = 103
 const MAX_PIPE_LENGTH = 256
 /** A slash, an ID with the longest process ID, and an extension. */
 const MAX_FILE_NAME_BYTES = 24
+/** How often a process that takes over shows that its event loop runs. */
+export const BEAT_INTERVAL_MS = 250
 const SERVED_INTERVAL_MS = 20
 /** Listing /tmp can be slow, so a process without a claim does it only this often. */
 const SCAN_INTERVAL_MS = 1_000
@@ -52,6 +54,7 @@ export class Place {
     (socket) => socket.destroy(),
   )
   #portFile: string | undefined
+  #beats: NodeJS.Timeout | undefined
   #directories: string[] = []
   #scannedAt = Number.NEGATIVE_INFINITY
 
@@ -94,14 +97,25 @@ export class Place {
   async claim(port: number | undefined): Promise<void> {
     this.release()
     if (port !== undefined && !IS_WINDOWS) {
-      this.#portFile = pathOf(this.#share, this.id, PORT)
-      writeFileSync(this.#portFile, String(port))
+      const file = pathOf(this.#share, this.id, PORT)
+      writeFileSync(file, String(port))
+      this.#portFile = file
+      this.#beats = setInterval(() => touch(file), BEAT_INTERVAL_MS).unref()
     }
-    if (!(await this.#claim.listen())) this.release()
+    await this.#claim.listen().catch((error: unknown) => {
+      this.release()
+      if (!isAddressInUse(error)) throw error
+    })
   }
 
   release(): void {
     this.#claim.close()
+    this.removePort()
+  }
+
+  /** From now on no rival may ignore the claim. */
+  removePort(): void {
+    clearInterval(this.#beats)
     if (this.#portFile !== undefined) rmSync(this.#portFile, { force: true })
     this.#portFile = undefined
   }
@@ -134,7 +148,7 @@ export class Place {
       const isServing = socket !== undefined && (await isOpen(socket))
       const hasClaim = async () => claim !== undefined && ((await isOpen(claim)) || mayBeFull(claim, pid))
       if (!isServing && !(await hasClaim())) return undefined
-      return { id, pid, socket: socket ?? '', isServing, port: portIn(port) }
+      return { id, pid, socket: socket ?? '', isServing, ...portIn(port) }
     })
   }
 
@@ -143,7 +157,7 @@ export class Place {
     const isServing = await isOpen(socket)
     if (!isServing && (this.hasClaim || !(await isOpen(pathOf(this.#share, this.id, CLAIM)))))
       return undefined
-    return { id: this.id, pid: 0, socket, isServing, port: undefined }
+    return { id: this.id, pid: 0, socket, isServing, port: undefined, beat: 0 }
   }
 }
 
@@ -175,12 +189,21 @@ function pipePrefix(share: string): string {
   return `${PIPES}folkmoot-${userInfo().username}-${share.replaceAll(/[\\/:]/g, '-')}`
 }
 
-function portIn(file: string | undefined): number | undefined {
+function portIn(file: string | undefined): Pick<Rival, 'port' | 'beat'> {
   try {
-    return file === undefined ? undefined : Number(readFileSync(file, 'utf8'))
+    if (file !== undefined) return { port: Number(readFileSync(file, 'utf8')), beat: lstatSync(file).mtimeMs }
   } catch {
     // The process has just released its claim.
-    return undefined
+  }
+  return { port: undefined, beat: 0 }
+}
+
+/** Synchronous, because it has to show the event loop and not the thread pool. */
+function touch(file: string): void {
+  try {
+    utimesSync(file, date() / 1_000, date() / 1_000)
+  } catch {
+    // Without the file, rivals wait for this process in any case.
   }
 }
 

@@ -9,10 +9,11 @@ import { Election, HEAD_START_MS } from '../../src/share/election.ts'
 import { replicaOf } from '../../src/share/member-state.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
-import { performance, sleep } from '../runtime/timers.ts'
+import { clearInterval, performance, setInterval, sleep } from '../runtime/timers.ts'
 import { Greeting, type GreetingEvents } from './greeting.ts'
 import type { Link } from './link.ts'
-import type { Claimant, Place } from './place.ts'
+import { isAddressInUse } from './local-server.ts'
+import { BEAT_INTERVAL_MS, type Claimant, type Place } from './place.ts'
 import { type Inheritance, PreparedThread, runMember, type SettingsOfShare } from './take-over.ts'
 
 /** The pause between two looks grows from the first value to the second, plus up to 100% jitter. */
@@ -144,7 +145,9 @@ export class Search {
     link.report('preparing')
     const prepared = new PreparedThread(settings, actorEvents, link.replica.memory)
     this.#prepared = prepared
+    const timer = setInterval(() => link.report('preparing'), BEAT_INTERVAL_MS)
     const hasStarted = await prepared.started
+    clearInterval(timer)
     // Once the member is closed, the election decides about claims.
     if (prepared !== this.#prepared || link.isClosed) return
     try {
@@ -175,6 +178,7 @@ export class Search {
     // Files that remain only cost the next look some time.
     const [supervisor] = await Promise.all([starting, place.clean().catch(() => undefined)])
     this.#inherited = undefined
+    place.removePort()
     hosting(supervisor)
   }
 
@@ -207,8 +211,7 @@ interface Attempt {
 }
 
 function isPortTaken(error: unknown): error is BindFailed {
-  if (!(error instanceof BindFailed) || !(error.cause instanceof Error)) return false
-  return 'code' in error.cause && error.cause.code === 'EADDRINUSE'
+  return error instanceof BindFailed && isAddressInUse(error)
 }
 
 function explained({ address, cause }: BindFailed, location: string): BindFailed {

@@ -58,7 +58,8 @@ export class SharedActors implements Actors {
   #started: (() => void) | undefined
   /** Why this process waits, and the member's address if it is known. */
   #waiting: { reason: string; self: Self | undefined } | undefined
-  #holdsEventsUntil = 0
+  /** Cleared only together with the queue, so that no new event overtakes a queued one. */
+  #holdsEventsUntil: number | undefined
   /** The crash that `restarted` reports when the member is back. */
   #death: ActorExited | undefined
   /** The state that the application knows, and the one that the member has reported. */
@@ -175,7 +176,7 @@ export class SharedActors implements Actors {
   /** Until the member has joined, nobody would receive an event or a query. */
   #mustHold({ type }: Command): boolean {
     const isBroadcast = type === 'user-event' || type === 'query'
-    return isBroadcast && this.#connection === 'joining' && performance.now() < this.#holdsEventsUntil
+    return isBroadcast && this.#holdsEventsUntil !== undefined
   }
 
   #settle({ command, resolve }: Call, reply: Reply<unknown>): void {
@@ -198,6 +199,11 @@ export class SharedActors implements Actors {
     resolve(error === undefined ? { ...reply, value: null } : { ok: false, error })
   }
 
+  #releaseEvents(): void {
+    this.#holdsEventsUntil = undefined
+    this.#sendQueued()
+  }
+
   #sendQueued(): void {
     for (const call of this.#queue.takeAll()) this.#send(call)
   }
@@ -205,14 +211,13 @@ export class SharedActors implements Actors {
   /** Each host process reports the connection state anew. The application gets only the changes. */
   #receive(mail: ToFacade): void {
     if (mail.type !== 'events' || mail.notices.length === 0) return this.#events.receive(mail)
-    const wasJoining = this.#connection === 'joining'
     const notices = mail.notices.flatMap((notice) => {
       if (notice.type !== 'connection') return [notice]
       this.#memberConnection = notice.connection
       return this.#changeTo(notice.connection)
     })
     this.#events.receive({ ...mail, notices })
-    if (wasJoining) this.#sendQueued()
+    if (this.#holdsEventsUntil !== undefined && this.#connection !== 'joining') this.#releaseEvents()
   }
 
   #changeTo(connection: Connection): Notice[] {
@@ -251,7 +256,7 @@ export class SharedActors implements Actors {
   #found(actors: Link | Supervisor): void {
     this.#actors = actors
     if (this.#waiting !== undefined) {
-      this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
+      if (this.#connection === 'joining') this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
       this.#log('info', 'the shared member is available')
     }
     this.#waiting = undefined
@@ -299,10 +304,10 @@ export class SharedActors implements Actors {
     if (this.#actors === undefined) {
       if (this.#waiting === undefined && now - this.#searchedSince >= SILENCE_MS)
         this.#wait('no process has taken it over yet')
-    } else if (now >= this.#holdsEventsUntil) {
+    } else if (now >= (this.#holdsEventsUntil ?? now)) {
       clearInterval(this.#timer)
       this.#timer = undefined
-      this.#sendQueued()
+      this.#releaseEvents()
     }
   }
 

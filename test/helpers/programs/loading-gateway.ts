@@ -11,7 +11,7 @@ import { LOAD_TOLERANT } from '../local.ts'
 
 const PER_SECOND = 500
 /** On a machine that cannot keep up, the rate falls, and requests do not time out in a queue. */
-const MAX_IN_FLIGHT = 50
+const MAX_IN_FLIGHT = 16
 
 /** What has come of the requests, and the events since they began. */
 export interface LoadReport {
@@ -83,6 +83,7 @@ const functions = {
     return functions.report()
   },
 
+  history: async () => (await cluster.history('web')).map((entry) => JSON.stringify(entry)).join('\n'),
   records: () => records,
   report: (): LoadReport => ({
     sent,

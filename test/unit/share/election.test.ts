@@ -13,6 +13,7 @@ const self = (changes: Partial<Contender> = {}): Contender => ({
 const rival = (changes: Partial<Rival> = {}): Rival => ({
   id: 'a',
   port: undefined,
+  beat: 0,
   isServing: false,
   ...changes,
 })
@@ -38,6 +39,12 @@ test('a blocked rival is ignored after 2 s if the port decides', () => {
   assert.equal(stepAfter(60_000, self({ port }), rival({ port, isServing: true })), 'release')
   assert.equal(stepAfter(60_000, self({ port }), rival({ port: 7947 })), 'release')
   assert.equal(stepAfter(60_000, self(), rival()), 'release')
+})
+
+test('a rival that is only slow is waited for', () => {
+  const election = new Election()
+  for (const now of [0, 1_500, 3_000, 4_500])
+    assert.equal(election.next(self({ port: 1 }), [rival({ port: 1, beat: now })], now), 'release')
 })
 
 test('a process without the state of the member lets the others go first', () => {

@@ -59,14 +59,15 @@ test('a closing member gets no commands', () => {
   assert.deepEqual([host.asked.length, host.told.length], [asked, told])
 })
 
-test('a busy or slow process does not delay the hand-over', () => {
+test('a blocked process does not delay the hand-over', () => {
   const host = hostWith(1, 2, 3, 4)
   host.handOver()
-  host.pass(499)
+  host.pass(1_499)
   assert.deepEqual(host.receivers('prepare'), [4])
   host.pass(1)
+  host.pass(1_000)
   host.report(3, 'preparing')
-  host.pass(2_999)
+  host.pass(1_499)
   assert.deepEqual(host.receivers('prepare'), [4, 3])
   host.pass(1)
   host.report(2, 'ready')
@@ -86,10 +87,21 @@ test('the next process is asked immediately if one is unable, exits or leaves', 
   assert.deepEqual(host.results, ['unprepared'])
 })
 
-test('the host process waits 7 s at most for a successor', () => {
+test('a slow successor is the only one asked, and gets 15 s', () => {
+  const host = hostWith(1, 2)
+  host.handOver()
+  for (let second = 1; second <= 15; second++) {
+    assert.equal(host.count('flush-events'), 0)
+    host.report(2, 'preparing')
+    host.pass(1_000)
+  }
+  assert.deepEqual([host.receivers('prepare'), host.count('flush-events')], [[2], 1])
+})
+
+test('the host process waits 6 s for a blocked successor', () => {
   const host = hostWith(1)
   host.handOver()
-  host.pass(6_999)
+  host.pass(5_999)
   assert.deepEqual([host.receivers('prepare'), host.count('flush-events')], [[1], 0])
   host.pass(1)
   host.reply('flush-events')

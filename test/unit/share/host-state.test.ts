@@ -38,7 +38,7 @@ describe('admission', () => {
     assert.deepEqual(host.responses(1), [{ state: 'welcome', protocol: PROTOCOL }])
     assert.deepEqual(host.got(1, 'begin')[0].self, SELF)
     assert.deepEqual(host.told, [
-      { type: 'attach', facade: 1 },
+      { type: 'attach', facade: 1, received: undefined },
       { type: 'attach', facade: 2, received },
     ])
   })
@@ -186,7 +186,7 @@ describe('tags', () => {
     assert.deepEqual(host.asked.at(-1), { type: 'keep-tags', tags: { http: '3,2' } })
     const replies = host.command(OWN, setTags({ http: '3' }))
     host.reply('set-tags', { ok: true, value: null, after: 9 })
-    assert.deepEqual(replies, [{ ok: true, value: { own: { http: '3' } }, after: 9 }])
+    assert.deepEqual(replies, [{ ok: true, value: { own: { http: '3' }, error: undefined }, after: 9 }])
     host.command(OWN, setTags({ http: '3' }))
     assert.deepEqual(host.published, [{ http: '1,2' }, { http: '3,2' }, { http: '3,2' }])
   })
