@@ -1,7 +1,11 @@
 /** Linux network namespaces. Each acts as a separate machine without access to any other network. */
 import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+
+/** A killed process leaves its namespaces behind, and a later one may get its pid. */
+const PREFIX = `fm${process.pid}-${randomBytes(3).toString('hex')}`
 
 /** A test, or anything else that runs these functions at its end. */
 export interface Scope {
@@ -21,7 +25,7 @@ let isAble: boolean | undefined
 
 /** Whether namespaces can be created here, which needs root and `ip`. */
 export function hasNamespaces(): boolean {
-  const probe = `fm${process.pid}p`
+  const probe = `${PREFIX}p`
   isAble ??=
     process.getuid?.() === 0 && works('ip', 'netns', 'add', probe) && works('ip', 'netns', 'del', probe)
   return isAble
@@ -52,7 +56,7 @@ export class NetworkNamespace implements Place {
   constructor(t: Scope, { ip = '', ipv6 = true } = {}) {
     made += 1
     this.#t = t
-    this.namespace = `fm${process.pid}x${made}`
+    this.namespace = `${PREFIX}x${made}`
     this.ip = ip
     run('ip', ['netns', 'add', this.namespace])
     t.after(() => works('ip', 'netns', 'del', this.namespace))
