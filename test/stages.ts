@@ -36,6 +36,7 @@ export type Stage = keyof typeof STAGES
 
 /** These files mostly wait for timers, so they start before the others of their stage. */
 const LONG_RUNNING = [
+  'share/same-api',
   'packaging/checkout',
   'consul/',
   'etcd/',

@@ -6,8 +6,10 @@ import { createServer as createHttpServer } from 'node:http'
 import { connect as connectSocket, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, type ClientOptions, connect } from 'folkmoot/client'
+import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { SharingProcess } from '../helpers/processes/sharing-process.ts'
 import { freeAddress, startLocal } from './local-members.ts'
@@ -130,4 +132,41 @@ test('the socket of a busy process stays on macOS, which refuses connections to 
   await busy.kill()
   await serveAgent(cluster, { address })
   assert.equal((await clientOf(t, address)).localMember().name, 'late')
+})
+
+test("an operator's tags apply to all processes, also to later ones and after a hand-over", async (t) => {
+  const address = await freeAddress()
+  const share = folderOf(t, 'share-')
+  const start = async (http: string) => {
+    const cluster = await startLocal(t, {
+      share,
+      nodeName: 'host',
+      tags: { role: 'web', canary: 'yes', http },
+    })
+    await serveAgent(cluster, { address })
+    return cluster
+  }
+  const [first, second] = [await start('1'), await start('2')]
+  const shows = (tags: Record<string, string>) =>
+    eventually(
+      () => `${JSON.stringify(tags)}, not ${JSON.stringify(second.localMember().tags)}`,
+      () => isDeepStrictEqual({ ...second.localMember().tags }, tags),
+    )
+  await shows({ role: 'web', canary: 'yes', http: '1,2' })
+  const operator = await clientOf(t, address)
+  await operator.setTags({ role: 'spare', http: '1,2' })
+  assert.deepEqual(operator.localMember().tags, { role: 'spare', http: '1,2' })
+  await start('3')
+  await shows({ role: 'spare', http: '1,2,3' })
+  const reconnected = once(operator, 'reconnected')
+  await first.shutdown()
+  await reconnected
+  await eventually(
+    'the port of the first process is gone',
+    () => !second.localMember().tags.http.includes('1'),
+  )
+  const { http, ...others } = second.localMember().tags
+  assert.deepEqual([http.split(',').sort(), others], [['2', '3'], { role: 'spare' }])
+  await assert.rejects(operator.setTags({ role: 'x'.repeat(600) }), { code: 'ERR_TAGS_TOO_LARGE' })
+  assert.equal(second.localMember().tags.role, 'spare')
 })
