@@ -98,6 +98,7 @@ export class EventMember extends LoneGossip {
 
   /** Sends this member's state, and merges the response. */
   join(state: Partial<PeerEvents> = {}): void {
+    this.receive()
     this.gossip.events.starts.summarize('join')
     this.merge({ isResponse: true, listing: 'absent', oldEvents: 'ignore', ...state })
   }

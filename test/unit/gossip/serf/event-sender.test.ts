@@ -204,3 +204,14 @@ test('does not wait for a member of version 0.3, whose responses have no probe i
   member.receive(answer({ ...member.gossip.events.order.own, first: 0 }))
   assert.equal(accepted(member, member.send(600)), 600)
 })
+
+test('returns the numbered message to the processes of a shared member', () => {
+  const member = new EventMember({
+    options: { share: 'test', userEventSizeLimit: 9_216, udpBufferSize: 20_000 },
+  })
+  const hasMessage = (bytes: number) => {
+    const reply = member.replies.get(member.send(1, bytes)[0])
+    return reply?.ok && 'message' in Object(reply.value)
+  }
+  assert.deepEqual([hasMessage(10), hasMessage(9_180)], [true, false])
+})

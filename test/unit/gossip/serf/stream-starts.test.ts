@@ -43,6 +43,7 @@ test('begins after the numbers of the first state, also with low Lamport times',
 
 test('decides by ages if another member may have listed this one already', () => {
   const twoSeeds = newcomer()
+  twoSeeds.receive()
   twoSeeds.gossip.events.starts.summarize('join')
   twoSeeds.advance(600)
   twoSeeds.join({ streams: [stream('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
@@ -149,7 +150,7 @@ test('counts the whole stream if nobody responds', () => {
   const member = throughAgent()
   member.receive(numbered('a', 3))
   member.advance(1_000)
-  member.receive(answer({ first: 0 }))
+  member.receive(answer({ first: 0 }), numbered('a', 4))
   member.advance(1_010)
   assert.deepEqual(
     member.questions().filter(({ probe }) => probe === 0),
@@ -157,7 +158,7 @@ test('counts the whole stream if nobody responds', () => {
     'it requests nothing yet',
   )
   member.advance(2_100)
-  assert.deepEqual(member.heard(), ['2 of a lost', 'a-3'])
+  assert.deepEqual(member.heard(), ['2 of a lost', 'a-3', 'a-4'])
 })
 
 test('takes events that a member of version 0.3 returns for old by their Lamport times', () => {
