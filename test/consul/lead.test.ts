@@ -8,12 +8,14 @@ import { Cluster } from 'folkmoot'
 import { consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
 import { LEAD_KEY } from '../helpers/servers/store-program.ts'
 
-const TTL = 10_000
+/** A release uses the default, for which the guide gives the times. */
+const TTL_MS = IS_RELEASE ? 15_000 : 10_000
 
 test('any member can lead, without being a node of Consul', { skip: without('consul') }, async (t) => {
   const server = await ConsulAgent.start(t)
@@ -67,16 +69,16 @@ test('the next node leads after a leave, and after a stop', { skip: without('con
   }
 
   const one = await start('one')
-  await one.call('leadFrom', 'job', TTL)
+  await one.call('leadFrom', 'job', TTL_MS)
   const first = await next('the start', 0)
   const two = await start('two')
-  await two.call('leadFrom', 'job', TTL)
+  await two.call('leadFrom', 'job', TTL_MS)
   const leaving = one.call('end', 'drain')
   const second = await next('a drain', first)
   await leaving
 
   const three = await start('three')
-  await three.call('leadFrom', 'job', TTL)
+  await three.call('leadFrom', 'job', TTL_MS)
   two.signal('SIGSTOP')
   const third = await next('a stop', second)
   two.signal('SIGCONT')
