@@ -46,7 +46,6 @@ function selectedFiles(): string[] {
   return readdirSync(here, { recursive: true, encoding: 'utf8' })
     .map((file) => file.replaceAll(sep, '/'))
     .filter((file) => (isSource ? /^unit\/.*\.test\.ts$/ : /\.test\.js$/).test(file))
-    .filter((file) => !file.startsWith('long/'))
     .filter((file) => stage === undefined || stageOf(file) === stage)
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
     .filter((file) => IS_RELEASE || !isForRelease(file) || parts.some((part) => part.includes('.release')))

@@ -13,6 +13,7 @@ import { TRIALS, type Trial } from './trials.ts'
 export interface Search {
   replacement: Replacement
   trial: Trial
+  scenario: PlantedBug['scenario']
   seeds: readonly number[]
   wanted: number
 }
@@ -26,12 +27,15 @@ const MAX_SEEDS = 120
 /** A campaign tolerates a few scenarios with a false positive, so it takes more to show a bug. */
 const MIN_FALSE_POSITIVES = 4
 
-/** Scenarios with few members come first, because they play fastest. */
+/** Scenarios with few members and no flood come first, because they play fastest. */
 function candidates(trial: Trial): number[] {
   const seeds = seedRange(1, MAX_SEEDS)
   if (trial === 'burst' || trial === 'leaders') return seeds
-  const distance = (seed: number): number => Math.abs(scenarioOf(seed, SMALL_POOLS).nodes - 4)
-  return seeds.sort((a, b) => distance(a) - distance(b))
+  const rank = (seed: number): number => {
+    const { nodes, traffic } = scenarioOf(seed, SMALL_POOLS)
+    return traffic?.episodes.some(({ what }) => what === 'flood') ? SMALL_POOLS.most : Math.abs(nodes - 4)
+  }
+  return seeds.sort((a, b) => rank(a) - rank(b))
 }
 
 const rulesWithoutBug = new Map<string, string | undefined>()
@@ -41,16 +45,16 @@ const rulesWithoutBug = new Map<string, string | undefined>()
  * `stored`, so an outdated seed costs time but does not fail the test.
  */
 export async function findBug(bug: PlantedBug, stored: readonly number[] = []): Promise<Finding[]> {
-  const { trial = 'invariants' } = bug
+  const { trial = 'invariants', scenario } = bug
   const wanted = trial === 'false-positives' ? MIN_FALSE_POSITIVES : 1
   const seeds = [...new Set([...stored, ...candidates(trial)])]
-  const workerData: Search = { replacement: withBug(bug), trial, seeds, wanted }
+  const workerData: Search = { replacement: withBug(bug), trial, scenario, seeds, wanted }
   const worker = new Worker(modulePath('test/simulator/planted-worker.ts'), { workerData })
   const [findings]: Finding[][] = await once(worker, 'message').finally(() => worker.terminate())
   assert.equal(findings.length, wanted, `not found within ${MAX_SEEDS} seeds`)
   for (const { seed } of findings) {
-    const key = `${trial} ${seed}`
-    if (!rulesWithoutBug.has(key)) rulesWithoutBug.set(key, await TRIALS[trial](seed))
+    const key = `${trial} ${seed} ${JSON.stringify(scenario)}`
+    if (!rulesWithoutBug.has(key)) rulesWithoutBug.set(key, await TRIALS[trial](seed, scenario))
     assert.equal(rulesWithoutBug.get(key), undefined, `seed ${seed} fails without the bug too`)
   }
   return findings

@@ -1,16 +1,20 @@
 /** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
+import type { Scenario } from '../../src/simulator/index.ts'
 import type { Bug } from '../mutations/replacement.ts'
 import type { Trial } from './trials.ts'
 
 export interface PlantedBug extends Bug {
   /** The kind of run that must find the bug. The default is `invariants`. */
   trial?: Trial
+  /** Replaces the random scenarios, if these are slow to show the bug: changes to a quiet cluster of two. */
+  scenario?: Partial<Scenario>
 }
 
 export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'refutations are not sent': {
     source: 'src/gossip/local/refutation.ts',
     changes: [['refute(suspected: number): void {', 'refute(suspected: number): void { return;']],
+    scenario: { nodes: 3, chaos: 20_000, faults: [{ at: 0, what: 'freeze', node: 1, other: 0 }] },
   },
   'wrong comparison of incarnations': {
     source: 'src/gossip/membership/protocol-rules.ts',
@@ -32,6 +36,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'a broadcast never retired': {
     source: 'src/gossip/broadcast/broadcast-queue.ts',
     changes: [['if (item.sends < limit)', 'if (item.sends < limit + 1_000_000)']],
+    scenario: {},
   },
   'probe list not shuffled': {
     source: 'src/detector/probe/probe-list.ts',
@@ -77,6 +82,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'the loser of a vote stays': {
     source: 'src/dispatch/queries/name-conflict-vote.ts',
     changes: [['if (ours >= majority)', 'if (ours >= 0)']],
+    scenario: { nodes: 4, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
   },
   'Serf misses a death': {
     source: 'src/gossip/serf/member-status.ts',
@@ -130,6 +136,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
         'for (let i = 0; i < 3_000; i++) this.#enqueue({ ...item }); while (this.#size < 0)',
       ],
     ],
+    scenario: {},
   },
   'a view without updates': {
     source: 'src/dispatch/member-view.ts',

@@ -1,13 +1,25 @@
 /** The kinds of runs that find planted bugs. */
-import { chaos, ScenarioFailed } from '../../src/simulator/index.ts'
+import { CALM, chaos, play, type Scenario, ScenarioFailed } from '../../src/simulator/index.ts'
 import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 import { LeadBroken, runLead } from './leaders/run.ts'
 
+const QUIET: Scenario = {
+  seed: 1,
+  nodes: 2,
+  profile: 'local',
+  features: [],
+  weather: CALM,
+  chaos: 0,
+  faults: [],
+  isLean: true,
+}
+
 /** Each returns the rule that the run of a seed breaks, if any. */
 export const TRIALS = {
-  invariants(seed: number): string | undefined {
+  invariants(seed: number, directed?: Partial<Scenario>): string | undefined {
     try {
-      chaos({ seed })
+      if (directed === undefined) chaos({ seed })
+      else play({ ...QUIET, ...directed, seed })
       return undefined
     } catch (error) {
       if (error instanceof ScenarioFailed) return error.rule
