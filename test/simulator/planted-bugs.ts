@@ -30,7 +30,7 @@ const MIN_FALSE_POSITIVES = 4
 /** Scenarios with few members and no flood come first, because they play fastest. */
 function candidates(trial: Trial): number[] {
   const seeds = seedRange(1, MAX_SEEDS)
-  if (trial === 'burst' || trial === 'leaders') return seeds
+  if (trial !== 'invariants' && trial !== 'false-positives') return seeds
   const rank = (seed: number): number => {
     const { nodes, traffic } = scenarioOf(seed, SMALL_POOLS)
     return traffic?.episodes.some(({ what }) => what === 'flood') ? SMALL_POOLS.most : Math.abs(nodes - 4)

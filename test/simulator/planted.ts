@@ -14,7 +14,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'refutations are not sent': {
     source: 'src/gossip/local/refutation.ts',
     changes: [['refute(suspected: number): void {', 'refute(suspected: number): void { return;']],
-    scenario: { nodes: 3, chaos: 20_000, faults: [{ at: 0, what: 'freeze', node: 1, other: 0 }] },
+    trial: 'partition',
   },
   'wrong comparison of incarnations': {
     source: 'src/gossip/membership/protocol-rules.ts',
@@ -82,7 +82,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'the loser of a vote stays': {
     source: 'src/dispatch/queries/name-conflict-vote.ts',
     changes: [['if (ours >= majority)', 'if (ours >= 0)']],
-    scenario: { nodes: 4, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
+    scenario: { nodes: 5, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
   },
   'Serf misses a death': {
     source: 'src/gossip/serf/member-status.ts',
@@ -116,10 +116,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member skips a number': {
     source: 'src/gossip/serf/event-sender.ts',
     changes: [
-      [
-        'outbox.reply(call.id, { lamportTime }, 0)',
-        'outbox.reply(call.id, { lamportTime }, 0); this.#order.own.next += 1;',
-      ],
+      ['outbox.reply(call.id, copy ===', 'this.#order.own.next += 1; outbox.reply(call.id, copy ==='],
     ],
     trial: 'burst',
   },
@@ -136,7 +133,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
         'for (let i = 0; i < 3_000; i++) this.#enqueue({ ...item }); while (this.#size < 0)',
       ],
     ],
-    scenario: {},
+    scenario: { chaos: 30, faults: [0, 10, 20].map((at) => ({ at, what: 'query', node: 0, other: 1 })) },
   },
   'a view without updates': {
     source: 'src/dispatch/member-view.ts',

@@ -1,5 +1,5 @@
 /** The kinds of runs that find planted bugs. */
-import { CALM, chaos, play, type Scenario, ScenarioFailed } from '../../src/simulator/index.ts'
+import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../../src/simulator/index.ts'
 import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 import { LeadBroken, runLead } from './leaders/run.ts'
 
@@ -33,6 +33,19 @@ export const TRIALS = {
       if (error instanceof ScenarioFailed) return undefined
       throw error
     }
+  },
+  /** The scenarios wait so long that failed members are reaped, and return even without a refutation. */
+  partition(seed: number): string | undefined {
+    const world = new World({ seed })
+    const [one, other] = world.pool(2)
+    world.run(10_000)
+    world.split([one], [other])
+    world.runUntil(() => one.inStatus('failed').length > 0, 60_000)
+    world.network.heal()
+    world.join(other, one)
+    return world.runUntil(() => world.isOneView(), 5_000) <= 5_000
+      ? undefined
+      : 'a join heals a partition within 5 s'
   },
   /** The scenarios have too few user events for some bugs. */
   burst(seed: number): string | undefined {
