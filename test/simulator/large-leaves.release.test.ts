@@ -1,18 +1,19 @@
 /**
- * Leaves and prunes in large clusters. 99% of 200 members must see a leave, and none a failure,
- * when the process ends two seconds after its leave began. After fifty prunes in a cluster of 250
- * the traffic must end within a minute.
+ * Leaves and prunes in large clusters. 99% of the members must see a leave, and none a failure,
+ * when the process exits two seconds after its leave began. After many prunes the traffic must end
+ * within a minute. `SCALE=2.5` has 200 members that stay, and takes some minutes.
  */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
-import { SEED } from '../helpers/scale.ts'
+import { SEED, scaled } from '../helpers/scale.ts'
 
 const MINUTE = 60_000
 const LEAVERS = 10
-const MEMBERS = 250
-const PRUNED = 50
+const STAYING = scaled(80)
+const PRUNED = scaled(20)
+const MEMBERS = STAYING + PRUNED
 /** The time for which the idle traffic is measured. */
 const WINDOW = 10_000
 
@@ -32,7 +33,7 @@ function formed(seed: number, count: number): { world: World; nodes: SimulatedNo
 }
 
 function leaves(seed: number) {
-  const { world, nodes } = formed(seed, 200)
+  const { world, nodes } = formed(seed, STAYING)
   const informed: number[] = []
   for (let i = 0; i < LEAVERS; i++) {
     const leaver = nodes[3 + i * 7]
@@ -48,7 +49,7 @@ function leaves(seed: number) {
   const failed = world.transitions.filter(({ kind }) => kind === 'failed').length
   assert.equal(failed, 0, 'nobody saw a failure')
   assert.ok(Math.min(...informed) >= 0.99, `${informed}`)
-  return { members: 200, leavers: LEAVERS, leastInformed: Math.min(...informed), failed }
+  return { members: STAYING, leavers: LEAVERS, leastInformed: Math.min(...informed), failed }
 }
 
 function prunes(seed: number) {
@@ -78,10 +79,10 @@ function traffic(world: World, time: number): number {
   return world.network.counters.get('bytes') - before
 }
 
-test('tells 99% of 200 members of a leave within two seconds', (t) => {
+test('tells 99% of the members of a leave within two seconds', (t) => {
   t.diagnostic(JSON.stringify(leaves(SEED)))
 })
 
-test('spreads fifty prunes among 200 members, and is quiet after a minute', (t) => {
+test('spreads many prunes, and is quiet after a minute', (t) => {
   t.diagnostic(JSON.stringify(prunes(SEED)))
 })
