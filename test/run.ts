@@ -14,6 +14,7 @@ import { spec } from 'node:test/reporters'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
+import { checkout, modulePath } from './helpers/checkout.ts'
 import { IS_RELEASE, SCALE } from './helpers/scale.ts'
 import { isForRelease, isLongRunning, isStage, STAGES, stageOf } from './stages.ts'
 
@@ -32,7 +33,6 @@ interface Result {
   skips: string[]
 }
 
-const here = import.meta.dirname
 const isSource = import.meta.filename.endsWith('.ts')
 const { values, positionals: parts } = parseArgs({
   options: { stage: { type: 'string' }, summary: { type: 'boolean' } },
@@ -43,9 +43,10 @@ if (stage !== undefined && !isStage(stage))
   throw new Error(`the stages are ${Object.keys(STAGES).join(', ')}`)
 
 function selectedFiles(): string[] {
-  return readdirSync(here, { recursive: true, encoding: 'utf8' })
+  // The source decides, because dist/ keeps the files of deleted tests.
+  return readdirSync(join(checkout, 'test'), { recursive: true, encoding: 'utf8' })
     .map((file) => file.replaceAll(sep, '/'))
-    .filter((file) => (isSource ? /^unit\/.*\.test\.ts$/ : /\.test\.js$/).test(file))
+    .filter((file) => file.endsWith('.test.ts') && (!isSource || file.startsWith('unit/')))
     .filter((file) => stage === undefined || stageOf(file) === stage)
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
     .filter((file) => IS_RELEASE || !isForRelease(file) || parts.some((part) => part.includes('.release')))
@@ -60,8 +61,9 @@ function modulesOf(files: readonly string[], scratch: string): Map<string, strin
   const modules = new Map<string, string>()
   for (const file of files) {
     const name = /^unit\/[^/]+\//.exec(file)?.[0] ?? file
-    const module = name === file ? join(here, file) : join(scratch, `${name.split('/')[1]}.mjs`)
-    if (name !== file) appendFileSync(module, `import ${JSON.stringify(pathToFileURL(join(here, file)))}\n`)
+    const path = modulePath(`test/${file}`)
+    const module = name === file ? path : join(scratch, `${name.split('/')[1]}.mjs`)
+    if (name !== file) appendFileSync(module, `import ${JSON.stringify(pathToFileURL(path))}\n`)
     modules.set(name, module)
   }
   return modules
