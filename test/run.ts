@@ -99,7 +99,8 @@ async function runModule(name: string, module: string): Promise<Result> {
 
 /** Resolves to whether the machine had CPU time to spare during the next moment. */
 async function hasIdleCpu(): Promise<boolean> {
-  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
+  // Processes of low priority yield to the tests.
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0)
   const before = idleMs()
   await sleep(LOAD_SAMPLE_MS)
   return idleMs() - before > MIN_IDLE_SHARE * LOAD_SAMPLE_MS * cpus().length
