@@ -1,13 +1,14 @@
-/** Searches for seeds that break a rule while a bug is planted. */
+/** The proof that the rules of the simulator can fail: one of them must find each planted bug. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { test } from 'node:test'
 import { Worker } from 'node:worker_threads'
 import { SMALL_POOLS, scenarioOf } from '../../src/simulator/index.ts'
 import { modulePath } from '../helpers/checkout.ts'
 import type { Replacement } from '../mutations/hooks.ts'
 import { withBug } from '../mutations/replacement.ts'
-import type { PlantedBug } from './planted.ts'
-import { seedRange } from './stored-seeds.ts'
+import { BUGS, type PlantedBug } from './planted.ts'
+import { OUTDATED, STORED, seedRange } from './stored-seeds.ts'
 import { TRIALS, type Trial } from './trials.ts'
 
 export interface Search {
@@ -58,4 +59,16 @@ export async function findBug(bug: PlantedBug, stored: readonly number[] = []): 
     assert.equal(rulesWithoutBug.get(key), undefined, `seed ${seed} fails without the bug too`)
   }
   return findings
+}
+
+/** Defines a test for every second bug. Two files share them, so that neither takes long. */
+export function testPlantedBugs(half: 0 | 1): void {
+  for (const [name, bug] of Object.entries(BUGS).filter((_, i) => i % 2 === half)) {
+    test(`finds a planted bug: ${name}`, async (t) => {
+      const stored = STORED.bugs[name] ?? []
+      const findings = await findBug(bug, stored)
+      t.diagnostic(findings[0].rule)
+      if (findings.some(({ seed }) => !stored.includes(seed))) t.diagnostic(OUTDATED)
+    })
+  }
 }

@@ -1,0 +1,4 @@
+/** The second half of the planted bugs. */
+import { testPlantedBugs } from './planted-bugs.ts'
+
+testPlantedBugs(1)
