@@ -394,8 +394,16 @@ function nodesOf(processes: readonly SimulatedProcess[]) {
   return processes.map(nodeOf)
 }
 
+function parsedMilliseconds(text: string): number | undefined {
+  try {
+    return Number(parseDuration(text)) / 1e6
+  } catch {
+    return undefined
+  }
+}
+
 function millisecondsOf(time: Duration): number {
-  const milliseconds = typeof time === 'string' ? Number(parseDuration(time)) / 1e6 : time
+  const milliseconds = typeof time === 'string' ? parsedMilliseconds(time) : time
   if (typeof milliseconds === 'number' && milliseconds >= 0) return milliseconds
   throw new InvalidArgument(`a time must be milliseconds from 0, or a text as '10s', not ${time}`)
 }
