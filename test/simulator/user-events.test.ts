@@ -57,6 +57,11 @@ test('asks for what a bad network has not brought', () => {
   assert.deepEqual(wrong(ON_BAD_NETWORK), WHOLE)
 })
 
+test('repairs bursts although half of all packets are lost', () => {
+  for (let seed = 1; seed <= 10; seed++)
+    assert.deepEqual(wrong({ ...ON_BAD_NETWORK, seed }), WHOLE, `seed ${seed}`)
+})
+
 test('brings everything to a member that the sender cannot reach', () => {
   const before: Burst['before'] = (sent, world, [one, other]) => {
     if (sent === 0) world.split([one], [other])

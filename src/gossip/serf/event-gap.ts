@@ -8,6 +8,9 @@
  *
  *     request 5-8 ........ probe .... probe ........ response to a probe, request 5-8
  *
+ * On a lossy network that takes two round trips in a row, which rarely succeed. So once a probe has
+ * shown loss, a small request is repeated with each further probe.
+ *
  * Each missing event has its own deadline, counted from when it was detected. One after the other,
  * the gaps of a long partition would take hours.
  */
@@ -25,7 +28,7 @@ const MAX_PROBE_AFTER_MS = 1_600
 const PACE_MS = 20
 /** When a gap is given up. */
 const TIMEOUT_MS = 10_000
-/** The same if the sender has exited, or does not respond while events wait behind the gap. */
+/** The same if the sender has exited, or if no member responds while events wait behind the gap. */
 const SHORT_TIMEOUT_MS = 2_000
 /** Each timeout grows by so many round trips. */
 const TIMEOUT_ROUND_TRIPS = 4
@@ -48,7 +51,6 @@ const RECOVERY_WEIGHT = 0.25
 export interface Route {
   /** Name of the member. */
   readonly peer: Uint8Array
-  readonly isSender: boolean
   /** Whether a third member relays the request and the response. */
   readonly isRelayed: boolean
 }
@@ -72,8 +74,10 @@ interface Probe {
 export class EventGap {
   /** Where requests go; undefined for the direct way to the sender. */
   route: Route | undefined
-  /** Rounds of probes since the sender last responded or an event was delivered. */
+  /** Rounds of probes since the last response. */
   silentProbes = 0
+  /** Whether the response to a probe has shown that a request or its response was lost. */
+  hasSeenLoss = false
   readonly #series: EventSeries
   readonly #link: RepairLink
   /** The highest known numbers, with the times at which they were detected. */
@@ -161,11 +165,12 @@ export class EventGap {
     const link = this.#link
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - probe.sentAt)
     link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
-    if (probe.route.isSender) this.silentProbes = 0
+    this.silentProbes = 0
     const lost = this.#missing(Math.max(1, this.#series.next), probe.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
     for (const one of this.#probes) one.covers = 0
     this.route = probe.route
+    this.hasSeenLoss = true
     this.#probeAt = now + this.#probeAfterMs
     return lost
   }
@@ -206,7 +211,8 @@ export class EventGap {
 
   get #timeoutMs(): number {
     const { hasEnded, held, parked } = this.#series
-    const isBlocking = this.silentProbes > PATIENT_PROBES && held.size + parked.size > 0
+    const isUnreachable = !this.hasSeenLoss && this.silentProbes > PATIENT_PROBES
+    const isBlocking = isUnreachable && held.size + parked.size > 0
     return (
       (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
     )

@@ -14,6 +14,8 @@ import type { StreamStarts } from './stream-starts.ts'
 /** Probes without a response until other members are probed too, and until a relay is tried. */
 const OTHERS_AFTER_PROBES = 2
 const RELAY_AFTER_PROBES = 2
+/** A larger request is repeated only after a probe, because it could add to an overload. */
+const MAX_REPEATED_EVENTS = 16
 
 export interface RepairedEvents {
   /** Takes an event that was requested. */
@@ -113,6 +115,7 @@ export class EventRepair implements TimedPart {
 
   #probe(series: EventSeries, gap: EventGap, numbers: number[]): void {
     if (numbers.length === 0) return
+    if (gap.hasSeenLoss && sizeOf(numbers) <= MAX_REPEATED_EVENTS) this.#request(series, gap, numbers)
     const { silentProbes } = gap
     const routes: (Route | undefined)[] = [directRoute(series)]
     if (silentProbes > RELAY_AFTER_PROBES) routes.push({ ...directRoute(series), isRelayed: true })
@@ -132,7 +135,7 @@ export class EventRepair implements TimedPart {
 
   #routeToOther({ source }: EventSeries, preferred: Uint8Array | undefined): Route | undefined {
     const peer = this.#routes.otherThan(source, preferred)
-    return peer === undefined ? undefined : { peer, isSender: false, isRelayed: false }
+    return peer === undefined ? undefined : { peer, isRelayed: false }
   }
 
   #send(series: EventSeries, { peer, isRelayed }: Route, numbers: number[], probe: number): void {
@@ -151,5 +154,5 @@ function sizeOf(ranges: readonly number[]): number {
 }
 
 function directRoute({ source }: EventSeries): Route {
-  return { peer: source, isSender: true, isRelayed: false }
+  return { peer: source, isRelayed: false }
 }

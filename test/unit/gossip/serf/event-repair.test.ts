@@ -138,17 +138,38 @@ test('requests events on the route whose probe has returned', () => {
   }
 })
 
-test('waits longer for a sender that responds to probes than for other members', () => {
-  for (const responder of ['a', 'b']) {
+test('waits longer once a member has responded to a probe', () => {
+  for (const responder of ['a', 'b', 'nobody']) {
     const member = withEvents(1, 3)
     member.receive(newest('b', 'a', 3))
     for (let step = 0; step < 30; step++) {
       member.advance(100)
       for (const { to, probe } of member.questions())
-        if (to === responder && probe > 0) member.receive(answer({ first: 0, probe }))
+        if (to === responder && probe > 0 && step < 6) member.receive(answer({ first: 0, probe }))
     }
-    assert.deepEqual(member.heard(), responder === 'a' ? ['a-1'] : ['a-1', '1 of a lost', 'a-3'])
+    assert.deepEqual(member.heard(), responder === 'nobody' ? ['a-1', '1 of a lost', 'a-3'] : ['a-1'])
   }
+})
+
+test('repeats a small request with each probe once a probe has shown loss', () => {
+  for (const [after, expected] of [
+    [18, ['request a 2,17', 'probe a 2,17']],
+    [19, ['probe a 2,18']],
+  ] as const) {
+    const member = withEvents(1, after)
+    member.advance(180)
+    member.receive(answer({ probe: member.questions()[1].probe }))
+    assert.deepEqual(asked(member, 0), [`request a 2,${after - 1}`])
+    assert.deepEqual(asked(member, 100), expected)
+  }
+})
+
+test('does not wait longer for a response without events', () => {
+  const member = withEvents(1, 3)
+  member.advance(1_900)
+  member.receive(answer({ first: 0 }))
+  member.advance(200)
+  assert.deepEqual(member.heard(), ['a-1', '1 of a lost', 'a-3'])
 })
 
 test('forgets the oldest of many probes', () => {
