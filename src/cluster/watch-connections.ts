@@ -5,7 +5,7 @@
  * look what has happened.
  *
  *     gossip: these may watch, best first --> dial --> ping --> ack --> stays open for `SETTLED`: a watcher
- *                                                           '-------> closed: asked again much later
+ *                                                           '-------> closed twice: asked again much later
  *
  * Three are held. A better watcher replaces another one only when its own connection stays
  * open. The other one is told so by a single byte: otherwise it would take the end for
@@ -23,7 +23,7 @@ const FIRST_RETRY_MS = 300
 /** The longest pause for the three best members, and so the time without watchers after a TCP outage. */
 const MAX_RETRY_MS = 5_000
 const MAX_SPARE_RETRY_MS = 60_000
-/** Milliseconds until a member that has answered and closed the connection is dialled again. */
+/** Milliseconds until a member that has twice answered and closed the connection is dialled again. */
 const NEXT_TRY = 600_000
 /** Milliseconds for the connection and the answer. */
 const TIMEOUT = 10_000
@@ -49,8 +49,10 @@ interface Connection {
 
 interface Pause {
   until: number
-  /** Failures in a row; 0 if the member has answered and closed the connection. */
+  /** Failures in a row; 0 if the member does not hold such connections. */
   failures: number
+  /** Whether the member has answered and closed a connection since it last held one. */
+  hasClosed: boolean
 }
 
 /** Dials from the address of this member, which the watcher compares with that in its table. */
@@ -154,17 +156,20 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     if (connection === undefined) return
     // A connection that broke says nothing about the member at its other end.
     if (connection.state !== 'answered' || error !== '') return this.#fail(connection, now)
+    const key = keyOf(connection.watcher)
+    // A shared member also closes it when it moves to another process, so it gets a second chance.
+    if (!this.#pauses.get(key)?.hasClosed) return this.#fail(connection, now, true)
     this.#drop(connection)
-    this.#pauses.set(keyOf(connection.watcher), { until: now + NEXT_TRY, failures: 0 })
+    this.#pauses.set(key, { until: now + NEXT_TRY, failures: 0, hasClosed: true })
   }
 
-  #fail(connection: Connection, now: number): void {
+  #fail(connection: Connection, now: number, isCleanClose = false): void {
     this.#drop(connection)
     const key = keyOf(connection.watcher)
-    const failures = this.#pauses.get(key)?.failures ?? 0
+    const { failures = 0, hasClosed = false } = this.#pauses.get(key) ?? {}
     const longest = this.#isSpare(key) ? MAX_SPARE_RETRY_MS : MAX_RETRY_MS
     const wait = Math.min(longest, FIRST_RETRY_MS * 2 ** failures)
-    this.#pauses.set(key, { until: now + wait, failures: failures + 1 })
+    this.#pauses.set(key, { until: now + wait, failures: failures + 1, hasClosed: hasClosed || isCleanClose })
   }
 
   /** Whether three better members would hold a connection if they could be reached. */

@@ -80,8 +80,25 @@ test('takes the next member for one that closes after its answer, as Serf agents
   wires.close('2')
   assert.deepEqual(wires.held, ['1', '3', '4'])
   wires.answer('4')
+  wires.advance(300)
+  wires.answer('2')
+  wires.close('2')
   wires.advance(500_000)
-  assert.equal(wires.dialled.filter((ip) => ip === '2').length, 1, 'it is not asked again soon')
+  assert.deepEqual(wires.held, ['1', '3', '4'])
+  assert.equal(wires.dialled.filter((ip) => ip === '2').length, 2, 'it is not asked a third time soon')
+})
+
+test('dials again when a member has closed a new connection once, as at the hand-over of a share', () => {
+  const wires = new Wires()
+  wires.want('1')
+  wires.answer('1')
+  wires.close('1')
+  wires.advance(300)
+  wires.close('1', 'connect ECONNREFUSED')
+  wires.advance(600)
+  wires.answer('1')
+  wires.advance(60_000)
+  assert.deepEqual(wires.held, ['1'])
 })
 
 test('replaces a connection only when the better one stays open', () => {
@@ -106,8 +123,11 @@ test('retries the three best members every five seconds, and spares once a minut
   const wires = new Wires()
   const ips = ['agent', '1', '2', '3', 'spare']
   wires.want(...ips)
-  wires.answer('agent')
-  wires.close('agent')
+  for (const _ of [1, 2]) {
+    wires.answer('agent')
+    wires.close('agent')
+    wires.advance(300)
+  }
   for (let seconds = 0; seconds < 500; seconds++) {
     if (seconds === 200) wires.dialled.length = 0
     for (const ip of ips) wires.close(ip, 'connect ECONNREFUSED')
