@@ -23,7 +23,6 @@ export const STAGES = {
     'simulator/campaign.test',
     'simulator/go-tests/',
     'simulator/healthy-members.test',
-    'simulator/known-failures.test',
     'simulator/protocol.test',
   ],
   /** Virtual time: bound by CPU, and independent of the load. */

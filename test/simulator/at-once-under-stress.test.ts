@@ -17,7 +17,9 @@ test('knows within 20 s of 8 of 10 members that fall silent, nine times in ten',
   assert.ok(quantile(times, 0.9) <= 20_000, times.join())
 })
 
-test('delivers 99.9% of 5,000 events a second within 100 ms', () => {
-  const { soon, ever } = eventsArrived({ ...TRIES, members: 20 }, 5_000, 2)
-  assert.ok(soon >= 0.999 && ever === 1, `${soon} in time, ${ever} in all`)
-})
+if (IS_RELEASE) {
+  test('delivers 99.9% of 5,000 events a second within 100 ms', () => {
+    const { soon, ever } = eventsArrived({ ...TRIES, members: 20 }, 5_000, 2)
+    assert.ok(soon >= 0.999 && ever === 1, `${soon} in time, ${ever} in all`)
+  })
+}

@@ -1,5 +1,6 @@
 /** Further seeds beside those of campaign.test.ts. */
 import { test } from 'node:test'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { assertFewFalsePositives, playSeed, SMALL_SEEDS, seedsOfSize } from './campaigns.ts'
 import { STORED } from './stored-seeds.ts'
 
@@ -10,7 +11,9 @@ test(`keeps all invariants in ${SEEDS} more scenarios of random faults`, () => {
   assertFewFalsePositives(seeds.slice(0, SEEDS).map(playSeed))
 })
 
-test('keeps all invariants in a cluster of more than 30 members', () => {
-  const [seed] = seedsOfSize(31, Number.POSITIVE_INFINITY)
-  playSeed(seed)
-})
+if (IS_RELEASE) {
+  test('keeps all invariants in a cluster of more than 30 members', () => {
+    const [seed] = seedsOfSize(31, Number.POSITIVE_INFINITY)
+    playSeed(seed)
+  })
+}

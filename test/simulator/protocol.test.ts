@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suspicionMin } from '../../src/gossip/membership/protocol-rules.ts'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 
 const LAN = { probeInterval: 1_000, suspicionMult: 4, suspicionMaxTimeoutMult: 6 }
 const MINUTE = 60_000
@@ -35,7 +36,7 @@ function detectionBound(count: number): number {
 const everywhere = (nodes: readonly SimulatedNode[], holds: (node: SimulatedNode) => boolean) => () =>
   nodes.filter(({ isUp }) => isUp).every(holds)
 
-for (const count of [3, 20, 60]) {
+for (const count of IS_RELEASE ? [3, 20, 60] : [3, 20]) {
   test(`joins ${count} nodes, and delivers a user event to each once`, () => {
     const { world, nodes } = formed(count, count)
     world.event(nodes[1], 'deploy', '1.2.3')

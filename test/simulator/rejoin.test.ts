@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedNode, World } from '../../src/simulator/index.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
 import { statsIn } from '../helpers/stats.ts'
 
 const MINUTE = 60_000
@@ -21,7 +22,7 @@ function gauge(world: World, node: SimulatedNode, name: string): number {
 
 const connection = (world: World, node: SimulatedNode) => gauge(world, node, 'folkmoot.connection')
 
-for (const seed of [1, 2, 3]) {
+for (const seed of IS_RELEASE ? [1, 2, 3] : [1]) {
   test(`joins when the network comes up after the start (seed ${seed})`, () => {
     const world = new World({ seed })
     const early = world.startOne({ rejoin: { seeds: ['first.example.org'] } })

@@ -9,7 +9,7 @@ import { detection } from '../../harness/simulated/detection.ts'
 import { CONFIGURATIONS, type Configuration, interval } from '../../harness/simulated/lifeguard.ts'
 import { Meter, restingPool } from '../../harness/simulated/pool.ts'
 import { assertWithinFormulas, spread } from '../../harness/simulated/spread.ts'
-import { SCALE, scaled } from '../helpers/scale.ts'
+import { IS_RELEASE, SCALE, scaled } from '../helpers/scale.ts'
 
 const LARGE_CLUSTERS = [1_000, 10_000].filter((members) => members <= 100 * SCALE)
 
@@ -25,7 +25,7 @@ for (const [members, loss] of [
 }
 
 test('detects a death in the period that the SWIM paper gives', () => {
-  const kills = scaled(40)
+  const kills = scaled(IS_RELEASE ? 40 : 15)
   const { firstPeriod, swimPeriod, silent, suspicion, allFailed, falsePositives } = detection({
     seed: 7,
     members: 32,
@@ -55,15 +55,17 @@ test('sends two packets per second and member at rest', () => {
   }
 })
 
-// Some members can neither send nor receive for 8 s, again and again.
-test('avoids false failures with Lifeguard, compared with SWIM', () => {
-  const anomalies = { concurrent: 12, lasting: 8_200, pausing: 64, length: 40_000 }
-  const run = (configuration: Configuration) => {
-    const options = CONFIGURATIONS[configuration]
-    return interval({ seed: 5, members: 64, options, anomalies })
-  }
-  const [swim, lifeguard] = [run('SWIM'), run('Lifeguard')]
-  assert.ok(swim.all >= anomalies.concurrent, `the anomaly does not bite: ${swim.all}`)
-  assert.ok(lifeguard.all <= 0.03 * swim.all, `${lifeguard.all} of ${swim.all}`)
-  assert.ok(lifeguard.datagrams <= 1.15 * swim.datagrams)
-})
+if (IS_RELEASE) {
+  // Some members can neither send nor receive for 8 s, again and again.
+  test('avoids false failures with Lifeguard, compared with SWIM', () => {
+    const anomalies = { concurrent: 12, lasting: 8_200, pausing: 64, length: 40_000 }
+    const run = (configuration: Configuration) => {
+      const options = CONFIGURATIONS[configuration]
+      return interval({ seed: 5, members: 64, options, anomalies })
+    }
+    const [swim, lifeguard] = [run('SWIM'), run('Lifeguard')]
+    assert.ok(swim.all >= anomalies.concurrent, `the anomaly does not bite: ${swim.all}`)
+    assert.ok(lifeguard.all <= 0.03 * swim.all, `${lifeguard.all} of ${swim.all}`)
+    assert.ok(lifeguard.datagrams <= 1.15 * swim.datagrams)
+  })
+}
