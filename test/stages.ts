@@ -35,9 +35,8 @@ export const STAGES = {
 
 export type Stage = keyof typeof STAGES
 
-/** These files mostly wait for timers, so they start before the others of their stage. */
+/** These files take long, mostly by waiting for timers, so they start before the others of their stage. */
 const LONG_RUNNING = [
-  'share/same-api',
   'packaging/checkout',
   'consul/',
   'etcd/',
@@ -46,6 +45,10 @@ const LONG_RUNNING = [
   'serf/agent/same-output',
   'serf/networks/',
   'serf/brief-absences',
+  'share/',
+  'simulator/planted-bugs',
+  'docs/',
+  'cluster/drain-and-signals',
 ]
 
 export function isStage(name: string): name is Stage {

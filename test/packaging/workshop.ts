@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
+  chmodSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -115,6 +116,8 @@ async function makeWhole(folder: string, make: (folder: string) => Promise<void>
   }
   const part = mkdtempSync(`${folder}.part-`)
   await make(part)
+  // Some tests run these programs as another user.
+  chmodSync(part, 0o755)
   renameSync(part, folder)
 }
 

@@ -122,7 +122,7 @@ test('the others notice that the process with the member is stopped, and that it
 })
 
 test('a user without a name can share a member, as in a container', {
-  skip: process.getuid?.() !== 0,
+  skip: process.getuid?.() !== 0 && 'needs root',
 }, async (t) => {
   const options = optionsFor(t)
   const user = { uid: 54_321, gid: 54_321 }
