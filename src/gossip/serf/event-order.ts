@@ -157,8 +157,10 @@ export class EventOrder {
     const { series, lamportTime } = event
     series.next += 1
     series.deliveredTime = lamportTime
-    // A later event of the sender's next process was delivered, so this one would be out of order.
-    const isTooLate = lamportTime < (series.successor?.deliveredTime ?? 0) && event.source !== 'known'
+    // If a later process of the sender has delivered a later event, this one would be out of order.
+    let later = series.successor
+    while (later !== undefined && later.deliveredTime <= lamportTime) later = later.successor
+    const isTooLate = later !== undefined && event.source !== 'known'
     if (isTooLate) this.#listener.lose(series, 1)
     else this.#listener.deliver(event)
   }
@@ -196,17 +198,24 @@ export class EventOrder {
     if (series.successor?.predecessor === series) this.#drain(series.successor)
   }
 
-  /** Orders a new stream and the last known one of its sender by the times of their events. */
+  /** Puts a new stream among the known ones of its sender, by the times of their events. */
   #linkProcesses(series: EventSeries): void {
     const name = toLatin(series.source)
-    const known = this.latest.get(name)
-    if (known === undefined) {
-      this.latest.set(name, series)
-      return
+    let earlier = this.latest.get(name)
+    let later: EventSeries | undefined
+    while (
+      earlier !== undefined &&
+      (this.isOwn(earlier) || series.history.firstAt < earlier.history.firstAt)
+    ) {
+      later = earlier
+      earlier = [...this.table.all].find(({ successor }) => successor === later)
     }
-    const isOlder = this.isOwn(known) || series.history.firstAt < known.history.firstAt
-    const [earlier, later] = isOlder ? [series, known] : [known, series]
-    this.latest.set(name, later)
+    if (earlier !== undefined) this.#link(earlier, series)
+    if (later === undefined) this.latest.set(name, series)
+    else this.#link(series, later)
+  }
+
+  #link(earlier: EventSeries, later: EventSeries): void {
     earlier.hasEnded = true
     earlier.successor = later
     // Own events wait for nothing.

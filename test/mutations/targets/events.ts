@@ -55,7 +55,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'an event of a previous process is delivered after those of the next',
     source: 'src/gossip/serf/event-order.ts',
-    changes: [['lamportTime < (series.successor?.deliveredTime ?? 0)', 'false']],
+    changes: [["later !== undefined && event.source !== 'known'", 'false']],
     test: 'test/unit/gossip/serf/event-order.test.ts',
   },
   {
