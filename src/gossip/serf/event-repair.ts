@@ -2,7 +2,9 @@
  * Recovers events that gossip has not brought. Their sender is asked first, then also through a
  * relay, and other members, which keep the last events of all senders. `event-gap.ts` decides when.
  */
+
 import type { TimedPart } from '../../actors/actor.ts'
+import { toLatin } from '../../util/bytes.ts'
 import { type EventAnswer, type NewestEvents, writeEventQuestion } from '../../wire/messages/event-series.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventGap, Route } from './event-gap.ts'
@@ -90,8 +92,11 @@ export class EventRepair implements TimedPart {
     const peer = this.#routes.addPeer(from)
     // The first state will list these streams.
     if (!this.#starts.hasState) return
-    for (const { source, processNumber, number } of newest) {
+    for (const [index, { source, processNumber, number }] of newest.entries()) {
       if (number === 0) continue
+      // An unknown stream would be taken for the newest one. A state will list it with its age.
+      const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
+      if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const series = order.findOrAdd(source, 0, source.length, processNumber)
       if (order.isOwn(series) || number <= series.newest) continue
       series.witness = peer

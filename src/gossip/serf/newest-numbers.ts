@@ -1,8 +1,10 @@
 /**
  * The last event of a stream leaves no gap behind it. So pings carry the newest sequence numbers:
- * that of this process always, and those of other senders for a while after their last event.
+ * that of this process always, and those of other senders for a while after their last event. A
+ * process that continues a member also lists the streams of the member's previous processes.
  */
 import type { TimedPart } from '../../actors/actor.ts'
+import { toLatin } from '../../util/bytes.ts'
 import { type NewestEvent, writeNewest } from '../../wire/messages/event-series.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
@@ -22,10 +24,17 @@ export class NewestNumbers implements TimedPart {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder
+  #isContinuing = false
 
   constructor(context: GossipContext, order: EventOrder) {
     this.#context = context
     this.#order = order
+  }
+
+  /** Other members may not know how far the stream of the previous process went. */
+  onContinue(): void {
+    this.#isContinuing = true
+    this.onEvent()
   }
 
   /** An event was received or sent. */
@@ -40,6 +49,10 @@ export class NewestNumbers implements TimedPart {
     const order = this.#order
     const since = clock.now - Math.max(RECENT_MS, RECENT_PROBES * settings.probeInterval)
     const all = [...order.latest.values()]
+    if (this.#isContinuing)
+      for (const series of order.table.all)
+        if (series.successor !== undefined && order.isOwn(order.latest.get(toLatin(series.source))))
+          all.push(series)
     const own = all.filter((series) => order.isOwn(series))
     const recent = all.filter((series) => !order.isOwn(series) && series.history.lastAt >= since)
     this.wakeAt = recent.length === 0 ? Number.POSITIVE_INFINITY : clock.now + UPDATE_INTERVAL_MS

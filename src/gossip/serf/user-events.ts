@@ -125,8 +125,7 @@ export class UserEvents implements TimedPart {
     }
     this.old.begin(eventTime, position)
     this.starts.begin(position)
-    // Other members may not know how far the stream of the previous process went.
-    if (position !== undefined) this.#newest.onEvent()
+    if (position !== undefined) this.#newest.onContinue()
   }
 
   get wakeAt(): number {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { textOf } from '../../../../src/util/bytes.ts'
 import { SERF } from '../../../../src/wire/message-types.ts'
-import { readNewest } from '../../../../src/wire/messages/event-series.ts'
+import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-series.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { answer, EventMember, marks, newest, numbered, stream } from '../../../helpers/actors/event-member.ts'
 import { dead, utf8 } from '../../../helpers/actors/gossip-alone.ts'
@@ -328,6 +328,41 @@ test('has pings carry its own newest number for good, and those of others for 10
   assert.deepEqual(listed(12_000), ['self 2'])
   member.receive(...Array.from({ length: 30 }, (_, i) => numbered(`job-${i + 10}`, 1, 100 + i, 10 + i)))
   assert.equal(listed(250).length, 12)
+})
+
+test('has pings carry the end of the stream that it continues, also after own events', () => {
+  const series = [{ source: 'self', processNumber: 7, next: 5, lamportTime: 4 }]
+  const position = { first: 1, next: 5, series }
+  const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [], position }
+  const member = new EventMember({
+    restored: { eventTime: 4, memberTime: 0, queryTime: 0, members: [], crash },
+  })
+  member.send()
+  member.receive(numbered('a', 1, 8, 6), numbered('a', 1, 9, 7))
+  member.advance(250)
+  const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+  assert.ok(mail?.type === 'newest-events')
+  const listed = readNewest(new Reader().reset(mail.bytes, 0))
+  assert.deepEqual(listed.map(({ source, number }) => `${textOf(source)} ${number}`).sort(), [
+    'a 1',
+    'self 1',
+    'self 4',
+  ])
+})
+
+test('takes the end of a previous process from a ping only if it knows that stream', () => {
+  const member = new EventMember()
+  member.receive(numbered('a', 1), numbered('a', 1, 9, 10))
+  member.heard()
+  const list = [
+    [9, 1],
+    [7, 3],
+    [8, 5],
+  ].map(([processNumber, number]) => ({ source: utf8('a'), processNumber, number }))
+  member.receive(newestEventsOf(utf8('a'), writeNewest(list)))
+  member.advance(3_000)
+  assert.deepEqual(member.heard(), ['2 of a lost'])
+  assert.equal(member.gossip.events.order.table.all.size, 2)
 })
 
 test('has pings carry one number however long its name is', () => {
