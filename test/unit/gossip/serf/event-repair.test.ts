@@ -350,6 +350,16 @@ test('has pings carry the end of the stream that it continues, also after own ev
   ])
 })
 
+test('has pings leave out its previous process after a plain restart', () => {
+  const member = new EventMember()
+  member.receive(numbered('self', 1))
+  member.send()
+  member.advance(250)
+  const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+  assert.ok(mail?.type === 'newest-events')
+  assert.equal(readNewest(new Reader().reset(mail.bytes, 0)).length, 1)
+})
+
 test('takes the end of a previous process from a ping only if it knows that stream', () => {
   const member = new EventMember()
   member.receive(numbered('a', 1), numbered('a', 1, 9, 10))
