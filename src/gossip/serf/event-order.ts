@@ -203,12 +203,14 @@ export class EventOrder {
     const name = toLatin(series.source)
     let earlier = this.latest.get(name)
     let later: EventSeries | undefined
+    let bySuccessor: Map<EventSeries | undefined, EventSeries> | undefined
     while (
       earlier !== undefined &&
       (this.isOwn(earlier) || series.history.firstAt < earlier.history.firstAt)
     ) {
       later = earlier
-      earlier = [...this.table.all].find(({ successor }) => successor === later)
+      bySuccessor ??= new Map([...this.table.all].map((one) => [one.successor, one]))
+      earlier = bySuccessor.get(later)
     }
     if (earlier !== undefined) this.#link(earlier, series)
     if (later === undefined) this.latest.set(name, series)

@@ -360,6 +360,13 @@ test('has pings leave out its previous process after a plain restart', () => {
   assert.equal(readNewest(new Reader().reset(mail.bytes, 0)).length, 1)
 })
 
+test('takes an unknown stream from a ping if it is that of another sender', () => {
+  const member = withEvents(1)
+  const list = ['a', 'b'].map((sender) => ({ source: utf8(sender), processNumber: 7, number: 1 }))
+  member.receive(newestEventsOf(utf8('a'), writeNewest(list)))
+  assert.equal(member.gossip.events.order.table.all.size, 2)
+})
+
 test('takes the end of a previous process from a ping only if it knows that stream', () => {
   const member = new EventMember()
   member.receive(numbered('a', 1), numbered('a', 1, 9, 10))
