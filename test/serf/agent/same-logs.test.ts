@@ -75,7 +75,6 @@ describe('beside a real agent', { concurrency: 2 }, () => {
           `-advertise=${freshIp()}:9999`,
           '-rejoin',
           `-join=${seed.ip}`,
-          '-broadcast-timeout=1ms',
           '-event-handler=user:x=true',
         ],
       })
@@ -115,7 +114,9 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       const [ours, real] = await both(async (kind, place) => {
         const file = join(place, 'a.json')
         writeFileSync(file, JSON.stringify(settings))
-        const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags: [`-config-file=${file}`] })
+        // Both raise this timeout to 1 s and warn. With a peer, Serf's leave could exceed that second.
+        const flags = [`-config-file=${file}`, '-broadcast-timeout=1ms']
+        const agent = await SerfAgent.run(t, { program: kind, name: 'n1', flags })
         await agent.prints('agent: Received event: member-join')
         for (const [i, signal] of signals.entries()) {
           if (i > 0) await agent.prints('Gracefully shutting down agent...')
