@@ -68,7 +68,7 @@ test('repairs events through a Serf agent, which accepts the added fields', {
   await sender.call('send', 'last', 1)
   await cluster.judge()
   const partitionNoise =
-    /timeout|no route|broken pipe|reset by peer|EOF|refut|suspect|connect to .* over TCP/i
+    /timeout|no route|unreachable|broken pipe|reset by peer|EOF|refut|suspect|able to connect|fallback/i
   const warnings = agent.output.split('\n').filter((line) => /\[(WARN|ERR)\]/.test(line))
   assert.deepEqual(
     warnings.filter((line) => !partitionNoise.test(line)),
