@@ -9,6 +9,7 @@ export {
   handleSignals,
   MemoryNetwork,
   type MemoryNetworkOptions,
+  type SignalHandlers,
   type SignalledCluster,
   type SignalOptions,
   sockets,

@@ -15,6 +15,7 @@ export const STAGES = {
     'docs/links.test',
     'docs/tables.test',
     'docs/ways.test',
+    'platforms/graceful-shutdown.test',
     'serf/agent/answers.test',
     'serf/cli/loading.test',
     'serf/cli/transcripts.test',

@@ -49,7 +49,7 @@ const ending = new AbortController()
 const pause = (ms) => sleep(ms, undefined, { signal: ending.signal }).catch(() => {})
 
 async function showThreeMembers() {
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => ending.abort())
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.once(signal, () => ending.abort())
   if (flags.for !== undefined) setTimeout(() => ending.abort(), Number(flags.for) * 1000).unref()
 
   const local = { profile: 'local', bind: '127.0.0.1:0' }
@@ -88,9 +88,8 @@ async function showThreeMembers() {
 
 async function joinCluster() {
   const cluster = await startMember(flags.name ?? 'newcomer', { bind: flags.bind ?? '127.0.0.1:0' })
-  handleSignals(cluster)
-  if (flags.for !== undefined)
-    setTimeout(() => process.kill(process.pid, 'SIGTERM'), Number(flags.for) * 1000).unref()
+  const { close } = handleSignals(cluster)
+  if (flags.for !== undefined) setTimeout(close, Number(flags.for) * 1000).unref()
   await cluster.join([flags.join])
   print(cluster.localMember().name, `joined ${flags.join}`)
 }

@@ -57,9 +57,10 @@ export class ProgramMember extends ServedCluster {
   }
 
   async #untilLeft(leave: () => unknown): Promise<void> {
-    await leave()
-    const end = await Promise.race([this.ownLeave.then(() => 'leaving'), this.#closed])
+    const end = Promise.race([this.ownLeave.then(() => 'leaving'), this.#closed])
+    // `leave` may also wait for the shutdown, which closes the connection for the response.
+    await Promise.race([leave(), end])
     // The program has begun this leave. A second call has the same result.
-    if (end === 'leaving') await this.cluster.leave()
+    if ((await end) === 'leaving') await this.cluster.leave()
   }
 }

@@ -68,6 +68,6 @@ test("runs the commands of the agent's page", {
   assert.match(joined, /^Successfully joined cluster by contacting 1 nodes\.$/m)
   assert.match(members, /^one .* alive[\s\S]*^two .* alive|^two .* alive[\s\S]*^one .* alive/m)
   assert.match(event, /^Event 'deploy' dispatched!/)
-  assert.match(query, /^Response from 'one': \d/m)
+  assert.match(query, /^Response from 'one': .*load average/m)
   assert.equal(left, 'Graceful leave complete\n')
 })

@@ -13,7 +13,7 @@ import { formatPlace } from '../../src/wire/address.ts'
 import { isLoopback } from '../../src/wire/networks.ts'
 import { loggerOf, openLog, processEnvironment } from '../agent/environment.ts'
 import type { RpcPlace } from '../agent/rpc-server.ts'
-import { clearTimeout, setTimeout } from '../runtime/timers.ts'
+import { clearTimeout, setImmediate, setTimeout } from '../runtime/timers.ts'
 import { Endpoint } from './endpoint.ts'
 import { Holder } from './holder.ts'
 
@@ -102,7 +102,8 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
   const served = 'path' in place ? place.path : formatPlace(place.host, listener?.port ?? place.port)
   listener?.open(member)
   if (isShared(cluster)) endpoint.keepListening(member, placeToDial(served))
-  void closed.then(close)
+  // The response to a `leave` command is written first.
+  void closed.then(() => setImmediate(close))
   return { address: served, close, [Symbol.asyncDispose]: close }
 }
 

@@ -9,17 +9,25 @@ import { performance, setImmediate, sleep } from '../runtime/timers.ts'
 
 export interface SignalOptions {
   /**
-   * Signals to handle. Default SIGINT and SIGTERM, and SIGUSR2 (of nodemon) while nothing
-   * else listens for it.
+   * The signals to handle.
+   * @default SIGINT and SIGTERM, SIGUSR2 (nodemon) unless something else listens for it, and on
+   * Windows SIGBREAK (Ctrl-Break) and SIGHUP (a closed console)
    */
   signals?: readonly NodeJS.Signals[]
-  /** Options of a drain. Without them the member leaves at once. */
+  /** Options for `drain()`. Without them the member leaves immediately. */
   drain?: DrainOptions
-  /**
-   * Called after the shutdown. The process then ends by itself, unless something else
-   * keeps it alive.
-   */
+  /** Called after the shutdown. The process then exits, unless something else keeps it alive. */
   ended?: () => void
+}
+
+/** The result of `handleSignals()`. Call it to remove the signal handlers. */
+export interface SignalHandlers {
+  (): void
+  /**
+   * Starts the graceful shutdown without a signal, and resolves when it is complete. Later calls
+   * return the same promise. Do not await it in work that the drain waits for.
+   */
+  close(this: void): Promise<void>
 }
 
 /** The methods of a Cluster that `handleSignals()` uses. */
@@ -30,34 +38,43 @@ export interface SignalledCluster {
 }
 
 /**
- * A signal that comes within this many milliseconds after another one is a copy of it. Ctrl-C
- * reaches a program under `npm start` from the terminal and from npm, and nodemon sends each
- * signal two or three times.
+ * A signal this soon after another one is a duplicate. Ctrl-C reaches an application under
+ * `npm start` from the terminal and from npm, and nodemon sends each signal two or three times.
  */
-const COPY_WITHIN = 500
+const DUPLICATE_WINDOW_MS = 500
 
-/** Milliseconds in which a worker of `node:cluster` can still get connections after its end. */
-const LAST_CONNECTIONS = 1_000
+/** How long a worker of `node:cluster` can still receive connections after its shutdown. */
+const LAST_CONNECTIONS_MS = 1_000
+
+/** Node.js reports Ctrl-Break and a closed console as these signals. */
+const WINDOWS_SIGNALS = ['SIGBREAK', 'SIGHUP'] as const
+
+/** Windows kills a process 5 s after its console was closed, and the leave takes about 2 s. */
+const CLOSED_CONSOLE_DRAIN_MS = 2_500
 
 /** Errors of a channel whose other end is closed. */
 const CHANNEL_GONE = ['EPIPE', 'ECONNRESET', 'ERR_IPC_CHANNEL_CLOSED']
 
-/** nodemon restarts a program by this signal, which otherwise ends it at once. */
+/** nodemon restarts an application with this signal, which otherwise kills it. */
 const RESTART = 'SIGUSR2'
 /** The listeners of that signal that belong to members of this process. */
 const restartListeners = new WeakSet<object>()
 
 /**
- * At the first signal the member drains, if `drain` is set, leaves and shuts down. Then the process
- * ends by itself. A second signal ends the process at once, unless it comes within half a second. A
- * worker of `node:cluster` also ends so when its primary process disconnects it, or is gone.
- * Returns a function that removes the signal handlers.
+ * Shuts the member down gracefully on the first signal: it drains if `drain` is set, leaves and
+ * shuts down, so that the process can exit. A second signal kills the process, unless it arrives
+ * within half a second. A worker of `node:cluster` also shuts down when its primary disconnects.
+ *
+ * @example
+ * const { close } = handleSignals(cluster, { drain: { until: finishRequests } })
+ * await close() // the same shutdown, without a signal
  */
-export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): () => void {
-  const { signals = ['SIGINT', 'SIGTERM'], drain, ended } = options
-  let ending: Promise<void> | undefined
-  let lastSignalAt = Number.NEGATIVE_INFINITY
-  const end = async () => {
+export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): SignalHandlers {
+  const isWindows = process.platform === 'win32'
+  const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = options
+  let closing: Promise<void> | undefined
+  let lastSignalAt: number | undefined
+  const shutDown = async (drain: DrainOptions | undefined) => {
     // An error, such as that of a leave after a crash, must not keep the process alive.
     if (drain !== undefined) await cluster.drain(drain).catch(() => undefined)
     await cluster.leave().catch(() => undefined)
@@ -65,33 +82,37 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     remove()
     // The primary process of `node:cluster` may have passed connections on before it knew that the
     // server was closed. This process gives them back, or they would never be answered.
-    if (nodeCluster.worker?.isConnected()) await sleep(LAST_CONNECTIONS)
+    if (nodeCluster.worker?.isConnected()) await sleep(LAST_CONNECTIONS_MS)
     // The channel to a parent process would keep this process alive.
     process.channel?.unref()
     ended?.()
   }
+  const close = () => (closing ??= shutDown(options.drain))
   const onSignal = (signal: NodeJS.Signals) => {
-    const isCopy = performance.now() - lastSignalAt < COPY_WITHIN
+    const isSecond = lastSignalAt !== undefined && performance.now() - lastSignalAt >= DUPLICATE_WINDOW_MS
     lastSignalAt = performance.now()
-    if (ending === undefined) ending = end()
-    else if (!isCopy) {
+    const isConsoleClosed = isWindows && signal === 'SIGHUP'
+    if (closing === undefined) closing = shutDown(isConsoleClosed ? shortened(options.drain) : options.drain)
+    else if (isSecond) {
       remove()
-      process.kill(process.pid, signal)
+      // Windows cannot raise SIGBREAK or SIGHUP.
+      process.kill(process.pid, isWindows ? 'SIGKILL' : signal)
       // Process 1 of a container ignores signals that it does not handle.
       setImmediate(() => process.exit(128 + constants.signals[signal]))
     }
   }
   const onRestart = () => {
-    lastSignalAt = performance.now()
-    // Programs also use this signal to write a report, or to open their log files again.
-    if (process.listeners(RESTART).every((listener) => restartListeners.has(listener))) ending ??= end()
+    // Applications also use this signal to write a report, or to reopen their log files.
+    const isRestart = process.listeners(RESTART).every((listener) => restartListeners.has(listener))
+    if (isRestart || lastSignalAt !== undefined) lastSignalAt = performance.now()
+    if (isRestart) void close()
   }
   const onDisconnect = () => {
     // Without this, `node:cluster` ends the process in the same turn.
     if (nodeCluster.worker !== undefined) nodeCluster.worker.exitedAfterDisconnect = true
     // Ctrl-C ends the primary process, and its signal can come here after that.
     lastSignalAt = performance.now()
-    ending ??= end()
+    void close()
   }
   // A worker answers its primary process, which may have ended a moment ago. Without a listener that
   // would be an uncaught exception. It stays after the end, since connections are given back then.
@@ -109,8 +130,13 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   // In another process this listener would keep the channel to its parent open.
   if (nodeCluster.isWorker) process.prependListener('disconnect', onDisconnect)
   nodeCluster.worker?.on('error', onChannelError)
-  return () => {
+  const uninstall = () => {
     remove()
     nodeCluster.worker?.off('error', onChannelError)
   }
+  return Object.assign(uninstall, { close })
+}
+
+function shortened(drain: DrainOptions | undefined): DrainOptions | undefined {
+  return drain && { ...drain, deadline: Math.min(drain.deadline ?? Infinity, CLOSED_CONSOLE_DRAIN_MS) }
 }
