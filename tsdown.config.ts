@@ -7,7 +7,7 @@
 import { join } from 'node:path'
 import { defineConfig } from 'tsdown'
 import entryPoints from './entry-points.json' with { type: 'json' }
-import { pageModule } from './workers/dashboard/page/build.mjs'
+import { pageModule } from './src/dashboard/view/build.mjs'
 
 /** A thread starts from one of these files, or from its copy in a bundle. */
 const THREADS = {
@@ -143,7 +143,7 @@ const common = {
 /** Most of what a short command loads is one file, since each further one costs two milliseconds at its start. No thread loads any of it. */
 const COMMAND_LINE = {
   name: 'command-line',
-  test: /\/(workers\/cli\/(run|connect|argument-bytes)|src\/cli\/(run|command|printable)|src\/agent\/(rpc|go)\/)/,
+  test: /\/(src\/cli\/(process|connect|argument-bytes|run|command|printable)|src\/agent\/(rpc|go)\/)/,
 }
 
 /** Members and short commands share these small modules. */
@@ -168,7 +168,7 @@ export default defineConfig([
   {
     ...modules,
     outputOptions: { ...common.outputOptions, codeSplitting: { groups: [COMMAND_LINE, SHARED, MEMBER, PATTERNS], includeDependenciesRecursively: false } },
-    entry: { ...TOGETHER, member: THREADS.member, folkmoot: 'workers/cli/main.ts' },
+    entry: { ...TOGETHER, member: THREADS.member, folkmoot: 'src/cli/main.ts' },
     copy: BUNDLED.map((name) => ({ from: `node_modules/${name}/LICENSE`, to: 'lib', rename: `LICENSE.${name}` })),
     exports: { customExports: exportsOf, legacy: false, inlinedDependencies: false },
   },

@@ -59,20 +59,6 @@ export type { Near, NearestOptions, PingCompleted, PingsOptions } from './cluste
 export type { MemberPath, NetworkCoordinate } from './cluster/network-types.ts'
 export type { QueryAnswer, QueryHandle, QueryOptions, QueryResult } from './cluster/queries.ts'
 export type { Stats } from './cluster/stats.ts'
-export type { SchemaResult, StandardSchema } from './cluster/typed/standard-schema.ts'
-export {
-  type Codec,
-  type QuerySchemas,
-  type Schemas,
-  Typed,
-  type TypedAnswer,
-  type TypedEvent,
-  type TypedMember,
-  type TypedQuery,
-  type TypedQueryHandle,
-  type TypedResult,
-  typed,
-} from './cluster/typed/typed.ts'
 export { Patterns } from './dispatch/queries/tag-filters.ts'
 export type { Refusal, SchemaIssue, SeedOutcome } from './errors/errors.ts'
 export {
@@ -129,4 +115,18 @@ export type { ClusterOptions, HostStallAction, Logger, Numbers, Profile, Threads
 export type { ReapRule } from './options/reap-rules.ts'
 export type { ShareOption } from './options/share.ts'
 export type { ThreadFiles, ThreadName, TransportModule, TransportOptions } from './options/threads.ts'
+export type { SchemaResult, StandardSchema } from './typed/standard-schema.ts'
+export {
+  type Codec,
+  type QuerySchemas,
+  type Schemas,
+  Typed,
+  type TypedAnswer,
+  type TypedEvent,
+  type TypedMember,
+  type TypedQuery,
+  type TypedQueryHandle,
+  type TypedResult,
+  typed,
+} from './typed/typed.ts'
 export { tagValues } from './wire/tags.ts'

@@ -17,6 +17,7 @@ const exported = Object.entries(paths).map(([specifier, [source]]) => [
 ])
 const exports = {
   ...Object.fromEntries(exported),
+  './workers/cli/main': './src/cli/main.js',
   './workers/*': './workers/*.js',
   './package.json': './package.json',
 }

@@ -1,15 +1,15 @@
 /** Campaigns: many scenarios of random faults on all cores. */
 import { availableParallelism } from 'node:os'
 import { Piscina } from 'piscina'
-import type { Bounds } from '../../src/simulator/index.ts'
-import type { Shard, ShardResult } from '../../workers/simulator/shard.ts'
+import type { Shard, ShardResult } from './shard.ts'
+import type { Bounds } from './simulator.ts'
 
 const SHARD = 6
 
 /** Runs the seeds from `from` to `to`. */
 export async function campaign(from: number, to: number, bounds: Bounds): Promise<ShardResult> {
   const pool = new Piscina<Shard, ShardResult>({
-    filename: new URL('../../workers/simulator/shard.js', import.meta.url).href,
+    filename: new URL('./shard.js', import.meta.url).href,
     maxThreads: availableParallelism(),
   })
   const shards: Promise<ShardResult>[] = []

@@ -6,8 +6,8 @@
 
 import { MOST_TRIED } from '../../src/detector/probe/checks.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import type { SimulatedNode } from '../../src/simulator/index.ts'
 import { Meter, type Pool, restingPool } from './pool.ts'
+import type { SimulatedNode } from './simulator.ts'
 
 export interface Tries {
   members: number

@@ -9,8 +9,8 @@
  *     buddy           a ping to a suspect tells it about the suspicion       buddy false
  */
 import type { ClusterOptions } from '../../src/options/options.ts'
-import type { SimulatedNode } from '../../src/simulator/index.ts'
 import { isFailure, Meter, type Pool, restingPool } from './pool.ts'
+import type { SimulatedNode } from './simulator.ts'
 
 /**
  * The settings of the paper: a suspicion of 5 log n, and six times as long without confirmations.

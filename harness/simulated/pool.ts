@@ -2,8 +2,8 @@
 
 import { retransmitLimit } from '../../src/gossip/membership/protocol-rules.ts'
 import type { Numbers } from '../../src/options/defaults.ts'
-import { type SimulatedNode, type Transition, World, type WorldOptions } from '../../src/simulator/index.ts'
 import { quantile } from '../report/statistics.ts'
+import { type SimulatedNode, type Transition, World, type WorldOptions } from './simulator.ts'
 
 export interface Pool {
   world: World

@@ -10,7 +10,7 @@ import type { FollowedAgent } from './feed.ts'
 import { Link, type Timers } from './link.ts'
 
 /**
- * Connects with the agent, and resolves with the result of `prepare`: see `workers/client/dial.ts`.
+ * Connects with the agent, and resolves with the result of `prepare`: see `src/client/dial.ts`.
  */
 export type DialAgent = <Value>(
   timeout: number,

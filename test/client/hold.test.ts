@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { test } from 'node:test'
-import { Hold } from '../../workers/client/hold.ts'
+import { Hold } from '../../src/client/hold.ts'
 
 test('reads what has arrived before a time limit counts, after a program was busy', async (t) => {
   const server = createServer().listen(0, '127.0.0.1')

@@ -8,6 +8,7 @@ import { createServer, get } from 'node:http'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { HttpListener } from '../../src/agent/process/http-server.ts'
 import {
   Cluster,
   ClusterClosed,
@@ -17,7 +18,6 @@ import {
   InvalidArgument,
   type QueryEvent,
 } from '../../src/index.ts'
-import { HttpListener } from '../../workers/agent/http-server.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 import { freePort } from '../helpers/networks/addresses.ts'

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import { msgpack } from 'folkmoot/msgpack'
-import { codecChange } from '../../src/cluster/typed/codec-changes.ts'
+import { codecChange } from '../../src/typed/codec-changes.ts'
 import fc from '../helpers/fast-check.ts'
 
 /**

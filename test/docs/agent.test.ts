@@ -13,7 +13,7 @@ import { consumer, withoutRegistry } from '../packaging/workshop.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 const page = readFileSync(join(root, 'docs', 'reference', 'agent.md'), 'utf8')
-const CLI = join(import.meta.dirname, '..', '..', 'workers', 'cli', 'main.js')
+const CLI = join(import.meta.dirname, '..', '..', 'src', 'cli', 'main.js')
 
 test("runs the commands of the agent's page", {
   skip: process.platform === 'win32' && 'the commands need a POSIX shell',

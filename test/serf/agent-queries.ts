@@ -1,6 +1,6 @@
 /** Queries that a Serf agent sends. Its command line would wait for the whole timeout of each. */
 import type { TestContext } from 'node:test'
-import { dialAgent } from '../../workers/cli/connect.ts'
+import { dialAgent } from '../../src/cli/connect.ts'
 import { eventually } from '../helpers/eventually.ts'
 import type { SerfAgent } from '../helpers/processes/serf-agent.ts'
 

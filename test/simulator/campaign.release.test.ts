@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { campaign } from '../../harness/simulated/campaigns.ts'
-import { FAULTS } from '../../src/simulator/index.ts'
+import { FAULTS } from '../../harness/simulated/simulator.ts'
 import { SCALE, SEED, scaled } from '../helpers/scale.ts'
 import { assertFewFalsePositives, CAMPAIGN_SEEDS, missingFrom, NETWORK_FAULTS, POOLS } from './campaigns.ts'
 

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { World } from '../../harness/simulated/simulator.ts'
 import type { Actor } from '../../src/actors/actor.ts'
 import type { ToGossip } from '../../src/actors/mail.ts'
-import { World } from '../../src/simulator/index.ts'
 import { CALM } from '../../src/simulator/network.ts'
 
 const MINUTE = 60_000

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { type Metric, metricsOf } from '../../src/metrics/metrics.ts'
-import { type SimulatedNode, World } from '../../src/simulator/index.ts'
 import type { Report } from '../../src/util/counters.ts'
 import { helpOf } from '../../src/util/metric-names.ts'
 

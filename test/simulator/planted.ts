@@ -1,5 +1,5 @@
 /** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
-import type { Scenario } from '../../src/simulator/index.ts'
+import type { Scenario } from '../../harness/simulated/simulator.ts'
 import type { Bug } from '../mutations/replacement.ts'
 import type { Trial } from './trials.ts'
 
@@ -142,32 +142,32 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   'etcd takes writes of former terms': {
-    source: 'src/etcd/etcd-lock.ts',
+    source: 'src/stores/etcd/etcd-lock.ts',
     changes: [["{ key, target: 'CREATE', createRevision: String(token) },", '']],
     trial: 'leaders',
   },
   'Consul takes writes of former terms': {
-    source: 'src/consul/consul-lock.ts',
+    source: 'src/stores/consul/consul-lock.ts',
     changes: [["{ Verb: 'check-session', Key: this.#key, Session: session },", '']],
     trial: 'leaders',
   },
   'a delayed write overtakes a later one': {
-    source: 'src/etcd/etcd-lock.ts',
+    source: 'src/stores/etcd/etcd-lock.ts',
     changes: [["{ key, target: 'VERSION', version: String(version) },", '']],
     trial: 'leaders',
   },
   'a leader relies on a session that Consul ends early': {
-    source: 'src/consul/consul-lock.ts',
+    source: 'src/stores/consul/consul-lock.ts',
     changes: [['Math.min(options.ttl, MOST_DELAY)', 'options.ttl']],
     trial: 'leaders',
   },
   'any answer with status 200 counts': {
-    source: 'src/lead/answers.ts',
+    source: 'src/stores/lead/answers.ts',
     changes: [['isAnswer(answer)', 'true']],
     trial: 'leaders',
   },
   'a term lasts longer than its session': {
-    source: 'src/lead/term.ts',
+    source: 'src/stores/lead/term.ts',
     changes: [['const OWN_SHARE = 0.9', 'const OWN_SHARE = 1.6']],
     trial: 'leaders',
   },

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../src/simulator/index.ts'
+import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { SETTLING, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
 
 const MEMBERS = 512

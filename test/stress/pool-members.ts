@@ -10,7 +10,7 @@ import { isRunning, kill, killAtExit, wallClock } from '../../harness/processes/
 import { MemberHost } from '../../harness/processes/member-host.ts'
 import type { KeyStep, News } from '../../harness/processes/member-program.ts'
 import type { RpcClient } from '../../src/agent/rpc/client.ts'
-import { dialAgent } from '../../workers/cli/connect.ts'
+import { dialAgent } from '../../src/cli/connect.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { inNamespace, type Place } from '../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'

@@ -1,8 +1,7 @@
 /**
- * The rules of the house that a machine can check. `src/` is a set of pure machines: threads,
- * sockets, files, clocks and chance come in from `workers/` and from the simulator, or virtual time
- * would be a lie. Each rule is a function from a source text to its offences, and each is shown a
- * text that must offend before it judges ours.
+ * Rules about the structure of the source. The directories that the simulator runs are pure:
+ * threads, sockets, files, clocks and randomness are arguments there. Each rule is a function from
+ * a source text to its violations, and must first find one in a text that breaks it.
  */
 
 import assert from 'node:assert/strict'
@@ -12,28 +11,23 @@ import { test } from 'node:test'
 import ts from 'typescript'
 import { checkout } from '../helpers/checkout.ts'
 
-/**
- * Everything `src/` may import that is not `src/` itself. Each is a pure function of its arguments.
- */
+/** The directories of `src/` that the simulator runs. */
+const PURE_DIRECTORIES = [
+  ...['util', 'errors', 'wire', 'actors', 'options', 'metrics'],
+  ...['detector', 'gossip', 'dispatch', 'links'],
+  ...['cluster', 'typed', 'simulator'],
+]
+/** Runs applications in the simulator, for which it replaces the global timers. */
+const SIMULATED_PROCESS = 'src/simulator/process/'
+/** The packages that pure code may import. Each is a pure function of its arguments. */
 const PURE_PACKAGES = ['msgpackr', 're2js', 'node:zlib', 'node:util']
 /**
  * Functions of node:crypto that depend on their arguments alone; the codec seals and opens with
  * them. Chance is not among them.
  */
 const PURE_CRYPTO = new Set(['createCipheriv', 'createDecipheriv', 'createSecretKey'])
-/**
- * Modules that the facade may use besides. It runs on the main thread, next to the
- * threads that it starts.
- */
+/** The only file of a pure directory that imports from `workers/`, to start the actors. */
 const FACADE = 'src/cluster/cluster.ts'
-const HANDS_OF_WORKERS = [
-  'node:worker_threads',
-  'node:dgram',
-  'node:net',
-  'node:fs',
-  'node:fs/promises',
-  'node:dns',
-]
 /** Globals that tell the time, throw dice, wait, or reach out of the actor. */
 const IMPURE_GLOBALS = new Set(
   'performance process setTimeout setInterval setImmediate queueMicrotask crypto console fetch globalThis require'.split(
@@ -90,12 +84,17 @@ function specifierOf(node: ts.Node): string | undefined {
 
 // The rules
 
+function isPure(path: string): boolean {
+  const [base, directory] = path.split('/')
+  return base === 'src' && PURE_DIRECTORIES.includes(directory) && !path.startsWith(SIMULATED_PROCESS)
+}
+
 const importsOnlyPureThings: Rule = (source) =>
   scan(source, (node) => {
     const specifier = specifierOf(node)
     if (specifier === undefined || PURE_PACKAGES.includes(specifier)) return undefined
     if (source.path.startsWith('src/wire/') && isPureCrypto(node)) return undefined
-    const inside = specifier.startsWith('.') && join(dirname(source.path), specifier).startsWith('src/')
+    const inside = specifier.startsWith('.') && isPure(join(dirname(source.path), specifier))
     return inside ? undefined : `imports ${specifier}`
   })
 
@@ -140,9 +139,7 @@ function isUse(node: ts.Identifier): boolean {
 const leavesThreadsToWorkers: Rule = (source) =>
   scan(source, (node) => {
     const specifier = specifierOf(node)
-    return specifier !== undefined && HANDS_OF_WORKERS.includes(specifier)
-      ? `imports ${specifier}`
-      : undefined
+    return specifier === 'node:worker_threads' ? `imports ${specifier}` : undefined
   })
 
 const trustsItsTypes: Rule = (source) =>
@@ -156,25 +153,20 @@ const trustsItsTypes: Rule = (source) =>
       : `casts: ${node.getText(source.tree).split('\n')[0]}`
   })
 
-/**
- * A folder of `src/` imports only what stands above it. Folders on one line do not know each other.
- */
+/** A part imports only parts on earlier lines. Parts on one line do not import each other. */
 const LAYERS = [
   ['util'],
   ['errors'],
   ['wire'],
   ['actors'],
   ['options'],
-  ['detector', 'gossip', 'dispatch', 'metrics', 'lead'],
+  ['detector', 'gossip', 'dispatch', 'metrics', 'links'],
   ['cluster'],
-  ['simulator', 'agent', 'dashboard', 'consul', 'etcd', 'share'],
-  ['cli', 'client'],
+  ['typed'],
+  ['simulator', 'dashboard', 'stores'],
+  ['agent'],
+  ['cli', 'client', 'socket-io'],
 ]
-
-function layerOf(path: string): number {
-  const [base, folder] = path.split('/')
-  return base === 'src' ? LAYERS.findIndex((folders) => folders.includes(folder)) : LAYERS.length
-}
 
 /** The modules that a module names in its imports, by their paths from the root. */
 function importedBy({ path, tree }: Source): string[] {
@@ -188,11 +180,19 @@ function importedBy({ path, tree }: Source): string[] {
   return found
 }
 
-const importsFromAbove: Rule = (source) =>
-  importedBy(source)
-    .filter((target) => source.path.split('/')[1] !== target.split('/')[1] || !target.startsWith('src/'))
-    .filter((target) => layerOf(target) >= layerOf(source.path))
-    .map((target) => `${source.path} imports ${target}`)
+/** The rule that the directories and files in `directory` import each other in the order of `layers`. */
+function importsInLayers(directory: string, layers: string[][]): Rule {
+  const partOf = (path: string) => path.slice(directory.length).split('/')[0]
+  const layerOf = (path: string) => layers.findIndex((parts) => parts.includes(partOf(path)))
+  return (source) => {
+    const { path } = source
+    if (layerOf(path) < 0) return [`${path} is in no layer`]
+    return importedBy(source)
+      .filter((target) => target.startsWith(directory) && partOf(target) !== partOf(path))
+      .filter((target) => layerOf(target) < 0 || layerOf(target) >= layerOf(path))
+      .map((target) => `${path} imports ${target}`)
+  }
+}
 
 /** A chain of modules that ends where it began, if there is one. */
 function circleIn(all: Source[]): string[] {
@@ -215,7 +215,8 @@ function circleIn(all: Source[]): string[] {
   return []
 }
 
-const AGENT = /^(src|workers)\/(agent|cli)\//
+/** The agent and its command line. `agent/service/` is part of the library. */
+const AGENT = /^src\/(agent\/(?!service)|cli\/)/
 /**
  * Names that the agent may use: those that applications have too. It may import them from the
  * smallest module that has them.
@@ -298,10 +299,10 @@ function enforce(rule: Rule, judged: Source[], offender: string): void {
   assert.deepEqual(judged.flatMap(rule), [])
 }
 
-const machines = sources('src').filter(({ path }) => path !== FACADE)
+const machines = sources('src').filter(({ path }) => isPure(path) && path !== FACADE)
 const library = sources('src', 'workers')
 
-test('finds only own modules and pure packages in src', () => {
+test('finds only own modules and pure packages in the pure directories', () => {
   enforce(importsOnlyPureThings, machines, `import { createSocket } from 'node:dgram'`)
   enforce(
     importsOnlyPureThings,
@@ -316,7 +317,7 @@ test('finds only own modules and pure packages in src', () => {
   enforce(importsOnlyPureThings, machines, `export { Worker } from 'node:worker_threads'`)
 })
 
-test('finds no clock, chance, timer or process in src', () => {
+test('finds no clock, chance, timer or process in the pure directories', () => {
   for (const offender of [
     'Date.now()',
     'new Date()',
@@ -330,7 +331,7 @@ test('finds no clock, chance, timer or process in src', () => {
   enforce(touchesNoClockNoChance, machines, 'console.log(process.env.HOME)')
 })
 
-test('finds threads, sockets and files in workers alone', () => {
+test('finds threads in workers alone', () => {
   enforce(leavesThreadsToWorkers, sources('src'), `import { Worker } from 'node:worker_threads'`)
 })
 
@@ -349,10 +350,10 @@ test('finds only public names of the library in agent and command line', () => {
 })
 
 test('finds imports between folders in one direction alone', () => {
-  const layered = sources('src').filter(({ path }) => path !== FACADE && path.split('/').length > 2)
-  const offender = parse('src/wire/x.ts', "import { Cluster } from '../cluster/cluster.ts'")
-  assert.notDeepEqual(importsFromAbove(offender), [])
-  assert.deepEqual(layered.flatMap(importsFromAbove), [])
+  const layered = sources('src').filter(({ path }) => path !== 'src/index.ts')
+  const rule = importsInLayers('src/', LAYERS)
+  assert.notDeepEqual(rule(parse('src/wire/x.ts', "import { Cluster } from '../cluster/cluster.ts'")), [])
+  assert.deepEqual(layered.flatMap(rule), [])
 })
 
 test('finds what tests and benchmarks share in harness alone', () => {

@@ -2,11 +2,11 @@
 import { connect } from 'node:net'
 import type { Self } from '../../src/actors/mail.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
-import type { Hello, HelloResponse, MemberState } from '../../src/share/handshake.ts'
-import type { ToAttached, ToHost } from '../../src/share/mail.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
+import type { Hello, HelloResponse, MemberState } from './handshake.ts'
 import { Link, type LinkEvents } from './link.ts'
+import type { ToAttached, ToHost } from './mail.ts'
 import type { Claimant } from './place.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000

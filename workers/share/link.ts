@@ -5,9 +5,9 @@ import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
 import type { Actors } from '../../src/cluster/environment.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
-import type { Readiness, Replica, ToAttached, ToHost } from '../../src/share/mail.ts'
 import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
 import type { Frames } from './frames.ts'
+import type { Readiness, Replica, ToAttached, ToHost } from './mail.ts'
 
 const BEAT_INTERVAL_MS = 2_000
 /** A host process that sends nothing for this long is considered stopped. */

@@ -13,9 +13,9 @@ import { connect } from 'node:net'
 import { uptime, userInfo } from 'node:os'
 import { basename, extname, join } from 'node:path'
 import { ShareFailed } from '../../src/errors/share.ts'
-import type { Rival } from '../../src/share/election.ts'
 import { clearInterval, date, performance, setInterval, sleep } from '../runtime/timers.ts'
 import { allDirectories, ownDirectory, pathsIn } from './directories.ts'
+import type { Rival } from './election.ts'
 import { isAddressInUse, LocalServer, PIPES } from './local-server.ts'
 
 /** The limit for the path of a socket on all Unix systems. A longer path would be cut off. */

@@ -3,11 +3,11 @@ import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
-import type { Replica } from '../../src/share/mail.ts'
-import type { ReceivedEvents } from '../../src/share/received-events.ts'
 import type { Before } from '../main-thread/continuation.ts'
 import { startActors } from '../main-thread/start.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
+import type { Replica } from './mail.ts'
+import type { ReceivedEvents } from './received-events.ts'
 
 export type SettingsOfShare = Settings & { share: ShareSettings }
 

@@ -4,11 +4,11 @@ import type { Reply } from '../../../src/actors/actor.ts'
 import type { Command, SharedState } from '../../../src/actors/commands.ts'
 import type { Self, ToDispatch } from '../../../src/actors/mail.ts'
 import { checkOptions } from '../../../src/options/options.ts'
-import { type Hello, type HelloResponse, PROTOCOL } from '../../../src/share/handshake.ts'
-import { HostState, OWN } from '../../../src/share/host-state.ts'
-import type { Readiness, ToAttached } from '../../../src/share/mail.ts'
-import { crashMemoryOf } from '../../../src/share/member-state.ts'
-import type { Tags } from '../../../src/share/processes.ts'
+import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
+import { HostState, OWN } from '../../../workers/share/host-state.ts'
+import type { Readiness, ToAttached } from '../../../workers/share/mail.ts'
+import { crashMemoryOf } from '../../../workers/share/member-state.ts'
+import type { Tags } from '../../../workers/share/processes.ts'
 
 export const SELF: Self = { name: 'web', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
 export const OK: Reply<unknown> = { ok: true, value: null, after: 0 }

@@ -23,13 +23,8 @@ export const withoutSerf: string | false =
 
 // Programs
 
-/** The command line of a built checkout of Folkmoot. */
-export function cliOf(folder: string): string {
-  return join(folder, 'dist', 'workers', 'cli', 'main.js')
-}
-
 /** CI runs the bundle that users get, which also starts faster. Elsewhere it may be stale. */
-export const FOLKMOOT_CLI = IS_CI ? join(checkout, 'lib', 'folkmoot.js') : cliOf(checkout)
+export const FOLKMOOT_CLI = join(checkout, IS_CI ? 'lib/folkmoot.js' : 'dist/src/cli/main.js')
 
 /** The command line of Serf, of this checkout, or at a path. */
 export type Program = 'serf' | 'folkmoot' | { path: string }

@@ -7,7 +7,7 @@ import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
 import { Calls, freeze, kill, killAtExit } from '../../../harness/processes/child-process.ts'
-import { EventRule, type Violation } from '../../../src/simulator/checks/event-rule.ts'
+import { EventRule, type Violation } from '../../../harness/simulated/event-rule.ts'
 import { checkout } from '../checkout.ts'
 import { eventually } from '../eventually.ts'
 import { folderOf, LOAD_TOLERANT } from '../local.ts'
@@ -164,7 +164,7 @@ export function installBuild(
     symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'))
   const edits = {
     version: ['src/util/version.js', /(VERSION = '\d+\.\d+\.)/, '$19'],
-    protocol: ['src/share/handshake.js', /(PROTOCOL = )/, '$11000 + '],
+    protocol: ['workers/share/handshake.js', /(PROTOCOL = )/, '$11000 + '],
   } as const
   for (const change of changes) {
     const [file, pattern, replacement] = edits[change]

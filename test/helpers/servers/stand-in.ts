@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
-import type { StoreAnswer } from '../../../src/lead/requests.ts'
+import type { StoreAnswer } from '../../../src/stores/lead/requests.ts'
 import { freshIp } from '../networks/addresses.ts'
 import type { Scope } from './programs.ts'
 

@@ -5,7 +5,7 @@ const tests = ['test/unit/client/']
 
 export const TARGETS: readonly Target[] = [
   {
-    source: 'src/client/address.ts',
+    source: 'src/agent/service/address.ts',
     tests,
     accepted: { "placeToDial: 'path' in place -> false": 'It narrows the type.' },
   },

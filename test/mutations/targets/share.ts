@@ -5,24 +5,24 @@ const HOST_STATE = ['test/unit/share/host-state.test.ts', 'test/unit/share/hand-
 
 export const TARGETS: readonly Target[] = [
   { source: 'workers/share/host.ts', tests: ['test/unit/share/host.test.ts'] },
-  { source: 'src/share/host-state.ts', tests: HOST_STATE },
-  { source: 'src/share/admission.ts', tests: HOST_STATE },
-  { source: 'src/share/member-tags.ts', tests: HOST_STATE },
-  { source: 'src/share/succession.ts', tests: HOST_STATE },
-  { source: 'src/share/election.ts', tests: ['test/unit/share/election.test.ts'] },
-  { source: 'src/share/call-queue.ts', tests: ['test/unit/share/call-queue.test.ts'] },
+  { source: 'workers/share/host-state.ts', tests: HOST_STATE },
+  { source: 'workers/share/admission.ts', tests: HOST_STATE },
+  { source: 'workers/share/member-tags.ts', tests: HOST_STATE },
+  { source: 'workers/share/succession.ts', tests: HOST_STATE },
+  { source: 'workers/share/election.ts', tests: ['test/unit/share/election.test.ts'] },
+  { source: 'workers/share/call-queue.ts', tests: ['test/unit/share/call-queue.test.ts'] },
 ]
 
 export const BUGS: readonly UnitBug[] = [
   {
     name: 'the label of a process that attaches is not compared',
-    source: 'src/share/admission.ts',
+    source: 'workers/share/admission.ts',
     changes: [["['nodeName', 'label']", "['nodeName']"]],
     test: 'test/unit/share/host-state.test.ts',
   },
   {
     name: 'refused tags are not taken back',
-    source: 'src/share/member-tags.ts',
+    source: 'workers/share/member-tags.ts',
     changes: [['processes.setTags(id, tags)', 'processes.setTags(id, own)']],
     test: 'test/unit/share/host-state.test.ts',
   },

@@ -14,7 +14,7 @@ import {
   shownHandler,
 } from '../../../src/agent/event-filters.ts'
 import { EventHandlers, scriptEnvironment, stdinOf } from '../../../src/agent/event-handlers.ts'
-import { runScript } from '../../../workers/agent/run-script.ts'
+import { runScript } from '../../../src/agent/process/run-script.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { folderOf } from '../../helpers/local.ts'
 

@@ -6,9 +6,9 @@ import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { allCommands } from '../../../src/cli/commands/index.ts'
+import { dialAgent } from '../../../src/cli/connect.ts'
+import { listenUdp } from '../../../src/cli/listen-udp.ts'
 import { runCli } from '../../../src/cli/run.ts'
-import { dialAgent } from '../../../workers/cli/connect.ts'
-import { listenUdp } from '../../../workers/cli/listen-udp.ts'
 import type { Ran } from '../../helpers/processes/serf-agent.ts'
 
 export class InProcessCommand {

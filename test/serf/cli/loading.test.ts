@@ -21,13 +21,13 @@ function loadedWith(file: string, found = new Set<string>()): Set<string> {
 
 test('loads only the RPC client for the command members', () => {
   const found = new Set([
-    ...loadedWith(join(dist, 'workers/cli/run.js')),
+    ...loadedWith(join(dist, 'src/cli/process.js')),
     ...loadedWith(join(dist, 'src/cli/commands/members.js')),
   ])
   const modules = [...found].map((file) => relative(dist, file))
   assert.ok(modules.includes('src/agent/rpc/client.js') && modules.includes('src/cli/command.js'))
   const needed =
-    /^(workers\/cli|src\/cli|src\/agent\/(rpc|go|agent-api)|src\/util\/(durations|printable)|src\/wire\/(address|msgpack))/
+    /^(src\/cli|src\/agent\/(rpc|go|agent-api)|src\/util\/(durations|printable)|src\/wire\/(address|msgpack))/
   assert.deepEqual(
     modules.filter((module) => !needed.test(module)),
     [],

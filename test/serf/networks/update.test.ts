@@ -8,7 +8,7 @@ import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../helpers/eventually.ts'
 import { type Place, VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
-import { cliOf, type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
+import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { allAlive } from '../../helpers/processes/test-member.ts'
 import { type Release, releasedFolder, withoutReleased } from '../../helpers/released.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
@@ -26,7 +26,7 @@ const nameOf = ({ namespace }: Place) => namespace
 function programOf(release: Release): Program {
   const folder = releasedFolder(release)
   // The bundle starts with half the CPU time, but the older releases have none.
-  return { path: release === 'last' ? join(folder, 'lib', 'folkmoot.js') : cliOf(folder) }
+  return { path: join(folder, release === 'last' ? 'lib/folkmoot.js' : 'dist/workers/cli/main.js') }
 }
 
 describe('released versions', { concurrency: 2, skip }, () => {

@@ -1,8 +1,8 @@
 /** Serf's tests of queries, line by line, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { World } from '../../../harness/simulated/simulator.ts'
 import type { NewQuery } from '../../../src/actors/mail.ts'
-import { World } from '../../../src/simulator/index.ts'
 import { LoneDispatch, queryMessage } from '../../helpers/actors/dispatch-alone.ts'
 import { LoneGossip, utf8 } from '../../helpers/actors/gossip-alone.ts'
 

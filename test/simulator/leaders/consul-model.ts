@@ -2,7 +2,7 @@
  * Consul as a state machine, as far as `lead()` uses it: sessions, locks with their delay,
  * transactions and blocking queries.
  */
-import { type StoreAnswer, type StoreRequest, textAt, valueAt } from '../../../src/lead/requests.ts'
+import { type StoreAnswer, type StoreRequest, textAt, valueAt } from '../../../src/stores/lead/requests.ts'
 import type { StoreModel } from './store-model.ts'
 
 interface Entry {

@@ -9,7 +9,7 @@ import {
   type StoreRequest,
   textAt,
   valueAt,
-} from '../../../src/lead/requests.ts'
+} from '../../../src/stores/lead/requests.ts'
 import type { StoreModel } from './store-model.ts'
 
 interface Entry {

@@ -13,16 +13,16 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simulator'
-import { CONSUL } from '../../../src/consul/answers.ts'
-import { ConsulLock } from '../../../src/consul/consul-lock.ts'
 import { StoreRefused, StoreUnavailable } from '../../../src/errors/stores.ts'
-import { ETCD } from '../../../src/etcd/answers.ts'
-import { EtcdLock } from '../../../src/etcd/etcd-lock.ts'
-import { EtcdCredentials } from '../../../src/etcd/etcd-user.ts'
-import { judged, Unauthenticated } from '../../../src/lead/answers.ts'
-import { withCredentials } from '../../../src/lead/credentials.ts'
-import { lead } from '../../../src/lead/lead.ts'
-import type { Clock, Lock } from '../../../src/lead/lock.ts'
+import { CONSUL } from '../../../src/stores/consul/answers.ts'
+import { ConsulLock } from '../../../src/stores/consul/consul-lock.ts'
+import { ETCD } from '../../../src/stores/etcd/answers.ts'
+import { EtcdLock } from '../../../src/stores/etcd/etcd-lock.ts'
+import { EtcdCredentials } from '../../../src/stores/etcd/etcd-user.ts'
+import { judged, Unauthenticated } from '../../../src/stores/lead/answers.ts'
+import { withCredentials } from '../../../src/stores/lead/credentials.ts'
+import { lead } from '../../../src/stores/lead/lead.ts'
+import type { Clock, Lock } from '../../../src/stores/lead/lock.ts'
 import {
   type AskStore,
   fromBase64,
@@ -30,8 +30,8 @@ import {
   type StoreAnswer,
   type StoreRequest,
   textAt,
-} from '../../../src/lead/requests.ts'
-import type { Term } from '../../../src/lead/term.ts'
+} from '../../../src/stores/lead/requests.ts'
+import type { Term } from '../../../src/stores/lead/term.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 import { ConsulModel } from './consul-model.ts'
 import { EtcdModel } from './etcd-model.ts'

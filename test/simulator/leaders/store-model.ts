@@ -1,5 +1,5 @@
 /** A store as a state machine. It has a clock of its own, and knows nothing of the network. */
-import type { StoreAnswer, StoreRequest } from '../../../src/lead/requests.ts'
+import type { StoreAnswer, StoreRequest } from '../../../src/stores/lead/requests.ts'
 
 export interface StoreModel {
   /**

@@ -5,7 +5,7 @@
  * miss a member. An encrypted one changes its keys, and has freezes of up to a minute.
  */
 
-import { type SimulatedNode, World } from '../../../src/simulator/index.ts'
+import { type SimulatedNode, World } from '../../../harness/simulated/simulator.ts'
 import type { Transition } from '../../../src/simulator/node/application.ts'
 import type { SeededRandom } from '../../../src/util/random.ts'
 import { STATE } from '../../../src/wire/message-types.ts'

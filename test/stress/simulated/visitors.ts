@@ -1,5 +1,5 @@
 /** Members that join and leave a simulated cluster all the time. */
-import type { SimulatedNode, World } from '../../../src/simulator/index.ts'
+import type { SimulatedNode, World } from '../../../harness/simulated/simulator.ts'
 import type { NetworkNode, SimulatedStream, StreamReceiver } from '../../../src/simulator/network.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { makeCompound, PacketReader } from '../../../src/wire/framing/packet.ts'

@@ -1,7 +1,7 @@
 /** Addresses of agents as people type them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AgentPlace, agentPlace, placeToDial } from '../../../src/client/address.ts'
+import { type AgentPlace, agentPlace, placeToDial } from '../../../src/agent/service/address.ts'
 import { InvalidOption } from '../../../src/errors/errors.ts'
 
 const at = (host: string, port = 7373): AgentPlace => ({ host, port })

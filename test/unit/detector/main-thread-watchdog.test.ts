@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { World } from '../../../harness/simulated/simulator.ts'
 import { MainThreadWatchdog } from '../../../src/detector/main-thread-watchdog.ts'
 import { STALL_TAG } from '../../../src/gossip/local/main-thread-stall.ts'
-import { World } from '../../../src/simulator/index.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'

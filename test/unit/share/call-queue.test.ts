@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Command } from '../../../src/actors/commands.ts'
-import { CallQueue } from '../../../src/share/call-queue.ts'
+import { CallQueue } from '../../../workers/share/call-queue.ts'
 
 const eventOf = (bytes: number): Command => ({
   type: 'user-event',

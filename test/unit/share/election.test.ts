@@ -1,7 +1,7 @@
 /** Which process of a share runs the member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Contender, Election, type Rival } from '../../../src/share/election.ts'
+import { type Contender, Election, type Rival } from '../../../workers/share/election.ts'
 
 const self = (changes: Partial<Contender> = {}): Contender => ({
   id: 'm',

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Command } from '../../../src/actors/commands.ts'
-import { PROTOCOL } from '../../../src/share/handshake.ts'
-import { OWN } from '../../../src/share/host-state.ts'
-import { replicaOf } from '../../../src/share/member-state.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
+import { PROTOCOL } from '../../../workers/share/handshake.ts'
+import { OWN } from '../../../workers/share/host-state.ts'
+import { replicaOf } from '../../../workers/share/member-state.ts'
 import { LoneHost, SELF } from '../../helpers/actors/lone-host.ts'
 
 const EVENT: Command = { type: 'user-event', name: 'e', payload: null, coalesce: false }

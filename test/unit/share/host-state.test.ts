@@ -5,8 +5,8 @@ import type { Reply } from '../../../src/actors/actor.ts'
 import type { Command, QueryRequest } from '../../../src/actors/commands.ts'
 import { BroadcastTimeout, TagsTooLarge } from '../../../src/errors/errors.ts'
 import { serializeError } from '../../../src/errors/serialize.ts'
-import { PROTOCOL } from '../../../src/share/handshake.ts'
-import { OWN } from '../../../src/share/host-state.ts'
+import { PROTOCOL } from '../../../workers/share/handshake.ts'
+import { OWN } from '../../../workers/share/host-state.ts'
 import { LoneHost, OK, SELF } from '../../helpers/actors/lone-host.ts'
 
 const LEAVE: Command = { type: 'leave' }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Processes, type Tags } from '../../../src/share/processes.ts'
 import { VERSION } from '../../../src/util/version.ts'
+import { Processes, type Tags } from '../../../workers/share/processes.ts'
 import { checkout } from '../../helpers/checkout.ts'
 
 function processesWith(...tags: Tags[]): Processes {

@@ -15,11 +15,11 @@ import {
 } from '../../../src/actors/event-records.ts'
 import { SummedEvents } from '../../../src/actors/event-summary.ts'
 import { writeQueryRecord } from '../../../src/actors/query-records.ts'
-import { PROTOCOL } from '../../../src/share/handshake.ts'
-import { CLOCKS_BYTES } from '../../../src/share/mail.ts'
-import { replicaOf } from '../../../src/share/member-state.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { QueryCursor } from '../../../src/wire/messages/queries.ts'
+import { PROTOCOL } from '../../../workers/share/handshake.ts'
+import { CLOCKS_BYTES } from '../../../workers/share/mail.ts'
+import { replicaOf } from '../../../workers/share/member-state.ts'
 import { SELF } from '../../helpers/actors/lone-host.ts'
 import { userEvent } from '../../helpers/actors/user-event.ts'
 import { checkout } from '../../helpers/checkout.ts'
@@ -29,8 +29,8 @@ import { bytesOf } from '../../helpers/fake-socket.ts'
 const FINGERPRINTS: Record<number, string> = { 1: '459fc0ce505fa70c' }
 
 const ROOTS = {
-  'src/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
-  'src/share/handshake.ts': ['Hello', 'HelloResponse'],
+  'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
+  'workers/share/handshake.ts': ['Hello', 'HelloResponse'],
   'src/cluster/actor-client.ts': ['Answers'],
 }
 
@@ -128,6 +128,6 @@ test('the share protocol does not change without its number', () => {
   assert.equal(
     fingerprint,
     FINGERPRINTS[PROTOCOL],
-    `The messages of a share have changed. If protocol ${PROTOCOL} is released, raise PROTOCOL in src/share/handshake.ts. Then record ${fingerprint} in this file.`,
+    `The messages of a share have changed. If protocol ${PROTOCOL} is released, raise PROTOCOL in workers/share/handshake.ts. Then record ${fingerprint} in this file.`,
   )
 })

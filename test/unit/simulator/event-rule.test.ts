@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { type EventRecord, EventRule, type Observation } from '../../../src/simulator/checks/event-rule.ts'
+import { type EventRecord, EventRule, type Observation } from '../../../harness/simulated/event-rule.ts'
 
 /** A history of observations, one millisecond apart. The process `a2` runs the member `a`. */
 class History {

@@ -11,8 +11,8 @@ import {
 import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts'
 import { Facades } from '../../../../src/dispatch/delivery/facades.ts'
 import { MemberView } from '../../../../src/dispatch/member-view.ts'
-import { ReceivedEvents } from '../../../../src/share/received-events.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
 import { type Sender, userEvent } from '../../../helpers/actors/user-event.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)

@@ -1,0 +1,82 @@
+/**
+ * Prints the messages of the agent, its banner, and its log. The log is held back until
+ * the start is complete.
+ */
+import type { AgentConfig } from '../config/config.ts'
+import { type AgentLog, type Level, reaches, stamp, textLine } from '../log.ts'
+import { Output } from './output.ts'
+
+export class Console {
+  readonly #output = new Output()
+  /**
+   * With `json`, each line is a record, also those that are not from the log, since log
+   * shippers read line by line.
+   */
+  format: 'text' | 'json' = 'text'
+
+  /** After this call, errors of standard output do not end the process. */
+  ignoreErrors(): void {
+    this.#output.ignoreErrors()
+  }
+
+  /** Prints a message of the agent itself, marked on its first line. */
+  print(text: string, level: Level = 'INFO'): void {
+    if (this.format === 'json') return this.#record(level, text)
+    this.#output.write(text.startsWith('\n') ? `\n==> ${text.slice(1)}\n` : `==> ${text}\n`)
+  }
+
+  detail(text: string): void {
+    if (this.format === 'json') return this.#record('INFO', text)
+    this.#output.write(`    ${text}\n`)
+  }
+
+  #record(level: Level, text: string): void {
+    this.#output.write(recordOf(stamp(new Date()), level, text.trim()))
+  }
+
+  banner({ cluster, rpcAddr, discover, shown }: AgentConfig): void {
+    this.print('Serf agent running!')
+    const rows: [string, string][] = [
+      ['                  Node name', `'${cluster.nodeName}'`],
+      ['                  Bind addr', `'${shown.bind}'`],
+      ...(shown.advertise === ''
+        ? []
+        : [['Advertise addr', `'${shown.advertise}'`] satisfies [string, string]]),
+      ['                   RPC addr', `'${rpcAddr}'`],
+      ['                  Encrypted', String(shown.encrypted)],
+      ['                   Snapshot', String(shown.snapshot)],
+      ['                    Profile', shown.profile],
+      ['Message Compression Enabled', String(shown.compression)],
+    ]
+    if (discover !== '') rows.push(['               mDNS cluster', discover])
+    for (const [name, value] of rows) this.detail(`${name}: ${value}`)
+  }
+
+  /** Prints the log from now on. Its lines are held back until the returned function is called. */
+  show(agentLog: AgentLog, format: 'text' | 'json'): () => void {
+    this.format = format
+    let held: string[] | undefined = []
+    const write = (line: string) =>
+      this.#output.write(format === 'json' ? asJson(line) : `    ${textLine(line)}\n`)
+    agentLog.listen('TRACE', (line) => {
+      if (!reaches(line, agentLog.level)) return
+      if (held === undefined) write(line)
+      else held.push(line)
+    })
+    return () => {
+      const lines = held ?? []
+      held = undefined
+      for (const line of lines) write(line)
+    }
+  }
+}
+
+/** A log line as JSON, with time, level and message. */
+function asJson(line: string): string {
+  const [, time, level, message] = /^(\S+ \S+) \[(\w+)\] ([\s\S]*)$/.exec(line) ?? ['', '', '', line]
+  return recordOf(time, level, message)
+}
+
+function recordOf(time: string, level: string, message: string): string {
+  return `${JSON.stringify({ time, level, message })}\n`
+}

@@ -1,0 +1,71 @@
+/**
+ * The HTTP port of the agent: dashboard, Prometheus metrics, health and readiness. It is off by
+ * default, and listens on loopback unless an address is given.
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { answerHealth, sendJson } from '../../dashboard/health.ts'
+import { HttpInterface } from '../../dashboard/http-interface.ts'
+import type { Metric } from '../../metrics/metrics.ts'
+import { prometheusText } from '../../metrics/prometheus-text.ts'
+
+/** The dashboard allows fewer readers, so they cannot keep out a scrape. */
+const MOST_CONNECTIONS = 2_048
+
+export class HttpListener {
+  readonly #server: Server
+
+  private constructor(server: Server) {
+    this.#server = server
+  }
+
+  /**
+   * The node is ready with `expect` alive members. With 0, it only must be a member. The dashboard
+   * asks everybody for `token`, since a proxy on this machine looks like a local program. Without a
+   * token, only this machine can open it. Rejects if the port cannot be bound.
+   */
+  static start(
+    place: { host: string; port: number },
+    cluster: Cluster,
+    metrics: () => Promise<readonly Metric[]>,
+    expect: number,
+    token = '',
+  ): Promise<HttpListener> {
+    const rules =
+      token === '' ? ({ token: undefined, open: 'loopback' } as const) : ({ token, open: 'nobody' } as const)
+    const dashboard = new HttpInterface(cluster, rules)
+    const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+      const [path] = (request.url ?? '').split('?')
+      if (await dashboard.answer(path, request, response)) return
+      if (request.method !== 'GET' && request.method !== 'HEAD')
+        response.writeHead(405, { allow: 'GET, HEAD' }).end()
+      else if (path === '/metrics') {
+        const text = prometheusText(await metrics())
+        response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
+      } else if (!answerHealth(path, cluster, expect, response)) sendJson(response, 404, { paths: PATHS })
+    }
+    const server = createServer(
+      { connectionsCheckingInterval: 1_000, requestTimeout: 5_000 },
+      (request, response) => {
+        answer(request, response).catch(() => {
+          if (!response.headersSent) response.writeHead(500)
+          response.end()
+        })
+      },
+    )
+    server.maxConnections = MOST_CONNECTIONS
+    return new Promise((resolve, reject) => {
+      server.once('error', reject)
+      server.listen({ host: place.host === '' ? '127.0.0.1' : place.host, port: place.port }, () => {
+        resolve(new HttpListener(server))
+      })
+    })
+  }
+
+  close(): Promise<void> {
+    this.#server.closeAllConnections()
+    return new Promise((resolve) => this.#server.close(() => resolve()))
+  }
+}
+
+const PATHS = ['/', '/metrics', '/healthz', '/readyz', '/v1/members', '/v1/coordinates', '/v1/events']

@@ -1,0 +1,51 @@
+/** Memory and garbage collection of the process, with the names of Serf's agent. */
+import { PerformanceObserver } from 'node:perf_hooks'
+import type { Metric } from '../../metrics/metrics.ts'
+
+const gc = { runs: 0, pauseNs: 0 }
+let _observer: PerformanceObserver | undefined
+
+/**
+ * Metrics of the main thread. The other threads have heaps of their own. Garbage collections are
+ * counted from the first call on.
+ */
+export function processGauges(): Metric[] {
+  _observer ??= observed()
+  const { rss, heapUsed } = process.memoryUsage()
+  return [
+    gauge('runtime.alloc_bytes', 'Bytes in use in the heap of the main thread.', heapUsed),
+    gauge('runtime.sys_bytes', 'Bytes of memory of the process.', rss),
+    ...count(
+      'runtime.total_gc_pause_ns',
+      'Nanoseconds that garbage collections of the main thread took.',
+      gc.pauseNs,
+    ),
+    ...count('runtime.total_gc_runs', 'Garbage collections of the main thread.', gc.runs),
+  ]
+}
+
+function observed(): PerformanceObserver {
+  const started = new PerformanceObserver((list) => {
+    for (const { duration } of list.getEntries()) {
+      gc.runs += 1
+      gc.pauseNs += Math.round(duration * 1e6)
+    }
+  })
+  started.observe({ entryTypes: ['gc'] })
+  return started
+}
+
+function gauge(name: string, help: string, value: number): Metric {
+  return { name, type: 'gauge', help, values: [{ labels: {}, value }] }
+}
+
+/**
+ * Serf's agent reports this count as a gauge. The counter beside it is for Prometheus, as with the
+ * counts of the cluster.
+ */
+function count(name: string, help: string, value: number): Metric[] {
+  return [
+    gauge(name, `Deprecated, the counter of this name that ends in total replaces it. ${help}`, value),
+    { name: `${name}.total`, type: 'counter', help, values: [{ labels: {}, value }] },
+  ]
+}

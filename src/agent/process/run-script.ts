@@ -1,0 +1,102 @@
+/**
+ * Runs the script of an event handler in a shell. It has its own process group, so that a timeout
+ * ends everything that it has started.
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { Socket } from 'node:net'
+import { MOST_OUTPUT, type Run } from '../event-handlers.ts'
+
+/**
+ * Milliseconds after which a killed script no longer counts as running. A process that has left the
+ * group can keep the output open.
+ */
+const AFTER_KILL = 1_000
+const isWindows = process.platform === 'win32'
+
+/** Handlers that run. Each holds the process with its timer, its pipes and itself. */
+const running = new Map<ChildProcess, NodeJS.Timeout>()
+
+/**
+ * The process ends without waiting for handlers, and they go on. One of them may be waiting for
+ * that end, to start the agent again.
+ */
+export function leaveScripts(): void {
+  for (const [child, limit] of running) {
+    limit.unref()
+    child.unref()
+    for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref()
+  }
+}
+
+/**
+ * Resolves when the shell has exited and its output is closed. A background process with the output
+ * still open counts as running.
+ */
+export function runScript(
+  script: string,
+  env: Readonly<Record<string, string>>,
+  stdin: Uint8Array,
+  timeout: number,
+): Promise<Run> {
+  return new Promise((resolve) => {
+    const [shell, flag] = isWindows ? ['cmd', '/C'] : ['/bin/sh', '-c']
+    let child: ChildProcess
+    try {
+      child = spawn(shell, [flag, script], {
+        env: { ...process.env, ...env },
+        detached: !isWindows,
+        stdio: ['pipe', 'pipe', 'pipe'],
+      })
+    } catch (error) {
+      // Most errors come as an event. An environment that is too long and a lack of memory throw.
+      return resolve({ failure: messageOf(error), output: new Uint8Array(0) })
+    }
+    let output = Buffer.alloc(0)
+    const keep = (bytes: Buffer) => {
+      output = Buffer.concat([output, bytes])
+      if (output.length > MOST_OUTPUT) output = Buffer.from(output.subarray(output.length - MOST_OUTPUT))
+    }
+    let why = ''
+    const end = (failure: string) => {
+      clearTimeout(limit)
+      running.delete(child)
+      resolve({ failure: why === '' ? failure : why, output })
+    }
+    const limit = setTimeout(
+      () => {
+        why = `killed after ${timeout} ms`
+        kill(child.pid)
+        setTimeout(() => end(why), AFTER_KILL).unref()
+      },
+      // Longer timers do not work in Node.
+      timeout < 2 ** 31 ? timeout : 2 ** 31 - 1,
+    )
+    running.set(child, limit)
+    child.on('error', (error) => end(error.message))
+    // The streams are missing if no file descriptor was free. The event `error` reports that.
+    child.stdout?.on('data', keep)
+    child.stderr?.on('data', keep)
+    // A script need not read its input.
+    child.stdin?.on('error', () => undefined)
+    child.stdin?.end(stdin)
+    child.on('close', (code, signal) => end(failureOf(code, signal)))
+  })
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}
+
+function kill(pid: number | undefined): void {
+  if (pid === undefined) return
+  try {
+    process.kill(isWindows ? pid : -pid, 'SIGKILL')
+  } catch {
+    // The process has ended.
+  }
+}
+
+function failureOf(code: number | null, signal: NodeJS.Signals | null): string {
+  if (signal !== null) return `signal: ${signal === 'SIGKILL' ? 'killed' : signal.slice(3).toLowerCase()}`
+  return code === 0 ? '' : `exit status ${code}`
+}

@@ -1,0 +1,124 @@
+/**
+ * The address of `serveAgent()`. Of the processes of a share, one listens there. Each of the others
+ * keeps a connection to it, and tries to listen when that connection closes.
+ */
+import { lstatSync } from 'node:fs'
+import { sleep } from '../../../workers/runtime/timers.ts'
+import { RpcListener, type RpcPlace } from '../process/rpc-server.ts'
+import type { ServedCluster } from '../served-cluster.ts'
+import { Holder } from './holder.ts'
+import { recordOwner, removeStaleSocket, socketIdOf } from './socket-file.ts'
+
+/** The delay before an attempt to listen doubles between these bounds, and is shortened at random. */
+const MIN_RETRY_MS = 25
+const MAX_RETRY_MS = 1_000
+const FILE_CHECK_INTERVAL_MS = 1_000
+
+interface Listening {
+  readonly listener: RpcListener
+  readonly socketId: string | undefined
+  readonly removeOwner: (() => void) | undefined
+}
+
+export class Endpoint {
+  readonly #place: RpcPlace
+  /** Undefined for ports and for the named pipes of Windows. */
+  readonly #file: string | undefined
+  readonly #log: (text: string) => void
+  readonly #closing = new AbortController()
+  #listening: Listening | undefined
+  #holder: Holder | undefined
+  #keeping: Promise<void> | undefined
+
+  constructor(place: RpcPlace, log: (text: string) => void) {
+    this.#place = place
+    this.#file = 'path' in place && process.platform !== 'win32' ? place.path : undefined
+    this.#log = log
+  }
+
+  get listener(): RpcListener | undefined {
+    return this.#listening?.listener
+  }
+
+  /** Rejects with the error of the system. */
+  async listen(): Promise<void> {
+    const file = this.#file
+    if (file !== undefined) {
+      await removeStaleSocket(file)
+      // Closing a listener removes the file at its path, which may belong to another process now.
+      if (socketIdOf(file) === undefined) void this.#stopListening()
+    }
+    // A failed attempt is no error of the service.
+    const listener = new RpcListener((text) => this.listener === listener && this.#log(text))
+    await listener.listen(this.#place)
+    // If the file was removed just now, the next attempt repairs what closing the old listener breaks.
+    void this.#stopListening()
+    try {
+      this.#listening = {
+        listener,
+        socketId: file && socketIdOf(file),
+        removeOwner: file === undefined ? undefined : recordOwner(file),
+      }
+    } catch (error) {
+      await listener.close()
+      throw error
+    }
+  }
+
+  /** Whether an error of `listen()` means that another process may listen there. */
+  isTaken(error: unknown): boolean {
+    const isInUse = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE'
+    const found = isInUse && this.#file ? lstatSync(this.#file, { throwIfNoEntry: false }) : undefined
+    return isInUse && found?.isSocket() !== false
+  }
+
+  /** Listens whenever the address is free, until `close()`. `dialed`: the address for clients. */
+  keepListening(member: ServedCluster, dialed: RpcPlace): void {
+    // It rejects only when it is closed.
+    this.#keeping = this.#keepListening(member, dialed).catch(() => undefined)
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#holder?.close()
+    // The second one closes the listener of an attempt that was in flight.
+    await Promise.all([this.#stopListening(), this.#keeping])
+    await this.#stopListening()
+  }
+
+  async #keepListening(member: ServedCluster, dialed: RpcPlace): Promise<void> {
+    const { signal } = this.#closing
+    for (let retry = MIN_RETRY_MS; ; retry = Math.min(2 * retry, MAX_RETRY_MS)) {
+      if (this.#listening !== undefined && this.#file === undefined) return
+      // A cleaner of temporary files can remove the socket, and so can a process that found the
+      // same stale socket at the same moment.
+      while (this.#hasOwnFile()) await sleep(FILE_CHECK_INTERVAL_MS, { signal })
+      try {
+        await this.listen()
+        signal.throwIfAborted()
+        this.listener?.open(member)
+      } catch {
+        signal.throwIfAborted()
+        this.#holder = new Holder(dialed)
+        if (await this.#holder.closed) retry = MIN_RETRY_MS
+        await sleep(retry * (0.5 + Math.random() / 2), { signal })
+      }
+    }
+  }
+
+  #hasOwnFile(): boolean {
+    const id = this.#listening?.socketId
+    try {
+      return this.#file !== undefined && id !== undefined && socketIdOf(this.#file) === id
+    } catch {
+      return false
+    }
+  }
+
+  async #stopListening(): Promise<void> {
+    const listening = this.#listening
+    this.#listening = undefined
+    listening?.removeOwner?.()
+    await listening?.listener.close()
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * `folkmoot/agent`: lets the command line, and all clients of agents, control the member
+ * of a program.
+ */
+import { lookup } from 'node:dns/promises'
+import { resolve } from 'node:path'
+import { clearTimeout, setImmediate, setTimeout } from '../../../workers/runtime/timers.ts'
+import { Cluster, followLog, isShared, logWarning, setOperatorTags } from '../../cluster/cluster.ts'
+import { BindFailed, ClusterClosed, InvalidArgument, InvalidOption } from '../../errors/errors.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import { formatPlace } from '../../wire/address.ts'
+import { isLoopback } from '../../wire/networks.ts'
+import { loggerOf, openLog, processEnvironment } from '../process/environment.ts'
+import type { RpcPlace } from '../process/rpc-server.ts'
+import { ProgramMember } from '../program-member.ts'
+import { agentPlace, placeToDial } from './address.ts'
+import { Endpoint } from './endpoint.ts'
+import { Holder } from './holder.ts'
+
+export interface ServeOptions {
+  /**
+   * Where clients connect: `host[:port]`, the path of a socket file, or a named pipe. Port 0 lets
+   * the system pick a free one. Default `127.0.0.1:7373`, where the command line looks.
+   */
+  address?: string
+  /**
+   * The token that clients must show, as `rpc_auth` of an agent. Other machines can connect only if
+   * there is one. Default none.
+   */
+  token?: string
+  /**
+   * Called when a client asks the member to leave. It must end the member as the program
+   * itself does, and may drain before. An error that it throws is the answer. Default: such
+   * a request is refused.
+   */
+  leave?: () => unknown
+}
+
+/** The service for clients. It ends with the cluster. */
+export interface ServedAgent extends AsyncDisposable {
+  /** Where clients connect, with the port that was picked. */
+  readonly address: string
+  /** Ends the service and all connections. The member stays in the cluster. */
+  close(): Promise<void>
+}
+
+const DEFAULT_ADDRESS = '127.0.0.1:7373'
+/** A longer one would not fit into the first request of a client. */
+const LONGEST_TOKEN = 256
+/**
+ * The longest path of a socket on all systems, without the zero at its end. Longer ones
+ * would be cut off.
+ */
+const LONGEST_PATH = 103
+const IDENTIFY_TIMEOUT_MS = 2_000
+const IS_WINDOWS = process.platform === 'win32'
+
+/**
+ * Serves the protocol of agents for the member of this program. `folkmoot members` and all other
+ * commands work with it, and so do Serf's command line and clients. Rejects with InvalidOption, and
+ * with BindFailed if the address is taken. The member is not affected then.
+ *
+ * With `share`, every process can call it with the same address. One of them listens, and another
+ * one takes over when that process exits.
+ */
+export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): Promise<ServedAgent> {
+  if (!(cluster instanceof Cluster))
+    throw new InvalidArgument('serveAgent: the first argument must be a Cluster')
+  refuseUnknown('serveAgent', options, ['address', 'token', 'leave'])
+  const { address = DEFAULT_ADDRESS, leave } = options
+  const token = checkToken(options.token)
+  if (leave !== undefined && typeof leave !== 'function')
+    throw new InvalidOption('leave', leave, 'a function that ends the member')
+  const place = checkPlace(address)
+  if (cluster.state === 'shutdown') throw new ClusterClosed('serveAgent')
+
+  const agentLog = openLog('INFO')
+  const endpoint = new Endpoint(place, (text) => agentLog.log('ERR', text))
+  try {
+    await endpoint.listen()
+  } catch (error) {
+    const isStandby =
+      isShared(cluster) && endpoint.isTaken(error) && (await mayBeOwn(cluster, address, token))
+    if (!isStandby) throw new BindFailed(address, error)
+  }
+  const { listener } = endpoint
+  if (token === '' && !(listener?.isLocal ?? (await isLocal(place)))) {
+    await endpoint.close()
+    throw new InvalidOption('token', undefined, `set: whoever reaches ${address} controls this member`)
+  }
+  const closed = untilClosed(cluster)
+  const setTags = (tags: Record<string, string>) => setOperatorTags(cluster, tags)
+  const member = new ProgramMember(cluster, { token, leave, closed, setTags }, agentLog, processEnvironment)
+  const unfollow = followLog(cluster, loggerOf(agentLog))
+  let end: Promise<void> | undefined
+  const close = () => {
+    unfollow()
+    member.release()
+    end ??= endpoint.close()
+    return end
+  }
+  const served = 'path' in place ? place.path : formatPlace(place.host, listener?.port ?? place.port)
+  listener?.open(member)
+  if (isShared(cluster)) endpoint.keepListening(member, placeToDial(served))
+  // The response to a `leave` command is written first.
+  void closed.then(() => setImmediate(close))
+  return { address: served, close, [Symbol.asyncDispose]: close }
+}
+
+/**
+ * Whether the process that has the address may belong to the same share. In doubt it does: a busy
+ * process does not respond, and rejecting would make a reload fail.
+ */
+async function mayBeOwn(cluster: Cluster, address: string, token: string): Promise<boolean> {
+  const holder = new Holder(placeToDial(address))
+  const timeout = setTimeout(() => holder.close(), IDENTIFY_TIMEOUT_MS)
+  const identity = await holder.identify(cluster.localMember().name, token)
+  clearTimeout(timeout)
+  holder.close()
+  if (identity === 'unknown')
+    logWarning(cluster, `serveAgent: an unidentified process listens at ${address}. Waiting until it is free`)
+  return identity !== 'other'
+}
+
+/** Whether only this machine can connect to an address at which this process does not listen yet. */
+async function isLocal(place: RpcPlace): Promise<boolean> {
+  return 'path' in place || isLoopback((await lookup(place.host)).address)
+}
+
+/** Resolves when the cluster was shut down, by the program or after crashes. */
+async function untilClosed(cluster: Cluster): Promise<void> {
+  for await (const _ of cluster.events({ types: ['lagged'] }));
+}
+
+function checkToken(token: unknown): string {
+  if (token === undefined) return ''
+  const isValid = typeof token === 'string' && token !== '' && Buffer.byteLength(token) <= LONGEST_TOKEN
+  if (isValid) return token
+  throw new InvalidOption('token', '(not shown)', `a string of 1 to ${LONGEST_TOKEN} bytes`)
+}
+
+function checkPlace(address: unknown): RpcPlace {
+  const place = agentPlace(address)
+  if (!('path' in place)) return place
+  const path = resolve(place.path)
+  if (!IS_WINDOWS && Buffer.byteLength(path) > LONGEST_PATH)
+    throw new InvalidOption('address', address, `a path of at most ${LONGEST_PATH} bytes`)
+  return { path }
+}

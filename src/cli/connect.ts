@@ -1,0 +1,77 @@
+/**
+ * Connects to an agent over TCP, a socket file or a named pipe. Errors have the texts of Go, since
+ * scripts compare them.
+ */
+import { connect, isIP, type Socket } from 'node:net'
+import { AddressError, splitHostPort } from '../agent/go/addresses.ts'
+import { goReason } from '../agent/go/errors.ts'
+import { RpcClient } from '../agent/rpc/client.ts'
+import { RPC_VERSION } from '../agent/rpc/records.ts'
+import { formatPlace } from '../wire/address.ts'
+
+/** Milliseconds to connect, and to get the response to the handshake. */
+const TIMEOUT = 10_000
+
+/** Resolves with a client after the handshake and, with a key, after authentication. */
+export async function dialAgent(address: string, authKey: string): Promise<RpcClient> {
+  const socket = await opened(placeOf(address))
+  socket.setNoDelay(true)
+  const client = new RpcClient({
+    write: (bytes) => {
+      socket.write(bytes)
+    },
+    close: () => socket.destroy(),
+  })
+  socket.on('data', (bytes) => client.data(bytes))
+  socket.on('error', (error) => client.ended(error))
+  socket.on('close', () => client.ended())
+  // An agent that accepts the connection may not respond.
+  const timeout = setTimeout(() => client.close(), TIMEOUT)
+  try {
+    await client.call('handshake', RPC_VERSION)
+    if (authKey !== '') await client.call('auth', authKey)
+    return client
+  } catch (error) {
+    client.close()
+    throw error
+  } finally {
+    clearTimeout(timeout)
+  }
+}
+
+type Place = { path: string } | { host: string; port: number }
+
+function placeOf(address: string): Place {
+  if (address === '') throw new Error('dial tcp: missing address')
+  if (/[/\\]/.test(address)) return { path: address.replace(/^unix:(\/\/(?=\/))?/, '') }
+  try {
+    const { host, port } = splitHostPort(address)
+    return { host: host === '' ? '127.0.0.1' : host, port }
+  } catch (error) {
+    throw error instanceof AddressError ? new Error(`dial tcp: ${error.message}`) : error
+  }
+}
+
+function opened(place: Place): Promise<Socket> {
+  const { host } = 'path' in place ? { host: '' } : place
+  const shown = 'path' in place ? `unix ${place.path}` : `tcp ${formatPlace(host, place.port)}`
+  return new Promise((resolve, reject) => {
+    const socket = connect(place)
+    const fail = (reason: string) => {
+      socket.destroy()
+      reject(new Error(reason))
+    }
+    const timeout = setTimeout(() => fail(`dial ${shown}: i/o timeout`), TIMEOUT)
+    socket.once('connect', () => {
+      clearTimeout(timeout)
+      socket.removeAllListeners('error')
+      resolve(socket)
+    })
+    socket.once('error', (error) => {
+      clearTimeout(timeout)
+      const code = 'code' in error ? String(error.code) : ''
+      if (code === 'ENOTFOUND' && isIP(host) === 0) fail(`dial tcp: lookup ${host}: no such host`)
+      else fail(`dial ${shown}: ${goReason(error, 'connect')}`)
+    })
+  })
+}

@@ -1,0 +1,480 @@
+/**
+ * `Client`: the cluster of an agent, for programs that have no member of their own. Its names
+ * are those of `Cluster`.
+ */
+import { EventEmitter } from 'node:events'
+import { types } from 'node:util'
+import { later, warn } from '../../workers/main-thread/event-loop.ts'
+import { allowManyCalls } from '../../workers/runtime/abort-signals.ts'
+import { performance } from '../../workers/runtime/timers.ts'
+import type { DispatchCommand, QueryRequest } from '../actors/commands.ts'
+import type { U64 } from '../agent/rpc/records.ts'
+import { CallSite } from '../cluster/call-site.ts'
+import type {
+  ForceLeaveOptions,
+  JoinOptions,
+  MemberFilter,
+  UserEventOptions,
+} from '../cluster/event-types.ts'
+import { ignorablePromise } from '../cluster/ignorable-promise.ts'
+import { ownerOf } from '../cluster/members/owner.ts'
+import { Turns } from '../cluster/members/turns.ts'
+import { type MemberSelector, MemberWaits, type WaitOptions } from '../cluster/members/wait-for.ts'
+import type { NetworkCoordinate } from '../cluster/network-types.ts'
+import {
+  type QueryHandle as ClusterQueryHandle,
+  type QueryResult as ClusterQueryResult,
+  type QueryOptions,
+  queryRequest,
+  StartedQueries,
+} from '../cluster/queries.ts'
+import { areCompatible, distance } from '../detector/coordinates/coordinate.ts'
+import { ClientClosed } from '../errors/agent.ts'
+import { InvalidArgument, isFolkmootError, UnknownMember } from '../errors/errors.ts'
+import { payloadOf, refuseAborted, refuseUnknown, texts } from '../options/checks.ts'
+import type { Logger } from '../options/options.ts'
+import { messageOf } from '../util/error-text.ts'
+import { AgentControl } from './agent-control.ts'
+import type { AgentSession, AgentStats } from './agent-session.ts'
+import { Connections, type ConnectionsContext } from './connections.ts'
+import { date } from './dial.ts'
+import { EventReader, type EventsOptions } from './event-reader.ts'
+import type { ClientEvent, ClientEventOf, ClientEvents, ClientEventType } from './event-types.ts'
+import { Feed } from './feed.ts'
+import type { Hold } from './hold.ts'
+import { Keys } from './keys.ts'
+import type { Member } from './member.ts'
+import { QueryReports } from './query-reports.ts'
+
+/** Makes a client once it is connected. Set by the class, whose constructor is private. */
+export let start: (context: ClientContext) => Promise<Client>
+
+export interface ClientContext
+  extends Pick<ConnectionsContext, 'address' | 'connectTimeout' | 'timeout' | 'dial'> {
+  readonly logger: Logger | undefined
+  readonly hold: Hold
+}
+
+/** The result of a query. */
+export type QueryResult = Pick<ClusterQueryResult, 'how' | 'answers' | 'acks'>
+
+/**
+ * A query under way, as that of a `Cluster`. If the connection to the agent is lost, `finished`
+ * rejects and the iterators throw.
+ */
+export interface QueryHandle extends Pick<ClusterQueryHandle, 'responses' | 'acks' | 'close'> {
+  /** Resolves when the query was sent. */
+  readonly started: Promise<void>
+  readonly finished: Promise<QueryResult>
+}
+
+/**
+ * The cluster of an agent, made by `connect()`. A lost connection comes back by itself, and calls
+ * wait for it until their time is up. After `shutdown()` all calls reject with ERR_CLIENT_CLOSED.
+ */
+export class Client extends EventEmitter<ClientEvents> implements AsyncDisposable {
+  static {
+    start = async (context) => {
+      const client = new Client(context)
+      await client.#connections.start()
+      return client
+    }
+  }
+
+  readonly #hold: Hold
+  readonly #logger: Logger | undefined
+  readonly #connections: Connections
+  readonly #feed: Feed
+  readonly #queries = new StartedQueries()
+  readonly #readers = new Set<EventReader>()
+  readonly #memberWaits = new MemberWaits<Member>((filter) => this.members(filter))
+  readonly #turns = new Turns<Member>(() => Math.floor(Math.random() * 256))
+  readonly #closed = new AbortController()
+  #isHeldByListeners = false
+  #lastSetTags = Promise.resolve()
+  /** The keys that all members encrypt with. */
+  readonly keys: Keys
+  /** The agent itself. */
+  readonly agent: AgentControl
+
+  private constructor({ hold, logger, ...settings }: ClientContext) {
+    super()
+    this.#hold = hold
+    this.#logger = logger
+    const { address } = settings
+    const feed = new Feed({
+      emit: (event) => this.#emit(event),
+      answerTo: (agent, id, name) => (payload) => this.#answer(agent, id, name, payload),
+      date,
+      now: () => performance.now(),
+      later,
+    })
+    const connections = new Connections({
+      ...settings,
+      now: () => performance.now(),
+      later: hold.later,
+      random: Math.random,
+      waits: hold.change,
+      allowMany: allowManyCalls,
+      follow: (agent) => feed.follow(agent),
+      opened: (followed) => {
+        if (feed.ownName !== '') logger?.info(`the agent at ${address} is back`)
+        feed.opened(followed)
+      },
+      lost: ({ agent }, error) => {
+        logger?.warn(error.message)
+        this.#queries.end(() => error)
+        feed.lost(agent, error)
+      },
+      failed: (error, needsOperator) => {
+        if (needsOperator) warn(error, error.message, logger)
+        else logger?.warn(error.message)
+      },
+    })
+    this.#feed = feed
+    this.#connections = connections
+    this.keys = new Keys(connections)
+    this.agent = new AgentControl({ connections, address, closed: this.#closed.signal, waits: hold.change })
+    this.#watchListeners()
+  }
+
+  /**
+   * Whether the client is connected with the agent now. The events `disconnected` and
+   * `reconnected` report changes.
+   */
+  get isConnected(): boolean {
+    return this.#connections.isOpen
+  }
+
+  /**
+   * The members that fit the filter, in any status, sorted by name. Answers at once. Without a
+   * connection it is the list from before. An agent tells of changes up to three seconds late.
+   */
+  members(filter: MemberFilter = {}): readonly Member[] {
+    return this.#feed.members.select(filter)
+  }
+
+  /** The number of all known members, in any status. */
+  get memberCount(): number {
+    return this.#feed.members.size
+  }
+
+  /** The member of this name, or undefined. */
+  member(name: string): Member | undefined {
+    return this.#feed.members.get(name)
+  }
+
+  /**
+   * The member that a key belongs to, as `owner()` of a Cluster: all members and all clients
+   * get the same answer.
+   */
+  owner(key: string, filter: MemberFilter = {}): Member | undefined {
+    if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
+    return ownerOf(key, this.members({ ready: true, ...filter }))
+  }
+
+  /**
+   * One of the members that take work (`ready`) and fit the filter, each in its turn, or undefined.
+   */
+  pick(filter: MemberFilter = {}): Member | undefined {
+    return this.#turns.next(this.members({ ready: true, ...filter }))
+  }
+
+  /**
+   * Resolves with the members that fit as soon as there are `count` of them. A filter
+   * without a status means living members. Rejects with the signal's reason, and with
+   * ClientClosed at `shutdown()`.
+   */
+  waitFor(
+    selector: MemberSelector<Member>,
+    count: number,
+    options?: WaitOptions,
+  ): Promise<readonly Member[]> {
+    const found = this.#memberWaits.until(selector, count, options)
+    this.#holdUntil(found)
+    return found
+  }
+
+  /** The agent's member. */
+  localMember(): Member {
+    const member = this.member(this.#feed.ownName)
+    if (member === undefined) throw new UnknownMember(this.#feed.ownName)
+    return member
+  }
+
+  /**
+   * Lets the agent join the cluster of any member that these seeds name, as `[name/]host[:port]`.
+   * Resolves with the number of seeds that were reached; then `members()` is complete. Rejects with
+   * ERR_JOIN_FAILED when there are none.
+   */
+  join(seeds: readonly string[], options: JoinOptions = {}): Promise<{ reached: number }> {
+    return this.#ignorable('join', this.#join(seeds, options))
+  }
+
+  async #join(seeds: readonly string[], options: JoinOptions): Promise<{ reached: number }> {
+    if (!Array.isArray(seeds) || seeds.length === 0 || seeds.some((seed) => typeof seed !== 'string'))
+      throw new InvalidArgument('join: the seeds must be a list of addresses')
+    refuseUnknown('join', options, ['ignoreOldEvents', 'signal'])
+    const { ignoreOldEvents = false, signal } = options
+    const reached = await this.#change('join', (agent) => agent.join(seeds, !ignoreOldEvents), signal)
+    return { reached }
+  }
+
+  /**
+   * Sends a user event to all members, this one too. Delivery is best effort. Rejects with
+   * ERR_EVENT_TOO_LARGE.
+   */
+  userEvent(name: string, payload?: Uint8Array | string, options: UserEventOptions = {}): Promise<void> {
+    return this.#ignorable('userEvent', this.#userEvent(name, payload, options))
+  }
+
+  async #userEvent(
+    name: string,
+    payload: Uint8Array | string | undefined,
+    options: UserEventOptions,
+  ): Promise<void> {
+    const bytes = payloadOf('userEvent', name, payload)
+    refuseLong('userEvent', bytes)
+    refuseUnknown('userEvent', options, ['coalesce'])
+    await this.#connections.call('userEvent', ({ agent }) =>
+      agent.userEvent(name, bytes, options.coalesce ?? false),
+    )
+  }
+
+  /**
+   * Asks all members, or those that the options choose, this one too. Answers stream in. Errors of
+   * the agent come with the handle.
+   */
+  query(name: string, payload?: Uint8Array | string, options: QueryOptions = {}): QueryHandle {
+    const request = queryRequest(name, payload, options)
+    refuseLong('query', request.payload)
+    refuseAborted('query', options.signal)
+    if (options.signal !== undefined) allowManyCalls(options.signal)
+    this.#connections.refuseClosed('query')
+    const send = async (command: DispatchCommand) => {
+      if (command.type === 'query') await this.#ask(command.query, command.request)
+      return null
+    }
+    const query = this.#queries.start(request, options.signal, send, new CallSite(this.query))
+    const finished = query.finished.then(({ how, answers, acks }) => ({ how, answers, acks }))
+    const started = query.started.then(() => undefined)
+    this.#holdUntil(finished)
+    started.catch(() => undefined)
+    return {
+      started,
+      finished,
+      responses: () => query.responses(),
+      acks: () => query.acks(),
+      close: () => query.close(),
+    }
+  }
+
+  async #ask(query: number, request: QueryRequest): Promise<void> {
+    const reports = new QueryReports(query, request, (progress) => this.#queries.receive(progress))
+    await this.#connections.call('query', async (followed) => {
+      await followed.agent.query(request, reports)
+      await followed.check()
+      reports.sentTo(this.members())
+    })
+  }
+
+  /**
+   * Replaces the tags of the agent's member. Resolves when the new tags were sent to the others.
+   * Concurrent calls of one client take effect in their order. Rejects with ERR_TAGS_TOO_LARGE.
+   */
+  setTags(tags: Record<string, string>): Promise<void> {
+    const set = async () => {
+      const checked = texts('tags', tags)
+      // An agent has no command that replaces tags, so each call reads them first and must see the
+      // result of the call before.
+      const before = this.#lastSetTags
+      const changed = this.#change('setTags', (agent) => before.then(() => agent.setTags(checked)))
+      this.#lastSetTags = Promise.allSettled([before, changed]).then(() => undefined)
+      await changed
+    }
+    return this.#ignorable('setTags', set())
+  }
+
+  /**
+   * Marks a failed member as left, so that the others stop trying to reach it. A member that is
+   * alive contradicts and stays. With `prune`, all members also forget it. An agent does not mind a
+   * name that nobody has.
+   */
+  forceLeave(name: string, options: ForceLeaveOptions = {}): Promise<void> {
+    const leave = async () => {
+      if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
+      refuseUnknown('forceLeave', options, ['prune'])
+      await this.#change('forceLeave', (agent) => agent.forceLeave(name, options.prune ?? false))
+    }
+    return this.#ignorable('forceLeave', leave())
+  }
+
+  /**
+   * The agent's statistics, in groups. `serf` has those of `serf info`, as the statistics
+   * of a Cluster have.
+   */
+  stats(): Promise<AgentStats> {
+    return this.#connections.call('stats', ({ agent }) => agent.stats())
+  }
+
+  /** The network coordinate of a member, by default of the agent's. Undefined if there is none. */
+  async coordinate(name = this.#feed.ownName): Promise<NetworkCoordinate | undefined> {
+    if (typeof name !== 'string') throw new InvalidArgument('coordinate: the name must be a string')
+    return this.#connections.call('coordinate', ({ agent }) => agent.coordinate(name))
+  }
+
+  /**
+   * The estimated round trip between two members in ms, from their network coordinates. Without
+   * `other`, to the agent's member.
+   */
+  async rtt(one: string, other = this.#feed.ownName): Promise<number | undefined> {
+    const [from, to] = await Promise.all([this.coordinate(one), this.coordinate(other)])
+    if (from === undefined || to === undefined || !areCompatible(from, to)) return undefined
+    return distance(from, to) / NANOSECONDS
+  }
+
+  /**
+   * Events as an async iterator with a buffer of its own: see `EventsOptions`. Its first event is
+   * `members`, the member list at that moment. It goes on when the connection is lost and comes
+   * back, and ends when the signal aborts, when the loop is left, or after `shutdown()`.
+   */
+  events<Type extends ClientEventType>(
+    options: EventsOptions & { types: readonly Type[] },
+  ): AsyncIterableIterator<ClientEventOf<Type>>
+  events(options?: EventsOptions): AsyncIterableIterator<ClientEvent>
+  events(options: EventsOptions = {}): AsyncIterableIterator<ClientEvent> {
+    if (options.signal !== undefined) allowManyCalls(options.signal)
+    const reader = new EventReader(options, {
+      members: () => this.#feed.members.all(),
+      waits: this.#hold.change,
+      ended: (ended) => this.#readers.delete(ended),
+    })
+    if (this.#closed.signal.aborted) void reader.return()
+    else if (!options.signal?.aborted) this.#readers.add(reader)
+    return reader
+  }
+
+  /** Closes the connections, and leaves nothing open. The agent goes on. */
+  async shutdown(): Promise<void> {
+    if (this.#closed.signal.aborted) return
+    this.#closed.abort()
+    this.#connections.close()
+    this.#queries.end(() => new ClientClosed('query'))
+    this.#memberWaits.end(new ClientClosed('waitFor'))
+    for (const reader of [...this.#readers]) reader.close()
+  }
+
+  /** Closes the client at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.shutdown()
+  }
+
+  /**
+   * Makes a call that changes members. The agent tells of the change up to three seconds later, so
+   * the list is read again.
+   */
+  async #change<Value>(
+    call: string,
+    use: (agent: AgentSession) => Promise<Value>,
+    signal?: AbortSignal,
+  ): Promise<Value> {
+    const value = await this.#connections.callApart(call, use, signal)
+    await this.#connections.call(call, ({ agent }) => this.#feed.refresh(agent), signal)
+    return value
+  }
+
+  /**
+   * It is often called without `await`. So its errors are logged, and it rejects only for
+   * code that waits for it.
+   */
+  #answer(agent: AgentSession, id: U64, name: string, response: unknown): Promise<void> {
+    const answer = async () => {
+      const payload = typeof response === 'string' ? new TextEncoder().encode(response) : response
+      if (!(payload instanceof Uint8Array))
+        throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
+      refuseLong('respond', payload)
+      await this.#connections.call('respond', async (current) => {
+        // On another connection this number is another query.
+        if (current.agent !== agent) throw new Error('the query came by a connection that was lost')
+        await agent.respond(id, payload)
+      })
+    }
+    const sent = answer()
+    sent.catch((error: unknown) => {
+      // Another program of this host may have answered first.
+      if (!(isFolkmootError(error) && error.code === 'ERR_QUERY_ANSWERED'))
+        this.#logger?.warn(`query ${JSON.stringify(name)}: ${messageOf(error)}`)
+    })
+    return sent
+  }
+
+  #ignorable<Value>(call: string, promise: Promise<Value>): Promise<Value> {
+    return ignorablePromise(call, promise, { later, warn }, this.#logger)
+  }
+
+  /**
+   * Gives an event to all readers and listeners. After an error of a listener the others are called
+   * too, as in a `Cluster`.
+   */
+  #emit(event: ClientEvent): void {
+    if (!this.#memberWaits.isEmpty) this.#memberWaits.check()
+    for (const reader of this.#readers) reader.push(event)
+    for (const listener of this.rawListeners(event.type)) {
+      try {
+        const result: unknown = Reflect.apply(listener, this, [event])
+        if (types.isPromise(result)) result.catch((error: unknown) => this.#onFailed(event, error))
+      } catch (error) {
+        // A query of another member must not end the process.
+        if (event.type === 'query') this.#onFailed(event, error)
+        else
+          queueMicrotask(() => {
+            throw error
+          })
+      }
+    }
+  }
+
+  #onFailed({ type }: ClientEvent, error: unknown): void {
+    warn(error, `a listener of ${type} failed: ${messageOf(error)}`, this.#logger)
+  }
+
+  /** Keeps the process running until the promise has settled. */
+  #holdUntil(promise: Promise<unknown>): void {
+    this.#hold.change(true)
+    const end = () => this.#hold.change(false)
+    promise.then(end, end)
+  }
+
+  /** Listeners keep the process running. */
+  #watchListeners(): void {
+    const update = (isHeld: boolean) => {
+      if (isHeld !== this.#isHeldByListeners) this.#hold.change(isHeld)
+      this.#isHeldByListeners = isHeld
+    }
+    const hooks: (string | symbol)[] = ['newListener', 'removeListener']
+    const removed = () => update(this.eventNames().some((name) => !hooks.includes(name)))
+    EventEmitter.prototype.on.call(this, 'removeListener', removed)
+    // The last one, since it would hear of the other.
+    EventEmitter.prototype.on.call(this, 'newListener', () => update(true))
+  }
+
+  override removeAllListeners(type?: string | symbol): this {
+    if (type !== undefined) return super.removeAllListeners(type)
+    super.removeAllListeners()
+    this.#watchListeners()
+    return this
+  }
+}
+
+const NANOSECONDS = 1_000_000
+/**
+ * An agent takes no longer payload. One of Folkmoot hangs up on requests of more than a mebibyte.
+ */
+const LONGEST_PAYLOAD = 65_536
+
+function refuseLong(call: string, payload: Uint8Array | null): void {
+  if (payload !== null && payload.length > LONGEST_PAYLOAD)
+    throw new InvalidArgument(
+      `${call}: the payload has ${payload.length} bytes, and may have ${LONGEST_PAYLOAD}`,
+    )
+}

@@ -1,0 +1,90 @@
+/** Connects to an agent over TCP, a socket file or a named pipe. */
+import { connect } from 'node:net'
+import { setImmediate } from '../../workers/runtime/timers.ts'
+import type { AgentPlace } from '../agent/service/address.ts'
+import { AgentSession } from './agent-session.ts'
+import type { Hold } from './hold.ts'
+
+/**
+ * Milliseconds without traffic after which the system asks the other side whether it is
+ * still there.
+ */
+const KEEP_ALIVE = 10_000
+
+/**
+ * Bytes that are read at a time. They hold up to 150 events, so that a burst of them does not
+ * hold up the program.
+ */
+const MOST_BYTES = 8_192
+
+// Fake timers of a test runner replace it.
+export const date = Date.now.bind(Date)
+
+export interface Dial {
+  readonly place: AgentPlace
+  /** Read for each connection, since it may change. */
+  token(): string | PromiseLike<string>
+  readonly hold: Hold
+}
+
+/**
+ * Connects, shakes hands, shows the token, and resolves with the result of `prepare`. All of it
+ * must be done in time. `over` ends the attempt, and later the connection. `ended` is called once
+ * with the reason when the connection has ended.
+ */
+export async function dial<Value>(
+  { place, token, hold }: Dial,
+  timeout: number,
+  prepare: (agent: AgentSession) => Value | Promise<Value>,
+  ended: (reason: unknown) => void = () => undefined,
+  over?: AbortSignal,
+): Promise<Value> {
+  const stop = new AbortController()
+  const abort = () => stop.abort(over?.reason)
+  over?.addEventListener('abort', abort, { once: true })
+  const cancelTimeout = hold.later(timeout, () => stop.abort(new Error(`no answer within ${timeout} ms`)))
+
+  const open = async () => {
+    const secret = await token()
+    stop.signal.throwIfAborted()
+    const socket = connect({ ...place, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE })
+    const agent = new AgentSession({
+      write: (bytes) => {
+        socket.write(bytes)
+      },
+      close: () => socket.destroy(),
+    })
+    hold.add(socket)
+    const read = (bytes: Uint8Array) => {
+      agent.data(bytes.subarray(0, MOST_BYTES), date())
+      if (bytes.length <= MOST_BYTES) return socket.resume()
+      socket.pause()
+      return setImmediate(() => read(bytes.subarray(MOST_BYTES)))
+    }
+    socket.on('data', read)
+    socket.on('error', (error) => agent.ended(error))
+    socket.on('close', () => {
+      hold.delete(socket)
+      over?.removeEventListener('abort', abort)
+      agent.ended()
+      void agent.whyEnded().then(ended)
+    })
+    stop.signal.addEventListener('abort', () => agent.close(), { once: true })
+    try {
+      await agent.greet(secret)
+      return await prepare(agent)
+    } catch (error) {
+      agent.close()
+      throw error
+    }
+  }
+  // The function that gives the token may never return.
+  const stopped = new Promise<never>((_resolve, reject) => {
+    stop.signal.addEventListener('abort', () => reject(stop.signal.reason), { once: true })
+  })
+  try {
+    return await Promise.race([stopped, open()])
+  } finally {
+    cancelTimeout()
+  }
+}

@@ -1,0 +1,129 @@
+/** `folkmoot/client`: the cluster of an agent, for programs that have no member of their own. */
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { type AgentPlace, placeToDial } from '../agent/service/address.ts'
+import { InvalidOption } from '../errors/errors.ts'
+import { refuseUnknown, wholeNumber } from '../options/checks.ts'
+import type { Logger } from '../options/options.ts'
+import { messageOf } from '../util/error-text.ts'
+import { decodeText } from '../util/json-text.ts'
+import { type Client, start } from './client.ts'
+import { dial } from './dial.ts'
+import { Hold } from './hold.ts'
+
+export type { MemberStatus, VersionRange } from '../actors/member.ts'
+export type {
+  ForceLeaveOptions,
+  JoinOptions,
+  MemberEventType,
+  MemberFilter,
+  UserEventOptions,
+} from '../cluster/event-types.ts'
+export type { Payload } from '../cluster/events/payload.ts'
+export type { MemberSelector, WaitOptions } from '../cluster/members/wait-for.ts'
+export type { NetworkCoordinate } from '../cluster/network-types.ts'
+export type { QueryAnswer, QueryOptions } from '../cluster/queries.ts'
+export {
+  type AgentKeyResult,
+  AgentRefused,
+  AgentUnavailable,
+  ClientClosed,
+  KeysUnconfirmed,
+} from '../errors/agent.ts'
+export type { Logger } from '../options/options.ts'
+export { tagValues } from '../wire/tags.ts'
+export type { AgentControl, LogLevel, MonitorOptions } from './agent-control.ts'
+export type { AgentStats, MemberPatterns } from './agent-session.ts'
+export { Client, type QueryHandle, type QueryResult } from './client.ts'
+export type { EventsOptions } from './event-reader.ts'
+export type {
+  ClientEvent,
+  ClientEventOf,
+  ClientEvents,
+  ClientEventType,
+  Disconnected,
+  Lagged,
+  MemberEvent,
+  Members,
+  QueryEvent,
+  Reconnected,
+  UserEvent,
+} from './event-types.ts'
+export type { KeyOptions, Keys } from './keys.ts'
+export type { Member } from './member.ts'
+
+export interface ClientOptions {
+  /**
+   * The agent's `rpc_auth`, or a function that gives it, for tokens that change. Default: the
+   * content of `tokenFile`, or SERF_RPC_AUTH.
+   */
+  token?: string | (() => string | PromiseLike<string>)
+  /** A file with nothing but the token. It is read for each connection. */
+  tokenFile?: string
+  /**
+   * Longest time until the client is connected, in ms. An agent that starts meanwhile is
+   * found. Default 10,000.
+   */
+  connectTimeout?: number
+  /** Longest time of each call, in ms. The wait for a lost connection counts. Default 30,000. */
+  timeout?: number
+  /** Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default none. */
+  logger?: Logger
+}
+
+const OPTIONS = ['token', 'tokenFile', 'connectTimeout', 'timeout', 'logger']
+const LIMITS = [1, 86_400_000] as const
+
+/**
+ * Connects with an agent of Folkmoot or Serf: `host[:port]`, the path of a socket, or a named pipe.
+ * The default is SERF_RPC_ADDR or 127.0.0.1:7373, as for the command line. Rejects with
+ * InvalidOption, AgentUnavailable, and AgentRefused for a wrong token.
+ */
+export async function connect(
+  address = process.env.SERF_RPC_ADDR || '127.0.0.1:7373',
+  options: ClientOptions = {},
+): Promise<Client> {
+  refuseUnknown('connect', options, OPTIONS)
+  const { connectTimeout = 10_000, timeout = 30_000, logger } = options
+  const hold = new Hold()
+  const target = {
+    place: wholePath(placeToDial(address)),
+    token: tokenOf(options),
+    hold,
+  }
+  return start({
+    address,
+    connectTimeout: wholeNumber('connectTimeout', connectTimeout, LIMITS),
+    timeout: wholeNumber('timeout', timeout, LIMITS),
+    logger,
+    hold,
+    dial: (within, prepare, ended, over) => dial(target, within, prepare, ended, over),
+  })
+}
+
+/** The program may change its working directory later. */
+function wholePath(place: AgentPlace): AgentPlace {
+  return 'path' in place ? { path: resolve(place.path) } : place
+}
+
+function tokenOf({ token, tokenFile }: ClientOptions): () => string | PromiseLike<string> {
+  if (token !== undefined && tokenFile !== undefined)
+    throw new InvalidOption('tokenFile', tokenFile, 'left out if there is a token')
+  if (tokenFile !== undefined) {
+    const path = resolve(tokenFile)
+    return () => tokenIn(path)
+  }
+  const given = token ?? process.env.SERF_RPC_AUTH ?? ''
+  if (typeof given !== 'string' && typeof given !== 'function')
+    throw new InvalidOption('token', '(not shown)', 'a string, or a function that gives it')
+  return typeof given === 'function' ? given : () => given
+}
+
+function tokenIn(path: string): string {
+  try {
+    // Most files end with a line end.
+    return decodeText(readFileSync(path)).trim()
+  } catch (error) {
+    throw new InvalidOption('tokenFile', path, `a file that can be read: ${messageOf(error)}`)
+  }
+}

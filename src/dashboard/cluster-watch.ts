@@ -1,0 +1,132 @@
+/**
+ * Reads the state of a cluster for all HTTP clients. Each call to the cluster is shared by all
+ * clients that need its result.
+ */
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { ClusterEventType } from '../cluster/event-types.ts'
+import { ClusterView } from './cluster-view.ts'
+import { EventStreams } from './event-streams.ts'
+import { pathRecords } from './paths.ts'
+import type { HistoryRecord, PathRecord } from './records.ts'
+
+/** Milliseconds between two checks for new suspicions, while there are readers. */
+const LOOK_EVERY = 1_000
+/** The longest time that an event waits for the name of the member that suspected another one. */
+const ACCUSER_WITHIN = 250
+/** Milliseconds for which coordinates and paths are reused. */
+const PATHS_LAST = 3_000
+
+interface Paths {
+  readonly at: number
+  readonly records: Promise<PathRecord[]>
+  text: Promise<string> | undefined
+}
+
+export class ClusterWatch {
+  readonly view: ClusterView
+  readonly streams: EventStreams
+  readonly #cluster: Cluster
+  #isOver = false
+  #paths: Paths | undefined
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+    this.view = new ClusterView(cluster.localMember().name, randomUUID().slice(0, 8))
+    this.streams = new EventStreams(this.view)
+    // An event iterator would keep queries open that the program does not answer, and `drain()`
+    // would wait for them.
+    cluster.on('query', async (query) => {
+      this.view.apply(query, Date.now())
+      this.streams.changed()
+    })
+    void this.#follow()
+    const looking = setInterval(() => {
+      if (this.#isOver) clearInterval(looking)
+      else if (!this.streams.isEmpty) void this.#learn()
+    }, LOOK_EVERY).unref()
+  }
+
+  /** The coordinates, round trips and paths of all members. */
+  paths(): Promise<PathRecord[]> {
+    return this.#currentPaths().records
+  }
+
+  /** The same as JSON. It is written once for all readers, since it is long in a large cluster. */
+  pathsText(): Promise<string> {
+    const current = this.#currentPaths()
+    current.text ??= current.records.then((paths) => `${JSON.stringify({ paths })}\n`)
+    return current.text
+  }
+
+  #currentPaths(): Paths {
+    const now = Date.now()
+    if (this.#paths === undefined || now - this.#paths.at > PATHS_LAST) {
+      this.#paths = { at: now, records: pathRecords(this.#cluster), text: undefined }
+    }
+    return this.#paths
+  }
+
+  async history(name: string): Promise<HistoryRecord[]> {
+    const entries = await this.#cluster.history(name)
+    const now = Date.now()
+    return entries.map(({ change, incarnation, accuser, confirmations, evidence = null, ago }) => ({
+      at: Math.round(now - ago),
+      change,
+      incarnation,
+      accuser: accuser === '' ? null : accuser,
+      confirmations,
+      evidence,
+    }))
+  }
+
+  async #follow(): Promise<void> {
+    const events = this.#cluster.events({ types: EVENTS })
+    for await (const event of events) {
+      const isFirst = event.type === 'members'
+      // The history has the member that suspected another one, and changes before the first event.
+      if (event.type === 'member-failed') await Promise.race([this.#learn(), sleep(ACCUSER_WITHIN)])
+      this.view.apply(event, Date.now())
+      if (isFirst) await this.#learn()
+      this.streams.changed()
+    }
+    this.#isOver = true
+    this.streams.close()
+  }
+
+  async #learn(): Promise<void> {
+    const before = this.view.log.last
+    // This rejects while the actors restart, and after the end.
+    const history = await this.#cluster.history().catch(() => [])
+    this.view.learn(history, Date.now())
+    if (this.view.log.last !== before) this.streams.changed()
+  }
+}
+
+/** Queries, `lagged` and `handler-failed` are for the program alone. */
+type ShownType = Exclude<ClusterEventType, 'query' | 'lagged' | 'handler-failed'>
+
+/** The events that the page gets. */
+const SHOWN: Readonly<Record<ShownType, true>> = {
+  members: true,
+  'member-join': true,
+  'member-leave': true,
+  'member-failed': true,
+  'member-update': true,
+  'member-reap': true,
+  'user-event': true,
+  'events-lost': true,
+  'name-conflict': true,
+  'member-restart': true,
+  'member-refused': true,
+  'join-refused': true,
+  connection: true,
+  'disk-error': true,
+  'host-stall': true,
+  'host-recovered': true,
+  restarted: true,
+  'conflict-lost': true,
+  'conflict-unresolved': true,
+}
+const EVENTS = Object.keys(SHOWN).filter((type): type is ShownType => type in SHOWN)

@@ -1,0 +1,102 @@
+/**
+ * `folkmoot/dashboard`: the page, the HTTP interface and the health of a cluster, as handlers for
+ * `node:http`, Express and Fastify.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Cluster } from '../cluster/cluster.ts'
+import { InvalidArgument } from '../errors/errors.ts'
+import { refuseUnknown } from '../options/checks.ts'
+import { isServerClosed } from './closing-server.ts'
+import { answerHealth, sendJson } from './health.ts'
+import { HttpInterface } from './http-interface.ts'
+
+/**
+ * Answers a request. Requests for other paths go to `next`, or get the status 404 without `next`.
+ */
+export type HttpHandler = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  next?: (error?: unknown) => void,
+) => void
+
+export interface DashboardOptions {
+  /** The token that programs send as `Authorization: Bearer TOKEN`, and that the page asks for. */
+  token?: string
+  /** With `true`, any client that can reach the handler can see the cluster. */
+  open?: boolean
+  /** The path of the handler, such as `/cluster`. Express sets it by itself. Default `/`. */
+  path?: string
+}
+
+export interface HealthOptions {
+  /** The number of alive members that `/readyz` needs. Default 0. */
+  expect?: number
+  /** Same as for the dashboard. */
+  path?: string
+}
+
+/**
+ * Shows the cluster on a page, and serves the interface under `v1/`. Throws InvalidArgument unless
+ * there is a `token`, or `open` is true.
+ */
+export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
+  refuseUnknown('dashboard', options, ['token', 'open', 'path'])
+  const { token, open = false, path } = options
+  // Clients send it in a header, which carries no other characters.
+  if (token !== undefined && (typeof token !== 'string' || !/^[!-~]+$/.test(token)))
+    throw new InvalidArgument(
+      'dashboard: the token must be a string of printable ASCII characters without blanks',
+    )
+  if ((token === undefined) !== (open === true))
+    throw new InvalidArgument('dashboard: give it either a token or open: true')
+  const http = new HttpInterface(cluster, { token, open: open ? 'everybody' : 'nobody' })
+  return handlerAt('dashboard', path, (below, request, response) => http.answer(below, request, response))
+}
+
+/**
+ * `/healthz` answers 200 while this process is a member. `/readyz` answers 200 while it also
+ * accepts work and sees enough members. Otherwise the status is 503.
+ */
+export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandler {
+  refuseUnknown('health', options, ['expect', 'path'])
+  const { expect = 0, path } = options
+  if (!Number.isInteger(expect) || expect < 0)
+    throw new InvalidArgument(`health: expect must be a whole number from 0, not ${expect}`)
+  return handlerAt('health', path, async (below, _request, response) =>
+    answerHealth(below, cluster, expect, response),
+  )
+}
+
+type Answer = (path: string, request: IncomingMessage, response: ServerResponse) => Promise<boolean>
+
+function handlerAt(call: string, mount = '/', answer: Answer): HttpHandler {
+  if (typeof mount !== 'string' || !mount.startsWith('/'))
+    throw new InvalidArgument(`${call}: the path must begin with a slash`)
+  const prefix = mount.replace(/\/$/, '')
+  return (request, response, next) => {
+    const below = pathBelow(prefix, request)
+    // A connection that stays busy would keep the server from closing.
+    if (below !== undefined && isServerClosed(request)) response.setHeader('connection', 'close')
+    const isAnswered = below === undefined ? Promise.resolve(false) : answer(below, request, response)
+    isAnswered.then(
+      (isOurs) => {
+        if (isOurs) return
+        if (next !== undefined) next()
+        else sendJson(response, 404, { error: 'There is nothing at this path' })
+      },
+      (error: unknown) => {
+        if (next !== undefined) return next(error)
+        if (!response.headersSent) response.writeHead(500)
+        response.end()
+      },
+    )
+  }
+}
+
+/** The path of a request below that of the handler; undefined if it is elsewhere. */
+function pathBelow(prefix: string, { url = '/' }: IncomingMessage): string | undefined {
+  const [path] = url.split('?')
+  if (!path.startsWith(prefix)) return undefined
+  const below = path.slice(prefix.length)
+  return below === '' || below.startsWith('/') ? below : undefined
+}

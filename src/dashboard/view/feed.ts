@@ -1,0 +1,123 @@
+/**
+ * The data that the page gets from the member that serves it: the stream of events, round trips,
+ * and the history of one member.
+ */
+import { signal } from '@preact/signals'
+import type { EventRecord, HistoryRecord, MemberRecord, PathRecord, SnapshotRecord } from '../records.ts'
+
+/** `token`: the page needs one. `closed`: it may not be seen from here at all. */
+export type FeedState = 'connecting' | 'open' | 'lost' | 'token' | 'closed'
+
+export interface Details {
+  readonly member: MemberRecord
+  readonly path: PathRecord | null
+  readonly history: readonly HistoryRecord[]
+}
+
+export interface Listener {
+  snapshot(snapshot: SnapshotRecord): void
+  event(event: EventRecord): void
+  paths(paths: readonly PathRecord[]): void
+}
+
+/** Between two attempts to connect again after an answer that was no stream. */
+const RETRY_AFTER = 2_000
+/** An answer that takes longer means that the connection is dead. */
+const PATIENCE = 10_000
+/**
+ * Between two looks at the round trips. Each member adds its part, since each makes the
+ * answer longer.
+ */
+const PATHS_EVERY = { all: 4_000, member: 5 }
+
+/** The handler may be below any path, with and without a slash at the end. */
+const base = location.pathname.replace(/\/$/, '')
+
+export const feedState = signal<FeedState>('connecting')
+/** Since when there is no connection, in milliseconds since 1970. */
+export const lostAt = signal(0)
+
+let source: EventSource | undefined
+
+/** Connects, and stays connected. */
+export function follow(listener: Listener): void {
+  connect(listener)
+  void watchPaths(listener)
+}
+
+function connect(listener: Listener): void {
+  source?.close()
+  const stream = new EventSource(`${base}/v1/events`)
+  source = stream
+  stream.addEventListener('open', () => setState('open'))
+  stream.addEventListener('snapshot', ({ data }) => listener.snapshot(JSON.parse(data)))
+  stream.addEventListener('message', ({ data }) => listener.event(JSON.parse(data)))
+  stream.addEventListener('error', () => {
+    setState('lost')
+    // The browser connects again by itself, unless it got an answer that was no stream.
+    if (stream.readyState === EventSource.CLOSED) void findReason(listener)
+  })
+}
+
+async function findReason(listener: Listener): Promise<void> {
+  const status = await ask('/v1/members', { method: 'HEAD' }).then(
+    (response) => response.status,
+    () => 0,
+  )
+  if (status === 401) setState('token')
+  else if (status === 403) setState('closed')
+  else setTimeout(() => connect(listener), RETRY_AFTER)
+}
+
+function setState(state: FeedState): void {
+  if (state === 'lost' && feedState.value !== 'lost') lostAt.value = Date.now()
+  feedState.value = state
+}
+
+async function watchPaths(listener: Listener): Promise<void> {
+  for (;;) {
+    let members = 0
+    if (feedState.value === 'open' && !document.hidden) {
+      const answer = await ask('/v1/coordinates').catch(() => undefined)
+      if (answer?.ok) {
+        const { paths }: { paths: PathRecord[] } = await answer.json()
+        members = paths.length
+        listener.paths(paths)
+      } else if (answer === undefined && feedState.value === 'open') {
+        // A machine that went down says nothing: its stream would stay open for minutes.
+        setState('lost')
+        connect(listener)
+      }
+    }
+    await sleep(members === 0 ? 1_000 : PATHS_EVERY.all + members * PATHS_EVERY.member)
+  }
+}
+
+/** The member with its history; undefined if there is none of this name. */
+export async function detailsOf(name: string): Promise<Details | undefined> {
+  const answer = await ask(`/v1/members/${encodeURIComponent(name)}`)
+  return answer.ok ? answer.json() : undefined
+}
+
+/**
+ * Trades the token for a cookie, which the page's scripts cannot read. Says whether it
+ * was the right one.
+ */
+export async function logIn(token: string, listener: Listener): Promise<boolean> {
+  // A header carries no other characters.
+  if (!/^[!-~]+$/.test(token)) return false
+  const { ok } = await ask('/session', { method: 'POST', headers: { authorization: `Bearer ${token}` } })
+  if (ok) {
+    setState('connecting')
+    connect(listener)
+  }
+  return ok
+}
+
+function ask(path: string, request: RequestInit = {}): Promise<Response> {
+  return fetch(`${base}${path}`, { ...request, signal: AbortSignal.timeout(PATIENCE) })
+}
+
+function sleep(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds))
+}

@@ -1,0 +1,247 @@
+/** Draws the map on its canvas. */
+
+import { printable } from '../../util/printable.ts'
+import { EDGE, type Point, type Ring } from '../page/map-layout.ts'
+import { CONDITIONS, type Condition, type Row } from '../page/member-table.ts'
+
+interface Drawing {
+  readonly spots: readonly { row: Row; point: Point; isChosen: boolean }[]
+  readonly rings: readonly Ring[]
+  readonly selected: string | undefined
+  readonly self: string
+}
+
+/** A member at its place on the canvas, in pixels. */
+export interface Spot {
+  readonly row: Row
+  readonly x: number
+  readonly y: number
+}
+
+/** With more members than this, only those in trouble have their names beside them. */
+const MOST_NAMED = 40
+const MOST_TROUBLED_NAMED = 16
+const LONGEST_NAME = 24
+/** More detours than this would cover the map. Their members still have their sign. */
+const MOST_DETOURS = 30
+const FONT = '12px system-ui, sans-serif'
+
+export function drawMap(
+  canvas: HTMLCanvasElement,
+  { spots, rings, selected, self }: Drawing,
+): readonly Spot[] {
+  const context = canvas.getContext('2d')
+  const { clientWidth: width, clientHeight: height } = canvas
+  if (context === null || width === 0 || height === 0) return []
+  const density = devicePixelRatio
+  canvas.width = Math.round(width * density)
+  canvas.height = Math.round(height * density)
+  context.scale(density, density)
+  context.font = FONT
+  const colors = colorsOf(canvas)
+  const [middle, radius] = [{ x: width / 2, y: height / 2 }, Math.min(width, height) / 2 - 4]
+  const isComplete = spots.every(({ row }) => row.path?.rtt != null || row.member.name === self)
+  const circles = isComplete ? rings : [...rings, { radius: EDGE, rtt: undefined }]
+  drawRings(context, circles, middle, radius, colors)
+
+  // The most urgent last, so that nothing covers them.
+  const drawn = CONDITIONS.toReversed().flatMap((condition) =>
+    spots.filter(({ row }) => row.condition === condition),
+  )
+  const size = spots.length > 1_000 ? 1.5 : spots.length > 200 ? 3 : 4.5
+  const hasDetours = drawn.filter(({ row }) => row.condition === 'half-open').length <= MOST_DETOURS
+  const placed: Spot[] = []
+  for (const { row, point, isChosen } of drawn) {
+    const spot = { row, x: middle.x + point.x * radius, y: middle.y + point.y * radius }
+    placed.push(spot)
+    // Many members lie on each other, and the colour shows how many.
+    const strength = row.condition === 'alive' && spots.length > 500 ? 0.5 : 1
+    context.globalAlpha = isChosen ? strength : strength * 0.15
+    if (row.condition === 'half-open' && hasDetours) drawDetour(context, middle, spot, colors['half-open'])
+    drawSign(context, row.condition, spot, size, colors)
+  }
+  context.globalAlpha = 1
+  const taken = drawRingNames(context, circles, middle, radius, colors)
+  const marked = placed.find(({ row }) => row.member.name === selected)
+  if (marked !== undefined) drawMark(context, marked, size, colors.text)
+  drawNames(
+    context,
+    placed.filter((_, i) => drawn[i].isChosen).toReversed(),
+    { selected, self, width, taken },
+    colors,
+  )
+  return placed
+}
+
+type Colors = Readonly<Record<Condition | 'text' | 'faint' | 'line' | 'card', string>>
+
+function colorsOf(canvas: HTMLCanvasElement): Colors {
+  const style = getComputedStyle(canvas)
+  const color = (name: string) => style.getPropertyValue(`--${name}`)
+  return {
+    failed: color('failed'),
+    suspect: color('suspect'),
+    'half-open': color('half-open'),
+    leaving: color('leaving'),
+    alive: color('alive'),
+    left: color('left'),
+    text: color('text'),
+    faint: color('faint'),
+    line: color('line'),
+    card: color('card'),
+  }
+}
+
+/** Members stand on the circle without a round trip if none is known of them. */
+type Circle = Pick<Ring, 'radius'> & { readonly rtt: number | undefined }
+
+function drawRings(
+  context: CanvasRenderingContext2D,
+  circles: readonly Circle[],
+  { x, y }: Point,
+  radius: number,
+  colors: Colors,
+): void {
+  context.lineWidth = 1
+  context.strokeStyle = colors.line
+  for (const circle of circles) {
+    context.setLineDash(circle.rtt === undefined ? [2, 6] : [])
+    context.beginPath()
+    context.arc(x, y, circle.radius * radius, 0, 2 * Math.PI)
+    context.stroke()
+  }
+  context.setLineDash([])
+}
+
+/** They are written over the members, with the colour of the ground around them. */
+function drawRingNames(
+  context: CanvasRenderingContext2D,
+  circles: readonly Circle[],
+  { x, y }: Point,
+  radius: number,
+  colors: Colors,
+): Box[] {
+  context.textAlign = 'center'
+  context.textBaseline = 'middle'
+  context.lineWidth = 4
+  context.strokeStyle = colors.card
+  context.fillStyle = colors.faint
+  return circles.map((circle) => {
+    const text = circle.rtt === undefined ? 'not measured' : `${circle.rtt} ms`
+    const [top, half] = [y - circle.radius * radius, context.measureText(text).width / 2]
+    context.strokeText(text, x, top)
+    context.fillText(text, x, top)
+    return { left: x - half, top: top - 7, right: x + half, bottom: top + 7 }
+  })
+}
+
+/** The way to a member that only answers on a detour. */
+function drawDetour(context: CanvasRenderingContext2D, from: Point, to: Point, color: string): void {
+  context.strokeStyle = color
+  context.lineWidth = 1.5
+  context.setLineDash([4, 4])
+  context.beginPath()
+  context.moveTo(from.x, from.y)
+  context.lineTo(to.x, to.y)
+  context.stroke()
+  context.setLineDash([])
+}
+
+/** The same shapes as in the table. */
+function drawSign(
+  context: CanvasRenderingContext2D,
+  condition: Condition,
+  { x, y }: Point,
+  size: number,
+  colors: Colors,
+): void {
+  context.fillStyle = colors[condition]
+  context.strokeStyle = colors[condition]
+  context.beginPath()
+  if (condition === 'failed') {
+    const arm = Math.max(size, 4)
+    context.lineWidth = 2.5
+    context.moveTo(x - arm, y - arm)
+    context.lineTo(x + arm, y + arm)
+    context.moveTo(x + arm, y - arm)
+    context.lineTo(x - arm, y + arm)
+    context.stroke()
+  } else if (condition === 'suspect') {
+    const arm = Math.max(size, 4) + 1
+    context.moveTo(x, y - arm)
+    context.lineTo(x + arm, y + arm * 0.8)
+    context.lineTo(x - arm, y + arm * 0.8)
+    context.fill()
+  } else if (condition === 'half-open') {
+    const arm = Math.max(size, 4)
+    context.arc(x, y, arm, Math.PI / 2, (3 * Math.PI) / 2)
+    context.fill()
+    context.beginPath()
+    context.lineWidth = 1.5
+    context.arc(x, y, arm, 0, 2 * Math.PI)
+    context.stroke()
+  } else if (condition === 'alive' && size < 3) {
+    // Thousands of circles take a tenth of a second. At this size they look like squares.
+    context.fillRect(x - size, y - size, 2 * size, 2 * size)
+  } else {
+    context.arc(x, y, size, 0, 2 * Math.PI)
+    if (condition === 'alive') return context.fill()
+    context.lineWidth = 1.5
+    context.stroke()
+  }
+}
+
+function drawMark(context: CanvasRenderingContext2D, { x, y }: Point, size: number, color: string): void {
+  context.strokeStyle = color
+  context.lineWidth = 2
+  context.beginPath()
+  context.arc(x, y, size + 6, 0, 2 * Math.PI)
+  context.stroke()
+}
+
+interface Box {
+  left: number
+  top: number
+  right: number
+  bottom: number
+}
+
+/** Writes names where they cover no other text. The most urgent members come first in `spots`. */
+function drawNames(
+  context: CanvasRenderingContext2D,
+  spots: readonly Spot[],
+  {
+    selected,
+    self,
+    width,
+    taken,
+  }: { selected: string | undefined; self: string; width: number; taken: Box[] },
+  colors: Colors,
+): void {
+  const isCrowded = spots.length > MOST_NAMED
+  const troubled = spots.filter(({ row }) => ['failed', 'suspect', 'half-open'].includes(row.condition))
+  const named = isCrowded ? troubled.slice(0, MOST_TROUBLED_NAMED) : spots
+  const special = spots.filter(({ row }) => row.member.name === selected || row.member.name === self)
+  context.textAlign = 'left'
+  context.lineWidth = 3
+  context.strokeStyle = colors.card
+  context.fillStyle = colors.text
+  for (const { row, x, y } of new Set([...special, ...named])) {
+    const text = shortened(printable(row.member.name))
+    const extent = context.measureText(text).width
+    const right = x + 9 + extent < width ? x + 9 : x - 9 - extent
+    const box = { left: right, top: y - 7, right: right + extent, bottom: y + 7 }
+    if (taken.some((other) => overlaps(box, other))) continue
+    taken.push(box)
+    context.strokeText(text, box.left, y)
+    context.fillText(text, box.left, y)
+  }
+}
+
+function overlaps(one: Box, other: Box): boolean {
+  return one.left < other.right && other.left < one.right && one.top < other.bottom && other.top < one.bottom
+}
+
+function shortened(text: string): string {
+  return text.length > LONGEST_NAME ? `${text.slice(0, LONGEST_NAME - 1)}…` : text
+}

@@ -1,0 +1,140 @@
+/** One member: its tags, its versions, the way to it, and its history. */
+import { useEffect, useRef } from 'preact/hooks'
+import { rttText } from '../page/durations.ts'
+import type { HistoryRecord, Versions } from '../records.ts'
+import type { Details } from './feed.ts'
+import { details, selected, self, table } from './store.ts'
+import { Ago, Moment, Name, Sign } from './texts.tsx'
+
+export function MemberDetails() {
+  const name = selected.value ?? ''
+  const loaded = details.value
+  const closing = useRef<HTMLButtonElement>(null)
+  // The keyboard goes on here, and comes back to the same place afterwards.
+  useEffect(() => {
+    const before = document.activeElement
+    closing.current?.focus({ preventScroll: true })
+    return () => {
+      if (before instanceof HTMLElement) before.focus({ preventScroll: true })
+    }
+  }, [])
+  return (
+    <section class="card details" aria-labelledby="details-title">
+      <h2 id="details-title">
+        <Name text={name} />
+      </h2>
+      <button
+        ref={closing}
+        type="button"
+        class="close"
+        aria-label="Close"
+        onClick={() => {
+          selected.value = undefined
+        }}
+      >
+        ✕
+      </button>
+      {loaded === 'gone' && <p class="empty">This member is not in the cluster any more.</p>}
+      {loaded !== 'gone' && loaded !== undefined && <Facts {...loaded} />}
+    </section>
+  )
+}
+
+function Facts({ member, path, history }: Details) {
+  const condition = table.row(member.name)?.condition ?? member.status
+  const tags = Object.entries(member.tags)
+  return (
+    <div class="scroll">
+      <dl>
+        <dt>Status</dt>
+        <dd>
+          <Sign condition={condition} /> {condition}
+          {member.changedAt !== null && (
+            <>
+              , changed <Ago at={member.changedAt} />
+            </>
+          )}
+        </dd>
+        <dt>Address</dt>
+        <dd class="code">
+          {member.address.includes(':') ? `[${member.address}]` : member.address}:{member.port}
+        </dd>
+        {member.name !== self.value && (
+          <>
+            <dt>Way there</dt>
+            <dd>
+              {path?.rtt == null ? 'no round trip known' : rttText(path.rtt)}
+              {path?.path != null && `, ${path.path}`}
+            </dd>
+          </>
+        )}
+        <dt>Tags</dt>
+        <dd>
+          {tags.length === 0 && <span class="faint">none</span>}
+          <ul class="tags">
+            {tags.map(([tag, value]) => (
+              <li key={tag}>
+                <Name text={tag} />=<Name text={value} />
+              </li>
+            ))}
+          </ul>
+        </dd>
+        <dt>Protocols</dt>
+        <dd>
+          Serf {rangeText(member.versions.serf)}, memberlist {rangeText(member.versions.memberlist)}
+        </dd>
+      </dl>
+      <h3>History</h3>
+      {history.length === 0 && <p class="faint">No changes are remembered.</p>}
+      <ol class="log">
+        {history.toReversed().map((entry, i) => (
+          <li key={`${entry.at}-${i}`} data-tone={TONES[entry.change]}>
+            <Moment at={entry.at} />
+            <p>
+              <Change {...entry} />
+            </p>
+          </li>
+        ))}
+      </ol>
+    </div>
+  )
+}
+
+const TONES: Readonly<Record<string, string>> = {
+  alive: 'good',
+  refuted: 'good',
+  dead: 'bad',
+  suspect: 'doubt',
+  confirmed: 'doubt',
+}
+const CHANGES: Readonly<Record<string, string>> = {
+  dead: 'declared failed',
+  suspect: 'suspected',
+  confirmed: 'suspected also',
+  refuted: 'refuted a suspicion',
+}
+
+function Change({ change, accuser, confirmations, evidence, incarnation }: HistoryRecord) {
+  return (
+    <>
+      {CHANGES[change] ?? change}
+      {accuser !== null && (
+        <>
+          {' '}
+          by <Name text={accuser} />
+        </>
+      )}
+      {confirmations > 0 && `, confirmed by ${confirmations} more`}
+      {evidence !== null && (
+        <>
+          : <Name text={evidence} />
+        </>
+      )}{' '}
+      <span class="faint">incarnation {incarnation}</span>
+    </>
+  )
+}
+
+function rangeText({ current, min, max }: Versions): string {
+  return `${current} (of ${min} to ${max})`
+}

@@ -1,0 +1,198 @@
+/** The state of the page. Components read it, and are drawn again when it changes. */
+import { batch, computed, effect, signal } from '@preact/signals'
+import { eventText } from '../page/event-text.ts'
+import { type Layout, MapLayout } from '../page/map-layout.ts'
+import { CONDITIONS, type Column, type Condition, MemberTable } from '../page/member-table.ts'
+import type { EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
+import { type Details, detailsOf, type Listener } from './feed.ts'
+
+/** Events that the page keeps. */
+const MOST_EVENTS = 200
+/** More failures than this at once are counted, not named, for those who hear the page. */
+const MOST_ANNOUNCED = 3
+
+export interface ShownEvent {
+  readonly key: number
+  readonly event: EventRecord
+}
+
+// State of the cluster
+
+export const table = new MemberTable()
+/** Counts the changes of the table, which itself is no signal. */
+const revision = signal(0)
+/** The member that serves the page. */
+export const self = signal('')
+/** The newest first. */
+export const events = signal<readonly ShownEvent[]>([])
+export const layout = signal<Layout>({ rings: [], points: new Map() })
+/** The time of the serving member, in whole seconds. */
+export const now = signal(Date.now())
+/** For screen readers. */
+export const announcement = signal('')
+export const details = signal<Details | 'gone' | undefined>(undefined)
+
+// State of the view
+
+export type View = 'members' | 'map' | 'events'
+
+export const view = signal<View>('members')
+export const filter = signal('')
+export const condition = signal<Condition | undefined>(undefined)
+export const sortedBy = signal<Column>('condition')
+export const isReversed = signal(false)
+/** The member whose history is open. */
+export const selected = signal<string | undefined>(undefined)
+
+export const isNarrow = mediaSignal('(max-width: 820px)')
+export const isDark = mediaSignal('(prefers-color-scheme: dark)')
+
+export const counts = computed(() => {
+  revision.value
+  return table.counts()
+})
+
+export const rows = computed(() => {
+  revision.value
+  return table.select({
+    filter: filter.value,
+    condition: condition.value,
+    sortedBy: sortedBy.value,
+    isReversed: isReversed.value,
+  })
+})
+
+// Changes
+
+const mapLayout = new MapLayout()
+let clockOffset = 0
+let lastKey = 0
+/** Events that wait for the next frame: a thousand at once are drawn once. */
+let waiting: EventRecord[] = []
+
+export const listener: Listener = {
+  snapshot(snapshot: SnapshotRecord) {
+    waiting = []
+    clockOffset = snapshot.now - Date.now()
+    batch(() => {
+      self.value = snapshot.self
+      table.replace(snapshot)
+      events.value = snapshot.events.map(shown).reverse()
+      revision.value += 1
+      tick()
+    })
+    void loadDetails()
+  },
+  event(event: EventRecord) {
+    waiting.push(event)
+    if (waiting.length > 1) return
+    // A page in the background has no frames, but its title counts failures.
+    if (document.hidden) setTimeout(applyWaiting)
+    else requestAnimationFrame(applyWaiting)
+  },
+  paths(paths: readonly PathRecord[]) {
+    batch(() => {
+      table.locate(paths)
+      layout.value = mapLayout.place(paths, self.value)
+      revision.value += 1
+    })
+  },
+}
+
+function applyWaiting(): void {
+  const fresh = waiting
+  waiting = []
+  if (fresh.length === 0) return
+  batch(() => {
+    for (const event of fresh) table.apply(event)
+    const newest = fresh.slice(-MOST_EVENTS).map(shown).reverse()
+    events.value = [...newest, ...events.value].slice(0, MOST_EVENTS)
+    revision.value += 1
+    tick()
+    announce(fresh)
+  })
+  if (fresh.some((event) => isAbout(event, selected.value))) void loadDetails()
+}
+
+function shown(event: EventRecord): ShownEvent {
+  lastKey += 1
+  return { key: lastKey, event }
+}
+
+function announce(fresh: readonly EventRecord[]): void {
+  const failures = fresh.filter(({ type }) => type === 'member-failed')
+  if (failures.length === 0) return
+  const text = failures.map(eventText).join('. ')
+  announcement.value = failures.length > MOST_ANNOUNCED ? `${counts.value.failed} members failed` : text
+}
+
+function isAbout(event: EventRecord, name: string | undefined): boolean {
+  if ('members' in event) return event.members.some((member) => member.name === name)
+  return 'member' in event && event.member === name
+}
+
+async function loadDetails(): Promise<void> {
+  const name = selected.value
+  if (name === undefined) return
+  const loaded = await detailsOf(name).catch(() => details.value)
+  if (selected.value === name) details.value = loaded ?? 'gone'
+}
+
+export function sortBy(column: Column): void {
+  batch(() => {
+    isReversed.value = sortedBy.value === column && !isReversed.value
+    sortedBy.value = column
+  })
+}
+
+function tick(): void {
+  now.value = Date.now() + clockOffset
+}
+
+setInterval(tick, 1_000)
+
+function mediaSignal(query: string) {
+  const media = matchMedia(query)
+  const matches = signal(media.matches)
+  media.addEventListener('change', () => {
+    matches.value = media.matches
+  })
+  return matches
+}
+
+// The address of the page keeps what the user looks at, over reloads and for others
+
+function readAddress(): void {
+  const fields = new URLSearchParams(location.hash.slice(1))
+  batch(() => {
+    filter.value = fields.get('filter') ?? ''
+    condition.value = CONDITIONS.find((one) => one === fields.get('status'))
+    selected.value = fields.get('member') ?? undefined
+  })
+}
+
+readAddress()
+addEventListener('popstate', readAddress)
+
+effect(() => {
+  const fields = new URLSearchParams()
+  if (filter.value !== '') fields.set('filter', filter.value)
+  if (condition.value !== undefined) fields.set('status', condition.value)
+  if (selected.value !== undefined) fields.set('member', selected.value)
+  const hash = fields.size === 0 ? '' : `#${fields}`
+  if (hash === location.hash) return
+  const isOpening = selected.value !== undefined && !location.hash.includes('member=')
+  // The browser's way back closes the history of a member.
+  history[isOpening ? 'pushState' : 'replaceState'](null, '', hash || location.pathname + location.search)
+})
+
+effect(() => {
+  if (selected.value === undefined) details.value = undefined
+  else void loadDetails()
+})
+
+effect(() => {
+  const { failed } = counts.value
+  const name = self.value === '' ? 'Folkmoot' : `${self.value} · Folkmoot`
+  document.title = failed === 0 ? name : `(${failed} failed) ${name}`
+})

@@ -1,0 +1,71 @@
+/** Small texts: names, moments and the signs of conditions. */
+
+import { printable } from '../../util/printable.ts'
+import { durationText } from '../page/durations.ts'
+import type { Condition } from '../page/member-table.ts'
+import { now } from './store.ts'
+
+/** A text of a member. Whatever it holds, it stays a text, and turns the direction of no other one. `limit`: characters that are shown. */
+export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string; limit?: number }) {
+  const shown = printable(text)
+  if (shown.length <= limit) return <bdi class="name">{shown}</bdi>
+  return (
+    <bdi class="name" title={shown}>
+      {shown.slice(0, limit)}…
+    </bdi>
+  )
+}
+
+const TIME = new Intl.DateTimeFormat(undefined, { hour: '2-digit', minute: '2-digit', second: '2-digit' })
+const DATE = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
+const DAY = 86_400_000
+
+/** A time of the day; with the date if it was not today. */
+export function Moment({ at }: { at: number }) {
+  const isRecent = now.value - at < DAY / 2
+  return (
+    <time dateTime={new Date(at).toISOString()} title={DATE.format(at)}>
+      {(isRecent ? TIME : DATE).format(at)}
+    </time>
+  )
+}
+
+/** `5 min ago`, kept up to date. */
+export function Ago({ at }: { at: number | null }) {
+  if (at === null) return <span class="faint">–</span>
+  return (
+    <time dateTime={new Date(at).toISOString()} title={DATE.format(at)}>
+      {durationText(now.value - at)} ago
+    </time>
+  )
+}
+
+/** Each condition has its own shape, so that it can be recognised without colours. */
+export function Sign({ condition }: { condition: Condition }) {
+  return (
+    <svg
+      class="sign"
+      data-condition={condition}
+      viewBox="0 0 16 16"
+      width="16"
+      height="16"
+      aria-hidden="true"
+    >
+      {SHAPES[condition]}
+    </svg>
+  )
+}
+
+const SHAPES: Readonly<Record<Condition, preact.JSX.Element>> = {
+  alive: <circle cx="8" cy="8" r="4" />,
+  left: <circle cx="8" cy="8" r="3.5" class="hollow" />,
+  leaving: <path d="M3 8h9M8.5 4.5 12 8l-3.5 3.5" class="line" />,
+  suspect: <path d="M8 2.5 14 13H2z" />,
+  'half-open': (
+    <>
+      <circle cx="8" cy="8" r="5" class="hollow" />
+      <path d="M8 3a5 5 0 0 0 0 10z" />
+    </>
+  ),
+  failed: <path d="M3.5 3.5l9 9m0-9-9 9" class="line thick" />,
+}

@@ -1,0 +1,40 @@
+/**
+ * Handlers with their own threads, in a simulation. Their modules are loaded into this process,
+ * once for all members, and calls take virtual time. A busy handler delays the others here,
+ * unlike in real threads.
+ */
+import { isAbsolute } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { HandlerThreads } from '../../cluster/environment.ts'
+import { HandlerTimeout } from '../../errors/errors.ts'
+import type { SimulatedMainThread } from '../node/main-thread.ts'
+import type { VirtualTimers } from '../node/virtual-timers.ts'
+
+/** The parts of a simulation that handlers need. */
+export interface HandlerParts {
+  timers: VirtualTimers
+  thread: SimulatedMainThread
+  /** Stops virtual time until a promise of the real world is settled. */
+  hold<Value>(promise: Promise<Value>): Promise<Value>
+}
+
+export function simulatedHandlers(module: string, name: string, parts: HandlerParts): HandlerThreads {
+  const url = isAbsolute(module) ? pathToFileURL(module).href : module
+  let loading: Promise<Record<string, unknown>> | undefined
+  return {
+    run: async (event, timeout) => {
+      loading ??= parts.hold(import(url))
+      const handler = (await loading)[name]
+      if (typeof handler !== 'function') throw new TypeError(`${module} has no function ${name}`)
+      return within(parts, timeout, () => handler(structuredClone(event)))
+    },
+    close: async () => undefined,
+  }
+}
+
+function within({ timers, thread }: HandlerParts, timeout: number, call: () => unknown): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.start(thread, 'once', timeout, () => reject(new HandlerTimeout(timeout)))
+    new Promise((settle) => settle(call())).then(resolve, reject).finally(() => timers.stop(timer))
+  })
+}

@@ -1,0 +1,271 @@
+/**
+ * One process of a simulation: a real `Cluster` on simulated actors, and the program that uses it.
+ */
+
+import type { Cluster, ClusterOptions } from 'folkmoot'
+import { isTraced, trace } from '../../../workers/main-thread/diagnostics-channels.ts'
+import { createOn } from '../../cluster/cluster.ts'
+import type { MainThread } from '../../cluster/environment.ts'
+import { InvalidArgument, InvalidOption } from '../../errors/errors.ts'
+import { deserializeError } from '../../errors/serialize.ts'
+import type { SeededRandom } from '../../util/random.ts'
+import { fillFrom } from '../../util/random.ts'
+import { SimulatedActors, type SimulatedMainThread } from '../node/main-thread.ts'
+import type { SimulatedNode } from '../node/node.ts'
+import type { VirtualTimers } from '../node/virtual-timers.ts'
+import type { World } from '../world.ts'
+import { simulatedHandlers } from './handlers.ts'
+
+/** One process from its start to its end. Code runs as a part of one. */
+export interface Life {
+  readonly thread: SimulatedMainThread
+  /** Milliseconds that the wall clock is ahead. */
+  readonly clockError: number
+  /** The virtual time of the start in milliseconds. */
+  readonly startedAt: number
+}
+
+/**
+ * The program of each process, called when its cluster is ready. If it throws or rejects,
+ * the simulation fails.
+ */
+export type Program = (cluster: Cluster, process: SimulatedProcess) => unknown
+
+/** The parts of a simulation that processes need. */
+export interface ProcessParts {
+  world: World
+  timers: VirtualTimers
+  random: SeededRandom
+  options: ClusterOptions
+  program: Program
+  /** Creates a main thread whose tasks run as a part of a process. */
+  thread(life: () => Life): SimulatedMainThread
+  /** Runs a function as a part of a process. */
+  as<Value>(life: Life, run: () => Value): Value
+  date(): number
+  /** Lets time pass until a promise is settled. */
+  settled<Value>(promise: Promise<Value>): Promise<Value>
+  /** Joins the running processes, if the simulation does so. */
+  enrol(process: SimulatedProcess): Promise<unknown>
+  failed(error: unknown): void
+  /** Adds a line to the timeline, which is shown when a condition is not met in time. */
+  note(text: string): void
+  /** Stops virtual time until a promise of the real world is settled. */
+  hold<Value>(promise: Promise<Value>): Promise<Value>
+}
+
+/** A disk with faults: see `SimulatedProcess.disk`. */
+export interface FaultyDisk {
+  /** Bytes for all files together. A write beyond it is cut off, and fails. Default: no limit. */
+  capacity: number
+  /** Whether files can be written, and new ones created. */
+  mode: 'writable' | 'no-new-files' | 'read-only'
+  /** Milliseconds that are added to each operation. */
+  delay: number
+  read(path: string): Uint8Array | undefined
+  write(path: string, bytes: Uint8Array): void
+}
+
+/** Internal access to the constructor and the node of a process. Not exported by the package. */
+export let processOn: (node: SimulatedNode, parts: ProcessParts) => SimulatedProcess
+export let nodeOf: (process: SimulatedProcess) => SimulatedNode
+
+/**
+ * A process with one member. It can be killed and started again with the same name,
+ * address and disk.
+ */
+export class SimulatedProcess {
+  static {
+    processOn = (node, parts) => new SimulatedProcess(node, parts)
+    nodeOf = (process) => process.#node
+  }
+
+  readonly name: string
+  /** The address as `ip:port`, for `join()`. */
+  readonly address: string
+  /** The disk for snapshots, keyrings and tags. It outlives the process. */
+  readonly disk: FaultyDisk
+  readonly #node: SimulatedNode
+  readonly #parts: ProcessParts
+  #life: Life | undefined
+  #cluster: Cluster | undefined
+
+  private constructor(node: SimulatedNode, parts: ProcessParts) {
+    this.#node = node
+    this.#parts = parts
+    this.name = node.name
+    this.address = `${node.ip}:${node.port}`
+    this.disk = node.disk
+  }
+
+  /** The cluster of the running process. Throws InvalidArgument if the process does not run. */
+  get cluster(): Cluster {
+    if (this.#cluster === undefined) throw new InvalidArgument(`cluster: ${this.name} does not run`)
+    return this.#cluster
+  }
+
+  /** Whether the member runs. False after `kill()`, and after `shutdown()` of its cluster. */
+  get isUp(): boolean {
+    return this.#node.isUp
+  }
+
+  /**
+   * Ends the process at once, like SIGKILL. Timers, promises and listeners are gone, and a write to
+   * disk can be incomplete.
+   */
+  kill(): void {
+    if (this.#life !== undefined) this.#parts.note(`${this.name} is killed`)
+    this.#life?.thread.end()
+    this.#life = undefined
+    this.#cluster = undefined
+    if (this.#node.isUp) this.#node.kill()
+  }
+
+  /**
+   * Starts the process again after `kill()`, runs its program, and lets time pass until it is a
+   * member again. `options` are added to those of the simulation. Rejects like `Cluster.create()`,
+   * and with InvalidArgument if the process runs.
+   */
+  async restart(options: ClusterOptions = {}): Promise<Cluster> {
+    if (this.#life !== undefined) throw new InvalidArgument(`restart: ${this.name} runs`)
+    const cluster = await this.#parts.settled(this.boot(options))
+    await this.#parts.settled(this.#parts.enrol(this))
+    return cluster
+  }
+
+  /** Starts the process. The caller must let time pass: see `Simulation.start`. */
+  boot(options: ClusterOptions = {}): Promise<Cluster> {
+    const { program, failed } = this.#parts
+    const node = this.#node
+    const life: Life = {
+      thread: this.#parts.thread(() => life),
+      get clockError() {
+        return node.clockError
+      },
+      startedAt: this.#parts.world.now,
+    }
+    this.#life = life
+    this.#parts.note(`${this.name} starts`)
+    const wanted = this.#optionsOf(options)
+    return this.#parts.as(life, async () => {
+      try {
+        const cluster = await createOn(this.#mainThread(life.thread), wanted)
+        this.#cluster = cluster
+        new Promise((resolve) => resolve(program(cluster, this))).catch(failed)
+        return cluster
+      } catch (error) {
+        this.kill()
+        throw error
+      }
+    })
+  }
+
+  /** Stops the whole process, like SIGSTOP. Packets wait, and nothing runs. */
+  pause(): void {
+    this.#parts.note(`${this.name} is paused`)
+    this.#node.freeze()
+    this.#life?.thread.hold('paused')
+  }
+
+  resume(): void {
+    this.#parts.note(`${this.name} goes on`)
+    this.#node.thaw()
+    this.#life?.thread.release('paused')
+  }
+
+  /**
+   * Blocks the main thread, like an endless loop. The threads of the member continue, but
+   * its program does not.
+   */
+  block(): void {
+    this.#parts.note(`the main thread of ${this.name} is blocked`)
+    this.#node.blockMainThread()
+    this.#life?.thread.hold('blocked')
+  }
+
+  unblock(): void {
+    this.#parts.note(`the main thread of ${this.name} goes on`)
+    this.#node.unblockMainThread()
+    this.#life?.thread.release('blocked')
+  }
+
+  /** Sets the time that each turn of its actors takes, in milliseconds. 0 for no time. */
+  slow(milliseconds: number): void {
+    this.#parts.note(`${this.name} takes ${milliseconds} ms for each turn`)
+    this.#node.slow(milliseconds)
+  }
+
+  /** Moves the wall clock by this many milliseconds, also for `Date`. */
+  jumpClock(milliseconds: number): void {
+    this.#parts.note(`the clock of ${this.name} jumps by ${milliseconds} ms`)
+    this.#node.clockError += milliseconds
+  }
+
+  /** The simulation sets the name, the address, the transport and the threads. */
+  #optionsOf(options: ClusterOptions): ClusterOptions {
+    const { advertise: _a, threads: _t, workers: _w, ...wanted } = { ...this.#parts.options, ...options }
+    if (wanted.transport !== undefined)
+      throw new InvalidOption('transport', wanted.transport, 'left out: a simulation has its own')
+    if (wanted.admit?.module !== undefined)
+      throw new InvalidOption('admit.module', wanted.admit.module, 'left out: a simulation loads no modules')
+    return { ...wanted, nodeName: this.name, bind: this.address }
+  }
+
+  #mainThread(thread: SimulatedMainThread): MainThread {
+    const { world, timers, random, date, failed, hold } = this.#parts
+    const node = this.#node
+    const delays = random.fork()
+    return {
+      startActors: (settings, events) =>
+        new Promise((resolve, reject) => {
+          node.settings = settings
+          const actors = new SimulatedActors(node, thread, world.schedule, delays)
+          node.facade = {
+            deliver: (delivery) => thread.run(() => events.receive(delivery)),
+            query: (mail) => thread.run(() => events.receive(mail)),
+            log: (actor, level, message) =>
+              thread.run(() => events.receive({ type: 'log', actor, level, message })),
+            stalled: (state, stalledFor) =>
+              thread.run(() => events.receive({ type: 'main-thread', state, stalledFor })),
+            started: (error) =>
+              thread.run(() => (error === undefined ? resolve(actors) : reject(deserializeError(error)))),
+          }
+          world.boot(node)
+        }),
+      startHandlerThreads: (module, name) => simulatedHandlers(module, name, { timers, thread, hold }),
+      now: () => world.now,
+      date: () => date() + node.clockError,
+      later: (task) => void timers.next(thread, task),
+      sleep: (milliseconds, signal) => sleeping(timers, thread, milliseconds, signal),
+      randomKey: () => keyFrom(random),
+      raise: failed,
+      warn: failed,
+      showWarning: () => undefined,
+      discover: () => {
+        throw new InvalidOption('discover', '(a name)', 'left out: a simulation has no multicast')
+      },
+      isTraced,
+      trace,
+    }
+  }
+}
+
+const KEY_BYTES = 32
+
+function keyFrom(random: SeededRandom): Uint8Array {
+  const key = new Uint8Array(KEY_BYTES)
+  fillFrom(random)(key)
+  return key
+}
+
+function sleeping(
+  timers: VirtualTimers,
+  thread: SimulatedMainThread,
+  milliseconds: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    signal?.addEventListener('abort', () => reject(signal.reason), { once: true })
+    timers.start(thread, 'once', milliseconds, () => resolve())
+  })
+}

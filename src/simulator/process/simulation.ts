@@ -1,0 +1,409 @@
+/**
+ * A simulation for the tests of an application: real clusters in virtual time, on a network that
+ * can be cut. Time passes only in `advance`, `until` and `settled`. After each task, all promises
+ * that can continue do so.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { ClusterOptions } from 'folkmoot'
+import { InvalidArgument, SimulationBroken, SimulationTimeout } from '../../errors/errors.ts'
+import { parseDuration } from '../../util/durations.ts'
+import { SeededRandom } from '../../util/random.ts'
+import { InvariantBroken } from '../checks/events.ts'
+import { CALM, type Cut, type Weather } from '../network.ts'
+import { SimulatedMainThread } from '../node/main-thread.ts'
+import { VirtualTimers } from '../node/virtual-timers.ts'
+import { World } from '../world.ts'
+import { type Life, nodeOf, type Program, processOn, type SimulatedProcess } from './process.ts'
+import { namesOf, Timeline } from './timeline.ts'
+import { install } from './virtual-globals.ts'
+
+/** A time in milliseconds, or as text: `'250ms'`, `'10s'`, `'1m30s'`. */
+export type Duration = number | string
+
+export interface SimulationOptions {
+  /**
+   * The seed of all random numbers. The same seed and the same test give the same run. Default 1.
+   */
+  seed?: number
+  /** The number of processes at the start. Default 3. */
+  nodes?: number
+  /**
+   * Options of all clusters. The simulation sets names and addresses. Files are on simulated disks.
+   */
+  options?: ClusterOptions
+  /** The program of each process. Default: nothing. */
+  program?: Program
+  /** Whether new processes join the running ones. Default `joined`. */
+  pool?: 'joined' | 'apart'
+  /** Faults of the network. Default: no loss, and delays of 0.1 to 1 ms. */
+  weather?: Partial<Weather>
+  /** The time that `Date` shows at the start. Default: the first of January 2026, UTC. */
+  startAt?: Date | number
+}
+
+const DEFAULT_START = Date.UTC(2026, 0, 1)
+const DEFAULT_LIMIT = 300_000
+/**
+ * Tasks after which the real event loop gets a turn, for example for the heartbeat of a
+ * test runner.
+ */
+const BREATH = 10_000
+/** The real function, also while virtual time is installed. */
+const { setImmediate: nextRealTurn } = globalThis
+
+/**
+ * There is only one simulation at a time, since virtual time is installed for the whole process.
+ */
+let running: Simulation | undefined
+
+/**
+ * Starts a simulation: installs virtual time, starts the processes, and resolves when all of
+ * them see each other. Rejects like `Cluster.create()`, and with InvalidArgument while
+ * another simulation runs.
+ */
+export async function simulate(options: SimulationOptions = {}): Promise<Simulation> {
+  if (running !== undefined) throw new InvalidArgument('simulate: another simulation runs in this process')
+  const { nodes = 3 } = options
+  if (!Number.isInteger(nodes) || nodes < 0)
+    throw new InvalidArgument(`simulate: nodes must be a whole number from 0, not ${nodes}`)
+  const simulation = begun(options)
+  running = simulation
+  try {
+    await simulation.start(nodes)
+    if (options.pool !== 'apart') await simulation.until(() => simulation.isOneView)
+    return simulation
+  } catch (error) {
+    await simulation.end()
+    throw error
+  }
+}
+
+let begun: (options: SimulationOptions) => Simulation
+
+/** A running simulation, from `simulate()`. */
+export class Simulation {
+  static {
+    begun = (options) => new Simulation(options)
+  }
+
+  readonly seed: number
+  readonly #options: SimulationOptions
+  readonly #world: World
+  readonly #timers: VirtualTimers
+  readonly #random: SeededRandom
+  readonly #processes: SimulatedProcess[] = []
+  readonly #where = new AsyncLocalStorage<Life>()
+  /** The process that stands for the code of the test. */
+  readonly #outside: Life
+  readonly #startAt: number
+  readonly #timeline = new Timeline()
+  readonly #takeOut: () => void
+  #isPassing = false
+  #hasRun = false
+  /** Operations of the real world that are running. */
+  #holds = 0
+  #failure: { error: unknown } | undefined
+
+  private constructor(options: SimulationOptions) {
+    const { seed = 1, weather, startAt = DEFAULT_START } = options
+    this.seed = seed
+    this.#options = options
+    this.#startAt = Number(startAt)
+    this.#world = new World({
+      seed,
+      weather: { ...CALM, ...weather },
+      keep: (transition) => {
+        this.#timeline.seen(transition)
+        return false
+      },
+    })
+    this.#timers = new VirtualTimers(this.#world.schedule)
+    // The simulated network uses the seed itself. This generator must be a different one.
+    this.#random = new SeededRandom(seed ^ 0x51a71e55)
+    this.#outside = { thread: this.#thread(() => this.#outside), clockError: 0, startedAt: 0 }
+    const chance = this.#random.fork()
+    this.#takeOut = install({
+      timers: this.#timers,
+      thread: () => this.#here.thread,
+      now: () => this.now,
+      date: () => this.#date() + this.#here.clockError,
+      uptime: () => this.now - this.#here.startedAt,
+      random: () => chance.next(),
+    })
+  }
+
+  /** All processes in the order of their start, including killed ones. */
+  get nodes(): readonly SimulatedProcess[] {
+    return this.#processes
+  }
+
+  /** Virtual milliseconds since the start. */
+  get now(): number {
+    return this.#world.now
+  }
+
+  /**
+   * A hash of all changes that members have seen, with their times. Two runs with the
+   * same hash are equal.
+   */
+  get hash(): number {
+    return this.#world.hash
+  }
+
+  /** Whether the alive members of each running process are exactly the running processes. */
+  get isOneView(): boolean {
+    return this.#world.isOneView()
+  }
+
+  /** IP addresses by host name, for seeds that are names. */
+  get names(): Map<string, readonly string[]> {
+    return this.#world.names
+  }
+
+  /** Starts further processes, and lets time pass until they run and have joined. */
+  async start(count: number, options: ClusterOptions = {}): Promise<readonly SimulatedProcess[]> {
+    const started = Array.from({ length: count }, () => this.#add())
+    await this.settled(Promise.all(started.map((process) => process.boot(options))))
+    await this.settled(Promise.all(started.map((process) => this.#enrol(process))))
+    return started
+  }
+
+  /**
+   * Lets time pass. Rejects with an error of the application in that time, or with
+   * SimulationBroken.
+   */
+  async advance(time: Duration): Promise<void> {
+    await this.#pass(this.now + millisecondsOf(time), () => false)
+  }
+
+  /**
+   * Lets time pass until a condition is true, and resolves with the time that it took. The
+   * condition is checked each time after code of the application has run. Rejects like
+   * `advance()`, and with SimulationTimeout, whose message shows the last virtual minute. The
+   * default limit is five minutes.
+   */
+  async until(condition: () => boolean, limit: Duration = DEFAULT_LIMIT): Promise<number> {
+    const from = this.now
+    let holds = false
+    await this.#pass(from + millisecondsOf(limit), () => {
+      holds = condition()
+      return holds
+    })
+    if (holds || condition()) return this.now - from
+    throw this.#timeout('until', limit, `: ${condition}`)
+  }
+
+  /**
+   * Lets time pass until a promise is settled, and settles in the same way. Rejects like `until()`.
+   */
+  async settled<Value>(promise: PromiseLike<Value>, limit: Duration = DEFAULT_LIMIT): Promise<Value> {
+    let isSettled = false
+    const noted = () => {
+      isSettled = true
+    }
+    promise.then(noted, noted)
+    await this.#pass(this.now + millisecondsOf(limit), () => isSettled)
+    if (isSettled) return promise
+    throw this.#timeout('settled', limit)
+  }
+
+  /** Cuts all connections between groups of processes. Processes in no group form another one. */
+  partition(...groups: (readonly SimulatedProcess[])[]): void {
+    const named = new Set(groups.flat())
+    const all = [...groups, this.#processes.filter((process) => !named.has(process))]
+    const shown = all.filter(({ length }) => length > 0).map(listOf)
+    this.#note(`a partition: ${shown.join(' | ')}`)
+    for (const one of all) {
+      for (const other of all) if (one !== other) this.#world.split(nodesOf(one), nodesOf(other))
+    }
+  }
+
+  /**
+   * Stops messages from one process to another: datagrams, or streams too, which need both
+   * directions. Default: both.
+   */
+  cut(from: SimulatedProcess, to: SimulatedProcess, what: Cut = 'all'): void {
+    this.#note(`nothing passes from ${from.name} to ${to.name}${what === 'all' ? '' : ` over ${what}`}`)
+    this.#world.network.cut(nodeOf(from), nodeOf(to), what)
+  }
+
+  /**
+   * A firewall rejects new TCP connections from one process to another. If `from` or `to` is left
+   * out, every process is meant. Datagrams and open connections pass.
+   */
+  reject({ from, to }: { from?: SimulatedProcess; to?: SimulatedProcess }): void {
+    this.#note(`a firewall rejects TCP from ${from?.name ?? 'all'} to ${to?.name ?? 'all'}`)
+    this.#world.network.reject({ from: from && nodeOf(from), to: to && nodeOf(to) })
+  }
+
+  /**
+   * Puts a proxy before a process. It resets TCP connections to the process, now and after a few
+   * seconds, and accepts them when the process is dead.
+   */
+  proxy(process: SimulatedProcess): void {
+    this.#note(`a proxy stands before ${process.name}`)
+    this.#world.network.proxy(nodeOf(process))
+  }
+
+  /** Loses all datagrams of a process, or of all, for a moment. TCP sends again afterwards. */
+  blackout(time: Duration, process?: SimulatedProcess): void {
+    this.#note(`a blackout of ${process?.name ?? 'all'} for ${time}`)
+    this.#world.network.blackout(process && nodeOf(process), millisecondsOf(time))
+  }
+
+  /** Undoes all cuts, firewalls and proxies. */
+  heal(): void {
+    this.#note('the network is whole again')
+    this.#world.network.heal()
+  }
+
+  /** Sets the faults of the network. Faults that are left out stop. */
+  set weather(weather: Partial<Weather>) {
+    this.#note(`weather: ${JSON.stringify(weather)}`)
+    this.#world.network.weather = { ...CALM, ...weather }
+  }
+
+  get weather(): Weather {
+    return this.#world.network.weather
+  }
+
+  /** Ends all processes, and removes virtual time. Can be called again. */
+  async end(): Promise<void> {
+    if (running !== this) return
+    for (const process of this.#processes) process.kill()
+    this.#outside.thread.end()
+    this.#takeOut()
+    // Without this, every later promise of the program would still carry the storage, and each
+    // simulation would be slower than the last.
+    this.#where.disable()
+    running = undefined
+  }
+
+  /** Same as `end()`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.end()
+  }
+
+  get #here(): Life {
+    return this.#where.getStore() ?? this.#outside
+  }
+
+  #note(text: string): void {
+    this.#timeline.add(this.now, text)
+  }
+
+  #timeout(call: string, limit: Duration, condition = ''): SimulationTimeout {
+    const what = `${call}: not within ${limit} of virtual time (seed ${this.seed})${condition}`
+    return new SimulationTimeout(`${what}\n${this.#timeline.text(this.now)}`)
+  }
+
+  #date(): number {
+    return this.#startAt + Math.floor(this.now)
+  }
+
+  #add(): SimulatedProcess {
+    const process: SimulatedProcess = processOn(this.#world.add(), {
+      world: this.#world,
+      timers: this.#timers,
+      random: this.#random.fork(),
+      options: this.#options.options ?? {},
+      program: this.#options.program ?? (() => undefined),
+      thread: (life) => this.#thread(life),
+      as: (life, run) => this.#where.run(life, run),
+      date: () => this.#date(),
+      settled: (promise) => this.settled(promise),
+      enrol: (one) => this.#enrol(one),
+      failed: (error) => this.#fail(error),
+      note: (text) => this.#note(text),
+      hold: (promise) => this.#hold(promise),
+    })
+    this.#processes.push(process)
+    return process
+  }
+
+  #thread(life: () => Life): SimulatedMainThread {
+    return new SimulatedMainThread(this.#world.schedule, (task) => {
+      this.#hasRun = true
+      try {
+        this.#where.run(life(), task)
+      } catch (error) {
+        this.#fail(error)
+      }
+    })
+  }
+
+  async #enrol(process: SimulatedProcess): Promise<unknown> {
+    if (this.#options.pool === 'apart' || !process.isUp) return
+    const others = this.#processes.filter((other) => other !== process && other.isUp)
+    const [first] = others
+    if (first === undefined) return
+    return process.cluster.join([first.address])
+  }
+
+  #hold<Value>(promise: Promise<Value>): Promise<Value> {
+    this.#holds += 1
+    return promise.finally(() => {
+      this.#holds -= 1
+    })
+  }
+
+  /** Keeps the first error, since later ones can be its consequences. */
+  #fail(error: unknown): void {
+    this.#failure ??= { error }
+  }
+
+  async #pass(until: number, isOver: () => boolean): Promise<void> {
+    if (running !== this) throw new InvalidArgument('the simulation has ended')
+    if (this.#isPassing) throw new InvalidArgument('time passes already: wait for the call before')
+    this.#isPassing = true
+    try {
+      await this.#settle()
+      for (let events = 1; !isOver() && this.#step(until); events++) {
+        if (this.#hasRun || events % BREATH === 0) await this.#settle()
+      }
+    } finally {
+      this.#isPassing = false
+    }
+  }
+
+  #step(until: number): boolean {
+    try {
+      return this.#world.schedule.step(until)
+    } catch (error) {
+      if (error instanceof InvariantBroken) throw new SimulationBroken(this.seed, this.now, error)
+      throw error
+    }
+  }
+
+  /** Lets all promises continue that can. */
+  async #settle(): Promise<void> {
+    this.#hasRun = false
+    do await new Promise<void>((resolve) => nextRealTurn(resolve))
+    while (this.#holds > 0)
+    const failure = this.#failure
+    this.#failure = undefined
+    if (failure !== undefined) throw failure.error
+  }
+}
+
+function listOf(processes: readonly SimulatedProcess[]): string {
+  return namesOf(processes.map(({ name }) => name))
+}
+
+function nodesOf(processes: readonly SimulatedProcess[]) {
+  return processes.map(nodeOf)
+}
+
+function parsedMilliseconds(text: string): number | undefined {
+  try {
+    return Number(parseDuration(text)) / 1e6
+  } catch {
+    return undefined
+  }
+}
+
+function millisecondsOf(time: Duration): number {
+  const milliseconds = typeof time === 'string' ? parsedMilliseconds(time) : time
+  if (typeof milliseconds === 'number' && milliseconds >= 0) return milliseconds
+  throw new InvalidArgument(`a time must be milliseconds from 0, or a text as '10s', not ${time}`)
+}

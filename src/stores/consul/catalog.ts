@@ -1,0 +1,171 @@
+/**
+ * The services of a node in Consul's catalog: what is wanted, what is there, and the operations
+ * that make them equal.
+ */
+import { InvalidArgument } from '../../errors/errors.ts'
+import { texts } from '../../options/checks.ts'
+import { listAt, textAt, valueAt } from '../lead/requests.ts'
+
+/** A service that this process offers. */
+export interface ConsulService {
+  /** The name that others look for. */
+  name: string
+  /** Unique on the node. Default the name. */
+  id?: string
+  port?: number
+  /** Default the address of the node. */
+  address?: string
+  tags?: readonly string[]
+  meta?: Record<string, string>
+}
+
+export type ServiceStatus = 'passing' | 'warning' | 'critical'
+
+/** The health of a service, beside that of its node. */
+export interface ServiceHealth {
+  readonly status: ServiceStatus
+  readonly note: string
+}
+
+/** A service as Consul has it. */
+export interface CatalogService {
+  readonly ID: string
+  readonly Service: string
+  readonly Port: number
+  readonly Address: string
+  readonly Tags: readonly string[]
+  readonly Meta: Readonly<Record<string, string>>
+}
+
+/** One step of a transaction of Consul. */
+export type Operation = { Service: object } | { Check: object }
+
+/** The mark of services that this package has written. Others on the node are left alone. */
+const SOURCE = { 'external-source': 'folkmoot' }
+const STATUSES: readonly string[] = ['passing', 'warning', 'critical']
+const LAST_PORT = 65_535
+
+/** Checks services and fills in what they leave out. Throws InvalidArgument. */
+export function servicesOf(call: string, services: unknown): CatalogService[] {
+  if (!Array.isArray(services)) throw new InvalidArgument(`${call}: the services must be a list`)
+  const checked = services.map((service) => serviceOf(call, service))
+  const ids = checked.map(({ ID }) => ID)
+  const twice = ids.find((id, i) => ids.indexOf(id) !== i)
+  if (twice === undefined) return checked
+  throw new InvalidArgument(`${call}: two services have the id ${JSON.stringify(twice)}`)
+}
+
+const KNOWN = ['name', 'id', 'port', 'address', 'tags', 'meta']
+
+function serviceOf(call: string, service: unknown): CatalogService {
+  const name = textAt(service, 'name')
+  if (name === '') throw new InvalidArgument(`${call}: each service needs a name`)
+  const refuse = (property: string, bound: string) =>
+    new InvalidArgument(`${call}: the ${property} of the service ${name} must be ${bound}`)
+  const unknown = Object.keys(Object(service)).find((key) => !KNOWN.includes(key))
+  if (unknown !== undefined) throw refuse(unknown, `left out: there are only ${KNOWN.join(', ')}`)
+  const [id = name, port = 0, address = '', tags = [], meta = {}] = KNOWN.slice(1).map((key) =>
+    valueAt(service, key),
+  )
+  if (typeof id !== 'string' || id === '') throw refuse('id', 'a string')
+  if (typeof port !== 'number' || !Number.isInteger(port) || port < 0 || port > LAST_PORT)
+    throw refuse('port', `a whole number up to ${LAST_PORT}`)
+  if (typeof address !== 'string') throw refuse('address', 'a string')
+  if (!Array.isArray(tags) || tags.some((tag) => typeof tag !== 'string'))
+    throw refuse('tags', 'a list of texts')
+  return {
+    ID: id,
+    Service: name,
+    Port: port,
+    Address: address,
+    Tags: [...tags],
+    Meta: { ...texts('meta', meta), ...SOURCE },
+  }
+}
+
+/** A part of a name in DNS, which has at most 63 letters, digits and hyphens. */
+const LABEL = /^[a-z\d-]{1,63}$/i
+
+/** What operators should know about services that Consul takes. Its own agent warns of the same. */
+export function warningsOf(services: readonly CatalogService[]): string[] {
+  return services
+    .filter(({ Service }) => !LABEL.test(Service))
+    .map(
+      ({ Service }) =>
+        `consul: DNS will not find the service ${JSON.stringify(Service)}. Names there have up to 63 letters, digits and hyphens`,
+    )
+}
+
+/** Checks the health of a service. Throws InvalidArgument. */
+export function healthOf(status: unknown, note: unknown): ServiceHealth {
+  const known = STATUSES.find((one): one is ServiceStatus => one === status)
+  if (known === undefined)
+    throw new InvalidArgument(`setHealth: the status must be one of ${STATUSES.join(', ')}`)
+  if (typeof note !== 'string') throw new InvalidArgument('setHealth: the note must be a string')
+  return { status: known, note }
+}
+
+/**
+ * The operations that bring the catalog to the wanted state. `found`: the answer of
+ * `/v1/catalog/node/NAME`. `checks`: that of `/v1/health/node/NAME`. None of the operations makes a
+ * node: they fail where it is missing.
+ */
+export function corrections(
+  node: string,
+  wanted: readonly CatalogService[],
+  health: ReadonlyMap<string, ServiceHealth>,
+  found: unknown,
+  checks: unknown,
+): Operation[] {
+  const present = Object.entries(Object(valueAt(found, 'Services')))
+  const ids = new Set(wanted.map(({ ID }) => ID))
+  const stale = present.filter(
+    ([id, service]) =>
+      !ids.has(id) && textAt(service, 'Meta', 'external-source') === SOURCE['external-source'],
+  )
+  return [
+    ...stale.map(([ID, service]) => ({
+      Service: { Verb: 'delete', Node: node, Service: { ID, Service: textAt(service, 'Service') } },
+    })),
+    ...wanted.flatMap((service) => {
+      const isThere = isSame(service, valueAt(found, 'Services', service.ID))
+      return isThere ? [] : [{ Service: { Verb: 'set', Node: node, Service: service } }]
+    }),
+    ...wanted.flatMap((service) => healthCorrection(node, service, health.get(service.ID), checks)),
+  ]
+}
+
+/** A service without a health of its own has no check, and is as healthy as its node. */
+function healthCorrection(
+  node: string,
+  { ID, Service }: CatalogService,
+  wanted: ServiceHealth | undefined,
+  checks: unknown,
+): Operation[] {
+  const CheckID = `service:${ID}`
+  // Consul looks up the right for a check by the name of its service.
+  const own = { Node: node, CheckID, ServiceID: ID, ServiceName: Service }
+  const there = listAt(checks).find((check) => textAt(check, 'CheckID') === CheckID)
+  if (wanted === undefined) return there === undefined ? [] : [{ Check: { Verb: 'delete', Check: own } }]
+  const { status, note } = wanted
+  if (textAt(there, 'Status') === status && textAt(there, 'Output') === note) return []
+  const Check = { ...own, Name: `${Service} says`, Status: status, Output: note }
+  return [{ Check: { Verb: 'set', Check } }]
+}
+
+function isSame(wanted: CatalogService, found: unknown): boolean {
+  const shown = ({ Service, Port, Address, Tags, Meta }: CatalogService) =>
+    JSON.stringify([Service, Port, Address, Tags, Object.entries(Meta).sort()])
+  return (
+    found !== undefined &&
+    shown(wanted) ===
+      shown({
+        ID: wanted.ID,
+        Service: textAt(found, 'Service'),
+        Port: Number(valueAt(found, 'Port') ?? 0),
+        Address: textAt(found, 'Address'),
+        Tags: listAt(found, 'Tags').map(String),
+        Meta: Object(valueAt(found, 'Meta')),
+      })
+  )
+}

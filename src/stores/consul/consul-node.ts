@@ -1,0 +1,238 @@
+/**
+ * A process in a Consul datacenter: its services, its network coordinate, events of `consul event`,
+ * and work that only one node does.
+ */
+
+import { later, warn } from '../../../workers/main-thread/event-loop.ts'
+import { sleep } from '../../../workers/runtime/timers.ts'
+import { untilAborted } from '../../cluster/actor-client.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
+import { Patterns } from '../../dispatch/queries/tag-filters.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { StoreRefused } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
+import { endingOf } from '../lead/cluster-ending.ts'
+import type { LeadOptions } from '../lead/lead.ts'
+import { type Leading, Leads } from '../lead/leading.ts'
+import type { AskStore } from '../lead/requests.ts'
+import type { Term } from '../lead/term.ts'
+import {
+  type CatalogService,
+  type ConsulService,
+  healthOf,
+  type ServiceStatus,
+  servicesOf,
+  warningsOf,
+} from './catalog.ts'
+import { type ConsulEvent, consulEventIn, EVENT_PREFIX } from './consul-events.ts'
+import { ConsulLock } from './consul-lock.ts'
+import { Registration, type RegistrationState } from './registration.ts'
+
+/** The interval of Consul's agents. */
+const COORDINATE_INTERVAL = 15_000
+const COORDINATE_RETRY = 1_000
+const COORDINATE_TIMEOUT = 5_000
+const TTL = { least: 10_000, most: 3_600_000, usual: 15_000 }
+/** Longest wait at the end, until the services are out of the catalog and the locks are free. */
+const END_TIMEOUT = 3_000
+const NEW_LEADER = 'consul:new-leader'
+
+export interface ConsulNodeParts {
+  readonly cluster: Cluster
+  readonly ask: AskStore
+  /** Closes the connections. */
+  close(): void
+  readonly services: readonly ConsulService[]
+  readonly coordinates: 'sent' | 'kept'
+  readonly logger: Logger | undefined
+}
+
+/** The connection of a member with the Consul servers. `consul()` makes it. */
+export class ConsulNode implements Leading, AsyncDisposable {
+  readonly #cluster: Cluster
+  readonly #ask: AskStore
+  readonly #close: () => void
+  readonly #logger: Logger | undefined
+  readonly #name: string
+  /** Undefined if the member is no node of Consul. */
+  readonly #registration: Registration | undefined
+  readonly #patterns = new Patterns()
+  readonly #leads: Leads
+  /** Aborts when the member leaves. */
+  readonly #ending: AbortSignal
+
+  /** @internal */
+  constructor({ cluster, ask, close, services, coordinates, logger }: ConsulNodeParts) {
+    this.#cluster = cluster
+    this.#ask = ask
+    this.#close = close
+    this.#logger = logger
+    const { name, tags } = cluster.localMember()
+    this.#name = name
+    const isNode = tags.role === 'node' && tags.dc !== undefined && tags.id !== undefined
+    if (!isNode && services.length > 0)
+      throw new InvalidArgument('consul: services need a cluster with the options of consulPool()')
+    this.#leads = new Leads({
+      lockOf: (lead, ttl) =>
+        new ConsulLock(ask, { name: lead, holder: name, ttl, node: isNode ? name : undefined }),
+      ttl: TTL,
+      clock: CLOCK,
+      random: Math.random,
+      logger,
+    })
+    this.#ending = endingOf(cluster, 'consul')
+    const endLeads = () => void this.#leads.end(this.#ending.reason)
+    this.#ending.addEventListener('abort', endLeads, { once: true })
+    if (!isNode) return
+    const registration = new Registration({
+      ask,
+      clock: BACKGROUND_CLOCK,
+      logger,
+      node: name,
+      address: () => cluster.localMember().address,
+      isJoined: () => cluster.members({ status: 'alive', tags: { role: 'consul' } }).length > 0,
+      services: this.#checked('consul', services),
+    })
+    this.#registration = registration
+    this.#follow(registration)
+    if (coordinates === 'sent') this.#sendCoordinates(registration).catch(() => undefined)
+  }
+
+  /**
+   * `registered`: the node is in the catalog, with its services. `waiting`: it is not, or
+   * not yet. `unreachable`: no Consul server answers. `refused`: the token lacks a right,
+   * which the log names.
+   */
+  get state(): RegistrationState {
+    return this.#registration?.state ?? 'waiting'
+  }
+
+  /**
+   * Resolves when the node and its services are in the catalog. Rejects with StoreRefused, with
+   * NotListed if the servers have this member in their pool and do not list it within 10 s, and
+   * with the reason of the signal. While the servers are down it waits.
+   */
+  registered({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    const settled = this.#registrationFor('registered').settled()
+    return this.#call(
+      'registered',
+      signal === undefined ? settled : untilAborted(settled, signal, () => undefined),
+    )
+  }
+
+  /** Replaces the services. Resolves when they are in the catalog. */
+  setServices(services: readonly ConsulService[]): Promise<void> {
+    return this.#call(
+      'setServices',
+      this.#registrationFor('setServices').setServices(this.#checked('setServices', services)),
+    )
+  }
+
+  /**
+   * Sets the health of a service, by its id. A service is passing while its node is, unless
+   * this says otherwise.
+   */
+  setHealth(service: string, status: ServiceStatus, note = ''): Promise<void> {
+    const registration = this.#registrationFor('setHealth')
+    if (!registration.services.some(({ ID }) => ID === service))
+      throw new InvalidArgument(`setHealth: there is no service with the id ${JSON.stringify(service)}`)
+    return this.#call('setHealth', registration.setHealth(service, healthOf(status, note)))
+  }
+
+  /**
+   * Events of `consul event` for this node, or those of one name. Filters for nodes, services and
+   * tags are applied. It ends with the cluster.
+   */
+  async *events(name?: string): AsyncIterableIterator<ConsulEvent> {
+    for await (const event of this.#cluster.events({ types: ['user-event'] })) {
+      if (event.type !== 'user-event' || !event.name.startsWith(EVENT_PREFIX)) continue
+      const services = this.#registration?.services ?? []
+      const found = consulEventIn(event.payload, this.#name, services, this.#patterns)
+      if (found !== undefined && (name === undefined || found.name === name)) yield found
+    }
+  }
+
+  lead<Value>(
+    name: string,
+    work: (term: Term) => Value | PromiseLike<Value>,
+    options?: LeadOptions,
+  ): Promise<Value> {
+    const { aborted, reason } = this.#ending
+    return this.#call('lead', aborted ? Promise.reject(reason) : this.#leads.lead(name, work, options))
+  }
+
+  /**
+   * Takes the services out of the catalog and gives up leading. The node stays until the
+   * cluster leaves.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const registration = this.#registration
+    const withdrawn = this.#cluster.state === 'alive' ? registration?.setServices([]) : undefined
+    const ended = this.#leads.end(new InvalidArgument('consul: it was disposed of'))
+    const timeout = sleep(END_TIMEOUT, { ref: false })
+    await Promise.race([Promise.allSettled([withdrawn, ended]), timeout])
+    registration?.end()
+    this.#close()
+  }
+
+  /** Compares the catalog again whenever it may have changed, and ends with the cluster. */
+  #follow(registration: Registration): void {
+    const compare = () => registration.compare()
+    const hearLeader = ({ name }: { name: string }) => {
+      if (name === NEW_LEADER) compare()
+    }
+    const end = () => {
+      this.#cluster.off('connection', compare).off('user-event', hearLeader)
+      registration.end()
+    }
+    this.#cluster.on('connection', compare).on('user-event', hearLeader)
+    this.#cluster.waitFor({ name: this.#name, status: 'left' }, 1).then(end, end)
+    const drain = () => {
+      if (this.#cluster.state === 'alive') registration.drain()
+    }
+    this.#ending.addEventListener('abort', drain, { once: true })
+  }
+
+  async #sendCoordinates(registration: Registration): Promise<void> {
+    let problem = ''
+    for (;;) {
+      // There is none before the first answered probe.
+      const coordinate = registration.state === 'registered' ? await this.#cluster.coordinate() : undefined
+      if (coordinate !== undefined) {
+        const { vector, error, adjustment, height } = coordinate
+        const Coord = { Vec: vector, Error: error, Adjustment: adjustment, Height: height }
+        const body = { Node: this.#name, Coord }
+        const request = {
+          method: 'PUT',
+          path: '/v1/coordinate/update',
+          body,
+          timeout: COORDINATE_TIMEOUT,
+        } as const
+        await this.#ask(request).catch((refusal: unknown) => {
+          if (!(refusal instanceof StoreRefused) || refusal.message === problem) return
+          problem = refusal.message
+          this.#logger?.warn(problem)
+        })
+      }
+      const pause = coordinate === undefined ? COORDINATE_RETRY : COORDINATE_INTERVAL
+      await BACKGROUND_CLOCK.sleep(pause, this.#ending)
+    }
+  }
+
+  #checked(call: string, services: readonly ConsulService[]): CatalogService[] {
+    const checked = servicesOf(call, services)
+    for (const warning of warningsOf(checked)) this.#logger?.warn(warning)
+    return checked
+  }
+
+  #registrationFor(call: string): Registration {
+    if (this.#registration !== undefined) return this.#registration
+    throw new InvalidArgument(`${call}: it needs a cluster with the options of consulPool()`)
+  }
+
+  #call<Value>(name: string, promise: Promise<Value>): Promise<Value> {
+    return ignorablePromise(name, promise, { later, warn }, this.#logger)
+  }
+}

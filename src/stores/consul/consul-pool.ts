@@ -1,0 +1,104 @@
+/** The options that make a member a node of a Consul datacenter, as Consul's client agents are. */
+import { InvalidOption } from '../../errors/errors.ts'
+import { refuseUnknown, texts } from '../../options/checks.ts'
+import type { ClusterOptions } from '../../options/options.ts'
+import { VERSION } from '../../util/version.ts'
+import { admissionModule } from './admission-module.ts'
+
+export interface ConsulPoolOptions {
+  /** The datacenter of the Consul servers, such as `dc1`. */
+  datacenter: string
+  /**
+   * Name of the node in Consul, unique in the datacenter. It has no default, since the name of the
+   * machine belongs to the agent on it.
+   */
+  nodeName: string
+  /**
+   * After so many milliseconds Consul 1.10 and newer forget the node if it failed. Default 72
+   * hours, as for all nodes.
+   */
+  forgetAfter?: number
+  /** Further tags. `setTags()` changes these and no others. Default none. */
+  tags?: Record<string, string>
+}
+
+const HOUR = 3_600_000
+const KNOWN = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
+const LONGEST = 365 * 24 * HOUR
+
+/** `digest` gives the SHA-256 of a text in hexadecimal digits. */
+export function consulPoolOptions(
+  given: ConsulPoolOptions,
+  digest: (text: string) => string,
+): ClusterOptions & { nodeName: string; fixedTags: Record<string, string> } {
+  refuseUnknown('consulPool', given, KNOWN)
+  const { nodeName, forgetAfter } = given
+  if (typeof nodeName !== 'string' || nodeName === '')
+    throw new InvalidOption('nodeName', nodeName, 'a name that no other node of the datacenter has')
+  const dc = datacenterOf(given.datacenter)
+  const tags = texts('tags', given.tags ?? {})
+  const id = nodeIdOf(dc, nodeName, digest)
+  const fixedTags: Record<string, string> = {
+    role: 'node',
+    dc,
+    id,
+    segment: '',
+    vsn: '2',
+    vsn_min: '2',
+    vsn_max: '3',
+    // Newer servers register no node without a version.
+    build: `${VERSION}:folkmoot`,
+  }
+  if (forgetAfter !== undefined) fixedTags.rc_tm = `${checkedTime(forgetAfter)}ms`
+  const taken = Object.keys(tags).find((tag) => Object.hasOwn(fixedTags, tag) || tag === 'rc_tm')
+  if (taken !== undefined)
+    throw new InvalidOption(`tags.${taken}`, tags[taken], 'left out: Consul reads this tag')
+  return {
+    nodeName,
+    tags,
+    fixedTags,
+    bind: '0.0.0.0:8301',
+    protocolVersion: 4,
+    // Consul's agents ignore events from before their start, such as a deployment of last week.
+    ignoreOldEvents: true,
+    leavePropagateDelay: 3_000,
+    // A failed node loses its sessions and locks, so it fails no sooner than for Consul's agents.
+    restartGrace: HOUR,
+    reconnectTimeout: 72 * HOUR,
+    ...(forgetAfter !== undefined && {
+      reapRules: [{ tags: { rc_tm: `${forgetAfter}ms` }, after: forgetAfter }],
+    }),
+    // Other members of this kind have no say in who is a node of Consul.
+    confirmedBy: { tags: { role: 'consul' } },
+    admit: { module: admissionModule({ name: nodeName, dc, id }) },
+    // Consul takes a member that answers for a program that works.
+    hostStall: { after: 10_000, action: 'fail' },
+  }
+}
+
+/** Consul writes the names of datacenters in small letters. */
+function datacenterOf(datacenter: unknown): string {
+  if (typeof datacenter === 'string' && /^[\w-]+$/.test(datacenter)) return datacenter.toLowerCase()
+  throw new InvalidOption('datacenter', datacenter, 'the name of a Consul datacenter, such as dc1')
+}
+
+function checkedTime(forgetAfter: unknown): number {
+  const isFit =
+    typeof forgetAfter === 'number' &&
+    Number.isInteger(forgetAfter) &&
+    forgetAfter >= 1 &&
+    forgetAfter <= LONGEST
+  if (isFit) return forgetAfter
+  throw new InvalidOption('forgetAfter', forgetAfter, `a whole number of milliseconds from 1 to ${LONGEST}`)
+}
+
+/**
+ * The node id, a UUID. Consul keeps it with the name, and refuses a name that comes with another
+ * id. Two nodes with one id throw each other out of the catalog. So it follows from the name, and
+ * is the same after each start.
+ */
+function nodeIdOf(dc: string, nodeName: string, digest: (text: string) => string): string {
+  const hex = digest(`${dc}/${nodeName.toLowerCase()}`)
+  const parts = [hex.slice(0, 8), hex.slice(8, 12), `8${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`]
+  return [...parts, hex.slice(20, 32)].join('-')
+}

@@ -1,0 +1,174 @@
+/**
+ * `folkmoot/consul`: a process as a node of a Consul datacenter, with its services in the catalog,
+ * and work that only one node does.
+ */
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import type { SecureContextOptions } from 'node:tls'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { InvalidOption } from '../../errors/errors.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import type { ClusterOptions, Logger } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { type Credentials, withCredentials } from '../lead/credentials.ts'
+import { type Certificates, HttpClient } from '../lead/http-client.ts'
+import type { Authorization } from '../lead/requests.ts'
+import { CONSUL } from './answers.ts'
+import type { ConsulService } from './catalog.ts'
+import { ConsulNode } from './consul-node.ts'
+import { type ConsulPoolOptions, consulPoolOptions } from './consul-pool.ts'
+import { type ConsulAccess, consulAccess } from './environment.ts'
+
+export {
+  type EndpointOutcome,
+  NotListed,
+  StoreRefused,
+  StoreUnavailable,
+  TermOver,
+} from '../../errors/stores.ts'
+export type { Certificates } from '../lead/http-client.ts'
+export type { LeadOptions } from '../lead/lead.ts'
+export type { Leading } from '../lead/leading.ts'
+export type { Term } from '../lead/term.ts'
+export type { ConsulService, ServiceStatus } from './catalog.ts'
+export type { ConsulEvent } from './consul-events.ts'
+export type { ConsulNode } from './consul-node.ts'
+export type { ConsulPoolOptions } from './consul-pool.ts'
+export type { RegistrationState } from './registration.ts'
+
+/** The token of requests, or a function that gives it, for tokens that change. */
+export type ConsulToken = string | (() => string | PromiseLike<string>)
+
+export interface ConsulOptions {
+  /**
+   * Addresses of Consul servers or agents, which are tried in turn. Default CONSUL_HTTP_ADDR, or
+   * `http://127.0.0.1:8500`.
+   */
+  url?: string | readonly string[]
+  /**
+   * Default CONSUL_HTTP_TOKEN, or the content of the file CONSUL_HTTP_TOKEN_FILE, which is
+   * read for each request.
+   */
+  token?: ConsulToken
+  /**
+   * Certificates, as for `tls.createSecureContext`. A function that gives them is called for each
+   * connection. Default: those of the files CONSUL_CACERT, CONSUL_CLIENT_CERT and
+   * CONSUL_CLIENT_KEY, which are read for each connection too.
+   */
+  tls?: Certificates
+  /** Services that this process offers. Default none. */
+  services?: readonly ConsulService[]
+  /**
+   * Sends the network coordinate of this member to Consul, for `consul rtt` and `?near=`.
+   * Default `true`.
+   */
+  coordinates?: boolean
+  /** Hears when Consul does not answer, or refuses a request. Default none. */
+  logger?: Logger
+}
+
+/**
+ * Options for `Cluster.create()` that make the member a node of a Consul datacenter: in
+ * `consul members`, in the catalog and with its health. What Consul reads of a node cannot be
+ * changed later. Throws InvalidOption.
+ */
+export function consulPool(options: ConsulPoolOptions): ClusterOptions {
+  return consulPoolOptions(options, (text) => createHash('sha256').update(text).digest('hex'))
+}
+
+/**
+ * Connects a member with the Consul servers, over HTTP. It ends with the cluster. Throws
+ * InvalidArgument and InvalidOption.
+ */
+export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNode {
+  refuseUnknown('consul', options, ['url', 'token', 'tls', 'services', 'coordinates', 'logger'])
+  const { url, services = [], coordinates = true, logger } = options
+  const access = consulAccess(process.env, typeof url === 'string' ? [url] : url)
+  const credentials = credentialsOf(options.token, access)
+  const client = new HttpClient({
+    rules: CONSUL,
+    urls: access.urls,
+    example: 'http://10.0.0.10:8500',
+    tls: options.tls ?? certificatesOf(access),
+    serverName: access.serverName || undefined,
+    logger,
+  })
+  return new ConsulNode({
+    cluster,
+    ask: withCredentials(CONSUL.store, client.ask, credentials),
+    close: () => client.close(),
+    services,
+    coordinates: coordinates ? 'sent' : 'kept',
+    logger,
+  })
+}
+
+function credentialsOf(token: unknown, access: ConsulAccess): Credentials {
+  const isFunction = (value: unknown): value is () => string | PromiseLike<string> =>
+    typeof value === 'function'
+  if (token !== undefined && typeof token !== 'string' && !isFunction(token)) throw refusedToken()
+  const given =
+    token ??
+    (access.tokenFile === ''
+      ? access.token
+      : renewing(() => fileOf('CONSUL_HTTP_TOKEN_FILE', access.tokenFile).toString()))
+  // What is wrong with it is said at once.
+  if (!isFunction(given)) authorizationOf(given)
+  const current = async () => authorizationOf(isFunction(given) ? await given() : given)
+  return {
+    current,
+    renewed: async (refused) => {
+      const renewed = await current()
+      return renewed[TOKEN_HEADER] === refused[TOKEN_HEADER] ? undefined : renewed
+    },
+  }
+}
+
+const TOKEN_HEADER = 'x-consul-token'
+
+/** Tokens come from files and secrets, often with a line end. */
+function authorizationOf(token: string): Authorization {
+  const trimmed = typeof token === 'string' ? token.trim() : '\n'
+  if (!/^[!-~]*$/.test(trimmed)) throw refusedToken()
+  return trimmed === '' ? {} : { [TOKEN_HEADER]: trimmed }
+}
+
+function refusedToken(): InvalidOption {
+  return new InvalidOption(
+    'token',
+    '(not shown)',
+    'a string of ASCII characters without blanks, or a function that gives it',
+  )
+}
+
+function certificatesOf({ caFile, certFile, keyFile }: ConsulAccess): () => SecureContextOptions {
+  return renewing(() => ({
+    ...(caFile !== '' && { ca: fileOf('CONSUL_CACERT', caFile) }),
+    ...(certFile !== '' && { cert: fileOf('CONSUL_CLIENT_CERT', certFile) }),
+    ...(keyFile !== '' && { key: fileOf('CONSUL_CLIENT_KEY', keyFile) }),
+  }))
+}
+
+/**
+ * Reads files now, and again at each call. While one is being replaced, it may be missing or empty,
+ * and what was read before is used.
+ */
+function renewing<Content>(read: () => Content): () => Content {
+  let last = read()
+  return () => {
+    try {
+      last = read() || last
+    } catch (error) {
+      if (!(error instanceof InvalidOption)) throw error
+    }
+    return last
+  }
+}
+
+function fileOf(variable: string, path: string): Buffer {
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    throw new InvalidOption(variable, path, `a file that can be read: ${messageOf(error)}`)
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Keeps the services of this node in Consul's catalog. The node itself comes and goes with the
+ * member, by gossip: the leader of the Consul servers adds it when it joins, and removes it when it
+ * leaves. This part compares what is wanted with what is there:
+ *
+ *     at the start, at each change, when Consul has a new leader, when this member is back in the pool, and each minute
+ *
+ *     waiting ------ the node is in the catalog ------> registered
+ *        '--------- no server answers ---------------> unreachable    tried again after 1 s to 30 s
+ *        '--------- the token lacks a right ---------> refused        tried again each minute
+ */
+import { ClusterLeft } from '../../errors/errors.ts'
+import { NotListed, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { wordsOf } from '../lead/answers.ts'
+import type { Clock } from '../lead/lock.ts'
+import { type AskStore, integerAt, listAt, type StoreAnswer, textAt } from '../lead/requests.ts'
+import { type CatalogService, corrections, type ServiceHealth } from './catalog.ts'
+import { isOfTransaction } from './consul-lock.ts'
+
+export type RegistrationState = 'waiting' | 'registered' | 'unreachable' | 'refused'
+
+export interface RegistrationOptions {
+  readonly ask: AskStore
+  readonly clock: Clock
+  readonly logger: Logger | undefined
+  readonly node: string
+  /** The address that this member advertises now. */
+  address(): string
+  /** True if a Consul server is alive in the list of this member. */
+  isJoined(): boolean
+  readonly services: readonly CatalogService[]
+}
+
+interface Waiting {
+  resolve(): void
+  reject(error: unknown): void
+}
+
+const REQUEST_TIMEOUT = 10_000
+const MINUTE = 60_000
+/** Pauses while the node is not in the catalog yet. It takes half a second after a join. */
+const FIRST_LOOK = 100
+const LONGEST_LOOK = 5_000
+/** Pauses while no server answers. */
+const FIRST_RETRY = 1_000
+const LONGEST_RETRY = 30_000
+/** After this time in the pool of the servers, the node should be in the catalog. */
+const LISTED_WITHIN = 10_000
+/**
+ * After this time the servers should show this member in their pool. They give the name of a dead
+ * node free after 40 s.
+ */
+const SHOWN_WITHIN = 60_000
+/** Operations in one transaction of Consul. */
+const MOST_OPERATIONS = 64
+const ALIVE = 1n
+const MISSING = 'Missing node registration'
+
+export class Registration {
+  readonly #options: RegistrationOptions
+  #services: readonly CatalogService[]
+  readonly #health = new Map<string, ServiceHealth>()
+  #areDraining = false
+  #state: RegistrationState = 'waiting'
+  #waiting: Waiting[] = []
+  #nap = new AbortController()
+  #isOver = false
+  /**
+   * The time since which Consul's servers have this member in their pool, and not in the catalog.
+   */
+  #unlistedSince = Number.POSITIVE_INFINITY
+  /**
+   * The time since which the servers are in the list of this member, and do not show it in theirs.
+   */
+  #unshownSince = Number.POSITIVE_INFINITY
+  #logged = ''
+
+  constructor(options: RegistrationOptions) {
+    this.#options = options
+    this.#services = options.services
+    this.#run().catch((error) => this.#fail(error))
+  }
+
+  get state(): RegistrationState {
+    return this.#state
+  }
+
+  get services(): readonly CatalogService[] {
+    return this.#services
+  }
+
+  /** Resolves when the catalog is as wanted now. */
+  settled(): Promise<void> {
+    if (this.#isOver) return Promise.reject(new ClusterLeft('consul'))
+    const settled = new Promise<void>((resolve, reject) => {
+      this.#waiting.push({ resolve, reject })
+    })
+    this.compare()
+    return settled
+  }
+
+  setServices(services: readonly CatalogService[]): Promise<void> {
+    this.#services = services
+    const ids = new Set(services.map(({ ID }) => ID))
+    for (const id of this.#health.keys()) if (!ids.has(id)) this.#health.delete(id)
+    return this.settled()
+  }
+
+  setHealth(id: string, health: ServiceHealth): Promise<void> {
+    this.#health.set(id, health)
+    return this.settled()
+  }
+
+  /** This member takes no more work: its services are critical until it has left. */
+  drain(): void {
+    this.#areDraining = true
+    this.compare()
+  }
+
+  /** Compares soon. */
+  compare(): void {
+    this.#nap.abort()
+  }
+
+  end(): void {
+    this.#fail(new ClusterLeft('consul'))
+  }
+
+  #fail(error: unknown): void {
+    this.#isOver = true
+    this.#nap.abort()
+    for (const { reject } of this.#waiting.splice(0)) reject(error)
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#options
+    let pause = 0
+    let before = this.#state
+    while (!this.#isOver) {
+      // Changes that come while the servers are asked are for the next time.
+      this.#nap = new AbortController()
+      const waiting = this.#waiting.splice(0)
+      this.#state = await this.#compared(waiting)
+      const [first, longest] = PAUSES[this.#state]
+      pause = this.#state === before ? Math.min(Math.max(2 * pause, first), longest) : first
+      before = this.#state
+      if (!this.#isOver) await clock.sleep(pause, this.#nap.signal).catch(() => undefined)
+    }
+    this.#fail(new ClusterLeft('consul'))
+  }
+
+  async #compared(waiting: readonly Waiting[]): Promise<RegistrationState> {
+    try {
+      const isRegistered = await this.#corrected()
+      if (isRegistered) for (const { resolve } of waiting) resolve()
+      else this.#waiting.unshift(...waiting)
+      if (isRegistered) this.#logged = ''
+      return isRegistered ? 'registered' : 'waiting'
+    } catch (error) {
+      if (error instanceof StoreUnavailable) {
+        this.#waiting.unshift(...waiting)
+        return 'unreachable'
+      }
+      for (const { reject } of waiting) reject(error)
+      if (!this.#isOver) this.#log(error)
+      return error instanceof StoreRefused ? 'refused' : 'waiting'
+    }
+  }
+
+  /** Brings the catalog to the wanted state. False if the node is not in it, or held for failed. */
+  async #corrected(): Promise<boolean> {
+    const { node } = this.#options
+    const path = encodeURIComponent(node)
+    const [found, checks] = await Promise.all([
+      this.#get(`/v1/catalog/node/${path}`),
+      this.#get(`/v1/health/node/${path}`),
+    ])
+    const isPassing = listAt(checks).some(
+      (check) => textAt(check, 'CheckID') === 'serfHealth' && textAt(check, 'Status') === 'passing',
+    )
+    if (!isPassing || textAt(found, 'Node', 'Address') !== this.#options.address()) {
+      await this.#findReason()
+      return false
+    }
+    this.#unlistedSince = Number.POSITIVE_INFINITY
+    this.#unshownSince = Number.POSITIVE_INFINITY
+    const operations = corrections(node, this.#services, this.#wantedHealth(), found, checks)
+    for (let i = 0; i < operations.length; i += MOST_OPERATIONS)
+      if (!(await this.#transact(operations.slice(i, i + MOST_OPERATIONS)))) return false
+    return true
+  }
+
+  #wantedHealth(): ReadonlyMap<string, ServiceHealth> {
+    if (!this.#areDraining) return this.#health
+    return new Map(this.#services.map(({ ID }) => [ID, { status: 'critical', note: 'draining' }]))
+  }
+
+  /** Throws NotListed if the node is missing for longer than it should, with the likely reason. */
+  async #findReason(): Promise<void> {
+    const { node, clock, address, isJoined } = this.#options
+    const members = listAt(await this.#get('/v1/agent/members'))
+    const own = members.find((member) => textAt(member, 'Name') === node)
+    const isListed = integerAt(own, 'Status') === ALIVE && textAt(own, 'Addr') === address()
+    const since = (holds: boolean, before: number) =>
+      holds ? Math.min(before, clock.now()) : Number.POSITIVE_INFINITY
+    this.#unlistedSince = since(isListed, this.#unlistedSince)
+    this.#unshownSince = since(own === undefined && isJoined(), this.#unshownSince)
+    if (clock.now() - this.#unlistedSince >= LISTED_WITHIN)
+      throw new NotListed(
+        node,
+        'its servers have it in their pool, and their log says why they do not list it',
+      )
+    if (clock.now() - this.#unshownSince >= SHOWN_WITHIN)
+      throw new NotListed(node, 'its servers do not show it. Has the token the right to read the node?')
+  }
+
+  async #get(path: string): Promise<unknown> {
+    const isAnswer = ({ body }: StoreAnswer) => typeof body === 'object'
+    return (await this.#options.ask({ method: 'GET', path, timeout: REQUEST_TIMEOUT, isAnswer })).body
+  }
+
+  /** False if the node has left the catalog meanwhile. */
+  async #transact(operations: readonly object[]): Promise<boolean> {
+    const path = '/v1/txn'
+    const { status, body } = await this.#options.ask({
+      method: 'PUT',
+      path,
+      body: operations,
+      timeout: REQUEST_TIMEOUT,
+      isAnswer: isOfTransaction,
+    })
+    if (status === 200) return true
+    const reason = wordsOf(body)
+    if (reason.includes(MISSING)) return false
+    throw new StoreRefused('consul', 'the services', status, reason)
+  }
+
+  #log(error: unknown): void {
+    const message = messageOf(error)
+    if (message !== this.#logged) this.#options.logger?.warn(message)
+    this.#logged = message
+  }
+}
+
+/** First and longest pause in each state. */
+const PAUSES: Readonly<Record<RegistrationState, readonly [number, number]>> = {
+  registered: [MINUTE, MINUTE],
+  waiting: [FIRST_LOOK, LONGEST_LOOK],
+  unreachable: [FIRST_RETRY, LONGEST_RETRY],
+  refused: [MINUTE, MINUTE],
+}

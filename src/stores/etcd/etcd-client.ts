@@ -1,0 +1,79 @@
+/** Requests to etcd, with the token of a user. */
+import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { NO_CREDENTIALS, withCredentials } from '../lead/credentials.ts'
+import { type Certificates, HttpClient } from '../lead/http-client.ts'
+import { type AskStore, textAt } from '../lead/requests.ts'
+import { ETCD } from './answers.ts'
+import { EtcdCredentials, type EtcdUser } from './etcd-user.ts'
+
+export interface EtcdClientOptions {
+  readonly urls: readonly string[]
+  /** Called for each new token. */
+  readonly user: (() => EtcdUser) | undefined
+  readonly tls: Certificates | undefined
+  readonly logger: Logger | undefined
+}
+
+const EXAMPLE = 'http://10.0.0.10:2379'
+const TIMEOUT = 5_000
+const GATEWAY = 'it has no JSON interface at /v3. Set enable-grpc-gateway: true in its configuration file'
+
+export class EtcdClient {
+  readonly #client: HttpClient
+  readonly #ask: AskStore
+
+  constructor({ urls, user, tls, logger }: EtcdClientOptions) {
+    this.#client = new HttpClient({
+      rules: ETCD,
+      urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
+      example: EXAMPLE,
+      tls,
+      logger,
+    })
+    const { ask } = this.#client
+    const credentials = user === undefined ? NO_CREDENTIALS : new EtcdCredentials(ask, user)
+    this.#ask = withCredentials(ETCD.store, ask, credentials)
+  }
+
+  readonly ask: AskStore = async (request) => {
+    try {
+      return await this.#ask(request)
+    } catch (error) {
+      const isNowhere = error instanceof StoreUnavailable && error.endpoints.every(hasNoPath)
+      if (isNowhere && (await this.#isEtcd())) throw new StoreRefused('etcd', request.path, 404, GATEWAY)
+      throw error
+    }
+  }
+
+  close(): void {
+    this.#client.close()
+  }
+
+  /** Whether it is etcd that answers. This path also works without the JSON interface. */
+  async #isEtcd(): Promise<boolean> {
+    const isAnswer = ({ body }: { body: unknown }) => textAt(body, 'etcdserver') !== ''
+    const version = this.#client.ask({ method: 'GET', path: '/version', timeout: TIMEOUT, isAnswer })
+    return version.then(
+      () => true,
+      () => false,
+    )
+  }
+}
+
+function hasNoPath({ error }: { error: string }): boolean {
+  return error.startsWith('404')
+}
+
+/**
+ * The addresses in a text as `etcdctl --endpoints` takes it: with commas between them, and
+ * perhaps without a scheme.
+ */
+function addressesIn(url: unknown, scheme: string): string[] {
+  // The client refuses what is no text.
+  if (typeof url !== 'string') return [String(url)]
+  return url
+    .split(/,(?!.*@)/)
+    .map((address) => address.trim())
+    .map((address) => (/^\w+:\/\//.test(address) ? address : `${scheme}://${address}`))
+}

@@ -1,0 +1,136 @@
+/**
+ * A process that uses etcd: members that find each other by it, and work that only one
+ * process does.
+ */
+import { hostname } from 'node:os'
+import { later, warn } from '../../../workers/main-thread/event-loop.ts'
+import { sleep } from '../../../workers/runtime/timers.ts'
+import type { Member } from '../../actors/member.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import type { Logger } from '../../options/options.ts'
+import { formatPlace } from '../../wire/address.ts'
+import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
+import { endingOf } from '../lead/cluster-ending.ts'
+import type { LeadOptions } from '../lead/lead.ts'
+import { type Leading, Leads } from '../lead/leading.ts'
+import type { Term } from '../lead/term.ts'
+import type { EtcdClient } from './etcd-client.ts'
+import { EtcdLock } from './etcd-lock.ts'
+import { addressesOf, Meeting } from './meeting.ts'
+
+const TTL = { least: 2_000, most: 3_600_000, usual: 10_000 }
+const LONGEST_NAME = 128
+/** Longest wait at the end, until locks are free and addresses are out of etcd. */
+const END_TIMEOUT = 3_000
+
+/** The connection of a process with etcd. `etcd()` makes it. */
+export class Etcd implements Leading, AsyncDisposable {
+  readonly #client: EtcdClient
+  readonly #logger: Logger | undefined
+  readonly #leads: Leads
+  readonly #over = new AbortController()
+  /** Meetings under way: each ends when its member leaves. */
+  readonly #meetings = new Set<Promise<void>>()
+  /** Operators see this name beside a lock. */
+  #holder = `${hostname()}, process ${process.pid}`
+
+  /** @internal */
+  constructor(client: EtcdClient, logger: Logger | undefined) {
+    this.#client = client
+    this.#logger = logger
+    this.#leads = new Leads({
+      lockOf: (name, ttl) => new EtcdLock(client.ask, { name, holder: this.#holder, ttl }),
+      ttl: TTL,
+      clock: CLOCK,
+      random: Math.random,
+      logger,
+    })
+  }
+
+  /**
+   * Gives the addresses of members that met under this name. For `join()` and the option `seeds`.
+   */
+  seeds(clusterName: string): () => Promise<readonly string[]> {
+    const name = checkedName('seeds', clusterName)
+    const { ask } = this.#client
+    return async function etcdSeeds(): Promise<readonly string[]> {
+      return addressesOf(ask, name)
+    }
+  }
+
+  /**
+   * Joins the members that met under this name, or begins their cluster. Afterwards it goes on
+   * looking for others. Rejects with JoinRefused, with StoreRefused, and with the reason of the
+   * signal. While etcd is down it waits. When this member leaves, all `lead()` calls end.
+   */
+  meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal } = {}): Promise<void> {
+    return this.#call('meet', this.#meet(cluster, clusterName, options))
+  }
+
+  lead<Value>(
+    name: string,
+    work: (term: Term) => Value | PromiseLike<Value>,
+    options?: LeadOptions,
+  ): Promise<Value> {
+    return this.#call('lead', this.#leads.lead(name, work, options))
+  }
+
+  /**
+   * Gives up leading, and takes the addresses of members out of etcd. Clusters stay as they are.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const reason = new InvalidArgument('etcd: it was disposed of')
+    this.#over.abort(reason)
+    const ended = Promise.allSettled([...this.#meetings, this.#leads.end(reason)])
+    await Promise.race([ended, sleep(END_TIMEOUT, { ref: false })])
+    this.#client.close()
+  }
+
+  async #meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal }): Promise<void> {
+    refuseUnknown('meet', options, ['signal'])
+    const { name } = cluster.localMember()
+    const leaving = endingOf(cluster, 'etcd')
+    const ending = AbortSignal.any([leaving, this.#over.signal])
+    const meeting = new Meeting({
+      ask: this.#client.ask,
+      clusterName: checkedName('meet', clusterName),
+      ending,
+      random: Math.random,
+      logger: this.#logger,
+      member: {
+        name,
+        address: () => addressOf(cluster.localMember()),
+        alive: () =>
+          new Map(cluster.members({ status: 'alive' }).map((member) => [addressOf(member), member.name])),
+        join: (addresses, signal) => cluster.join(addresses, { signal }),
+      },
+    })
+    this.#holder = name
+    const endLeads = () => void this.#leads.end(leaving.reason)
+    leaving.addEventListener('abort', endLeads, { once: true })
+    await meeting.meet(
+      CLOCK,
+      options.signal === undefined ? ending : AbortSignal.any([options.signal, ending]),
+    )
+    const kept = meeting.keep(BACKGROUND_CLOCK).finally(() => this.#meetings.delete(kept))
+    this.#meetings.add(kept)
+  }
+
+  #call<Value>(name: string, promise: Promise<Value>): Promise<Value> {
+    return ignorablePromise(name, promise, { later, warn }, this.#logger)
+  }
+}
+
+function addressOf({ address, port }: Member): string {
+  return formatPlace(address, port)
+}
+
+function checkedName(call: string, name: unknown): string {
+  if (typeof name === 'string' && /^[^/]+$/.test(name) && name.length <= LONGEST_NAME) return name
+  throw new InvalidArgument(
+    `${call}: the name of the cluster must be a string of 1 to ${LONGEST_NAME} characters without a slash`,
+  )
+}

@@ -1,0 +1,64 @@
+/**
+ * The token of a user of etcd. etcd forgets tokens, and signed ones are old after each
+ * change of its users.
+ */
+import { StoreRefused } from '../../errors/stores.ts'
+import type { Credentials } from '../lead/credentials.ts'
+import { type AskStore, type Authorization, textAt } from '../lead/requests.ts'
+
+export interface EtcdUser {
+  name: string
+  password: string
+}
+
+const AUTHENTICATE = '/v3/auth/authenticate'
+const TIMEOUT = 5_000
+
+export class EtcdCredentials implements Credentials {
+  readonly #ask: AskStore
+  readonly #user: () => EtcdUser
+  #token: Promise<Authorization> | undefined
+
+  /** `user` is called for each new token, since passwords change. */
+  constructor(ask: AskStore, user: () => EtcdUser) {
+    this.#ask = ask
+    this.#user = user
+  }
+
+  current(): Promise<Authorization> {
+    this.#token ??= this.#authenticate(this.#user()).catch((error) => {
+      this.#token = undefined
+      throw error
+    })
+    return this.#token
+  }
+
+  async renewed(refused: Authorization): Promise<Authorization> {
+    // Another request may have renewed it already.
+    if ((await this.current()) === refused) this.#token = undefined
+    return this.current()
+  }
+
+  async #authenticate({ name, password }: EtcdUser): Promise<Authorization> {
+    try {
+      const { status, body } = await this.#ask({
+        path: AUTHENTICATE,
+        body: { name, password },
+        secret: password,
+        timeout: TIMEOUT,
+        isAnswer: ({ status, body }) => status !== 200 || textAt(body, 'token') !== '',
+      })
+      // Without users etcd has no tokens either.
+      return status === 200 ? { authorization: textAt(body, 'token') } : {}
+    } catch (error) {
+      if (!(error instanceof StoreRefused)) throw error
+      const hint = /[\r\n]$/.test(password) ? ' (the password ends with a line break)' : ''
+      throw new StoreRefused(
+        'etcd',
+        `the user ${JSON.stringify(name)}`,
+        error.status,
+        `${error.detail}${hint}`,
+      )
+    }
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * `folkmoot/etcd`: members that find each other through etcd, and work that only one process does.
+ */
+import { InvalidOption } from '../../errors/errors.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import type { Logger } from '../../options/options.ts'
+import type { Certificates } from '../lead/http-client.ts'
+import { EtcdClient } from './etcd-client.ts'
+import { Etcd } from './etcd-store.ts'
+import type { EtcdUser } from './etcd-user.ts'
+
+export {
+  type EndpointOutcome,
+  StoreRefused,
+  StoreUnavailable,
+  TermOver,
+} from '../../errors/stores.ts'
+export type { Certificates } from '../lead/http-client.ts'
+export type { LeadOptions } from '../lead/lead.ts'
+export type { Leading } from '../lead/leading.ts'
+export type { Term } from '../lead/term.ts'
+export type { Etcd } from './etcd-store.ts'
+export type { EtcdUser } from './etcd-user.ts'
+
+export interface EtcdOptions {
+  /** Addresses of etcd servers, which are tried in turn. Default `http://127.0.0.1:2379`. */
+  url?: string | readonly string[]
+  /** Or a function that gives it, for passwords that change. Default none. */
+  user?: EtcdUser | (() => EtcdUser)
+  /**
+   * Certificates, as for `tls.createSecureContext`. A function that gives them is called for each
+   * connection. Default those that Node trusts.
+   */
+  tls?: Certificates
+  /** Hears when etcd does not answer. Default none. */
+  logger?: Logger
+}
+
+const DEFAULT_URL = 'http://127.0.0.1:2379'
+
+/** Connects this process with etcd, over HTTP. Throws InvalidArgument and InvalidOption. */
+export function etcd(options: EtcdOptions = {}): Etcd {
+  refuseUnknown('etcd', options, ['url', 'user', 'tls', 'logger'])
+  const { url = DEFAULT_URL, user, tls, logger } = options
+  const currentUser =
+    user === undefined ? undefined : () => checkedUser(typeof user === 'function' ? user() : user)
+  if (typeof user !== 'function') currentUser?.()
+  const urls = typeof url === 'string' ? [url] : url
+  return new Etcd(new EtcdClient({ urls, user: currentUser, tls, logger }), logger)
+}
+
+function checkedUser(user: EtcdUser): EtcdUser {
+  if (typeof user?.name === 'string' && typeof user.password === 'string') return user
+  throw new InvalidOption('user', '(not shown)', 'a name and a password')
+}

@@ -1,0 +1,207 @@
+/**
+ * Members that find each other through etcd. Each one writes its address first, and reads those of
+ * the others afterwards. So of any two that start at the same time, one at least sees the other.
+ *
+ *     write the own address -> read all -> no other: this member begins the cluster
+ *              ^                  '------> others: join them
+ *              '------ no other answers ------'
+ *
+ * Addresses lie under a lease, and those of dead members go with it. In a cluster, the first eight
+ * members by name keep theirs. Now and then they also read the list, and join addresses that they
+ * do not know: so two halves that never met become one.
+ */
+import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/errors.ts'
+import { StoreUnavailable } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
+import type { Clock } from '../lead/lock.ts'
+import {
+  type AskStore,
+  fromBase64,
+  integerAt,
+  listAt,
+  type StoreAnswer,
+  textAt,
+  toBase64,
+} from '../lead/requests.ts'
+import { isOfEtcd, isOfLease } from './answers.ts'
+
+/** The member that looks for others. */
+export interface MeetingMember {
+  readonly name: string
+  /** Its address now, as `ip:port`. */
+  address(): string
+  /** Living members by address, this one included. */
+  alive(): ReadonlyMap<string, string>
+  join(addresses: readonly string[], signal: AbortSignal): Promise<unknown>
+}
+
+export interface MeetingOptions {
+  readonly ask: AskStore
+  readonly clusterName: string
+  readonly member: MeetingMember
+  /** Aborts when the member leaves. */
+  readonly ending: AbortSignal
+  random(): number
+  readonly logger: Logger | undefined
+}
+
+/** Members of one cluster that keep their address in etcd. */
+const KEEPERS = 8
+/** The time that the address of a dead member stays, in seconds. */
+const LEASE_SECONDS = 30
+const RENEWAL = 10_000
+/** Renewals between two looks at the list. */
+const LOOK_EVERY = 3
+const FIRST_PAUSE = 500
+const LONGEST_PAUSE = 4_000
+const TIMEOUT = 5_000
+/** Addresses that a member joins at once. */
+const MOST_JOINED = 16
+/** Refusals that do not pass by themselves. */
+const FINAL: readonly Refusal[] = ['key', 'version', 'rule', 'name']
+
+export class Meeting {
+  readonly #options: MeetingOptions
+  /** The lease of the own address; empty without one. */
+  #lease = ''
+  /** The address that etcd has. */
+  #written = ''
+
+  constructor(options: MeetingOptions) {
+    this.#options = options
+  }
+
+  /** Resolves when this member has joined others, or begins the cluster. */
+  async meet(clock: Clock, signal: AbortSignal): Promise<void> {
+    const { random } = this.#options
+    let pause = FIRST_PAUSE
+    try {
+      while (!(await this.#met(signal))) {
+        await clock.sleep(pause * (0.5 + random() / 2), signal)
+        pause = Math.min(2 * pause, LONGEST_PAUSE)
+      }
+    } catch (error) {
+      await this.#withdraw()
+      throw signal.aborted ? signal.reason : error
+    }
+  }
+
+  /** Keeps the address in etcd, and looks for other members, until the member leaves. */
+  async keep(clock: Clock): Promise<void> {
+    const { ending, member, logger } = this.#options
+    let logged = ''
+    for (let round = 1; !ending.aborted; round++) {
+      await clock.sleep(RENEWAL, ending).catch(() => undefined)
+      if (ending.aborted) break
+      try {
+        await this.#renew()
+        if (this.#lease === '' || round % LOOK_EVERY !== 0) continue
+        const known = member.alive()
+        const strangers = (await this.#others()).filter((address) => !known.has(address))
+        if (strangers.length > 0) await member.join(this.#some(strangers), ending)
+        logged = ''
+      } catch (error) {
+        // etcd or the strangers may be away for a while. The cluster is not.
+        const message = isPassing(error) || ending.aborted ? logged : messageOf(error)
+        if (message !== logged) logger?.warn(message)
+        logged = message
+      }
+    }
+    await this.#withdraw()
+  }
+
+  /** False if etcd or the other members do not answer now. */
+  async #met(signal: AbortSignal): Promise<boolean> {
+    const { member } = this.#options
+    try {
+      await this.#renew()
+      const others = await this.#others()
+      if (others.length > 0 && member.alive().size <= 1) await member.join(this.#some(others), signal)
+      return true
+    } catch (error) {
+      if (isPassing(error)) return false
+      throw error
+    }
+  }
+
+  /** A few of the addresses. When many members start at once, these are enough to connect all. */
+  #some(addresses: readonly string[]): string[] {
+    const { random } = this.#options
+    const mixed = addresses.map((address) => ({ address, order: random() }))
+    return mixed
+      .sort((a, b) => a.order - b.order)
+      .slice(0, MOST_JOINED)
+      .map(({ address }) => address)
+  }
+
+  async #renew(): Promise<void> {
+    const { member } = this.#options
+    const names = [...member.alive().values()].sort()
+    if (names.indexOf(member.name) >= KEEPERS) return this.#withdraw()
+    if (this.#lease !== '' && this.#written === member.address()) {
+      const { body } = await this.#call('lease/keepalive', { ID: this.#lease }, isOfLease(this.#lease))
+      if (integerAt(body, 'result', 'TTL') > 0n) return
+    }
+    await this.#withdraw()
+    await this.#write()
+  }
+
+  async #write(): Promise<void> {
+    const { clusterName, member } = this.#options
+    const address = member.address()
+    if (this.#written === address) return
+    const lease = this.#lease || textAt((await this.#call('lease/grant', { TTL: LEASE_SECONDS })).body, 'ID')
+    this.#lease = lease
+    // With the address in the key, two members with one name see each other, and their
+    // join says so.
+    const key = toBase64(`${prefixOf(clusterName)}${member.name}/${address}`)
+    const { status } = await this.#call('kv/put', { key, value: toBase64(address), lease })
+    // A lease that has ended meanwhile is replaced at the next renewal.
+    if (status !== 200)
+      throw new StoreUnavailable('etcd', [{ url: '/v3/kv/put', error: 'the lease has ended' }])
+    this.#written = address
+  }
+
+  async #withdraw(): Promise<void> {
+    const lease = this.#lease
+    this.#lease = ''
+    this.#written = ''
+    // Without an answer it ends by itself.
+    if (lease !== '') await this.#call('lease/revoke', { ID: lease }).catch(() => undefined)
+  }
+
+  async #others(): Promise<string[]> {
+    const { ask, clusterName, member } = this.#options
+    const own = member.address()
+    return (await addressesOf(ask, clusterName)).filter((address) => address !== own)
+  }
+
+  #call(
+    path: string,
+    body: unknown,
+    isAnswer: (answer: StoreAnswer) => boolean = isOfEtcd,
+  ): Promise<StoreAnswer> {
+    return this.#options.ask({ path: `/v3/${path}`, body, timeout: TIMEOUT, isAnswer })
+  }
+}
+
+/** The addresses of a cluster's members that etcd has. */
+export async function addressesOf(ask: AskStore, clusterName: string): Promise<string[]> {
+  const prefix = prefixOf(clusterName)
+  // The end of a range of keys with one prefix is that prefix with its last byte increased.
+  const end = `${prefix.slice(0, -1)}${String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)}`
+  const request = { key: toBase64(prefix), range_end: toBase64(end) }
+  const { body } = await ask({ path: '/v3/kv/range', body: request, timeout: TIMEOUT, isAnswer: isOfEtcd })
+  return listAt(body, 'kvs').map((entry) => fromBase64(textAt(entry, 'value')))
+}
+
+/** True for errors that may be gone soon: etcd or the other members do not answer. */
+function isPassing(error: unknown): boolean {
+  if (error instanceof JoinRefused) return !FINAL.includes(error.reason)
+  return error instanceof StoreUnavailable || error instanceof JoinFailed || error instanceof JoinUnconfirmed
+}
+
+function prefixOf(clusterName: string): string {
+  return `/folkmoot/members/${clusterName}/`
+}

@@ -1,0 +1,34 @@
+/** The clock of leaders, and their timers. */
+import { uptime } from 'node:os'
+import { performance, sleep } from '../../../workers/runtime/timers.ts'
+import type { Clock } from './lock.ts'
+
+/** Some systems tell their uptime in whole seconds. */
+const COARSE = 1_500
+
+/**
+ * Milliseconds that the machine has slept. The clock of the process stands still then, and the
+ * uptime of the machine does not.
+ */
+let slept = 0
+const first = uptime() * 1_000 - performance.now()
+
+function now(): number {
+  const running = performance.now()
+  const behind = uptime() * 1_000 - running - first
+  if (behind - slept > COARSE) slept = behind
+  return running + slept
+}
+
+/** Its timers keep the process. */
+export const CLOCK: Clock = {
+  now,
+  sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
+}
+
+/** Its timers do not keep the process: for what goes on beside the program. */
+export const BACKGROUND_CLOCK: Clock = {
+  now,
+  sleep: (milliseconds, signal) =>
+    sleep(milliseconds, { ref: false, ...(signal !== undefined && { signal }) }),
+}

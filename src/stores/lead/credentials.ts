@@ -1,0 +1,36 @@
+/**
+ * Requests with a token that changes. One that the store does not know any more is replaced, and
+ * the request is sent again.
+ */
+import { StoreUnavailable } from '../../errors/stores.ts'
+import { Unauthenticated } from './answers.ts'
+import type { AskStore, Authorization } from './requests.ts'
+
+export interface Credentials {
+  current(): Promise<Authorization>
+  /** Others in place of those that were refused. Undefined if there are none. */
+  renewed(refused: Authorization): Promise<Authorization | undefined>
+}
+
+export const NO_CREDENTIALS: Credentials = {
+  current: async () => ({}),
+  renewed: async () => undefined,
+}
+
+export function withCredentials(store: string, ask: AskStore, credentials: Credentials): AskStore {
+  return async (request) => {
+    const authorization = await credentials.current()
+    try {
+      return await ask({ ...request, authorization })
+    } catch (error) {
+      if (!(error instanceof Unauthenticated)) throw error
+      const renewed = await credentials.renewed(authorization)
+      if (renewed === undefined) throw error.refusal
+      return ask({ ...request, authorization: renewed }).catch((second: unknown) => {
+        if (!(second instanceof Unauthenticated)) throw second
+        // Users have changed again meanwhile, or the new token is not known everywhere yet.
+        throw new StoreUnavailable(store, [{ url: request.path, error: second.message }])
+      })
+    }
+  }
+}

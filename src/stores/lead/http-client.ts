@@ -1,0 +1,271 @@
+/**
+ * Requests to the servers of Consul or etcd, by `node:http` and `node:https`: `fetch` ends a quiet
+ * stream after five minutes, and takes no certificates.
+ *
+ * A request goes to the server that answered last. If that does not answer, the next ones are
+ * asked, within the time of the request. All requests can be repeated, see `Lock`.
+ */
+import { Agent, type IncomingMessage, request as plainRequest } from 'node:http'
+import { type AgentOptions, type RequestOptions, Agent as TlsAgent, request as tlsRequest } from 'node:https'
+import type { Duplex } from 'node:stream'
+import type { SecureContextOptions } from 'node:tls'
+import { clearTimeout, performance, setTimeout } from '../../../workers/runtime/timers.ts'
+import { InvalidOption } from '../../errors/errors.ts'
+import { type EndpointOutcome, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
+import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
+
+/**
+ * Certificates as for `tls.createSecureContext`, or a function that gives them, for those
+ * that are renewed.
+ */
+export type Certificates = SecureContextOptions | (() => SecureContextOptions)
+
+export interface HttpClientOptions {
+  /** What the answers mean. */
+  readonly rules: AnswerRules
+  /** Addresses of servers, such as `http://10.0.0.10:8500` or `unix:///run/consul.sock`. */
+  readonly urls: readonly string[]
+  /** An address as it should be, for messages. */
+  readonly example: string
+  readonly tls?: Certificates | undefined
+  /** The name in the server's certificate, where it is not that of the URL. */
+  readonly serverName?: string | undefined
+  readonly logger?: Logger | undefined
+}
+
+/** The address of a server, taken apart. */
+interface Endpoint {
+  /** Without user and password. */
+  readonly shown: string
+  readonly isSecure: boolean
+  readonly place: { host: string; port: string } | { socketPath: string }
+  readonly credentials: string
+  /** Path in front of that of each request, for a proxy. */
+  readonly prefix: string
+}
+
+/** A longer answer is an error. Consul and etcd send values of up to 1.5 MB. */
+const LONGEST_ANSWER = 33_554_432
+const LONGEST_SHOWN = 300
+const REPORT_INTERVAL = 60_000
+/** With several servers, the time that one has to answer, as a share of the whole. */
+const FIRST_SHARE = 0.5
+/**
+ * A request that waits and is cut after this time has waited in vain. If the server is away, the
+ * next request says so.
+ */
+const LEAST_WAIT = 2_000
+const NOTHING_NEW: StoreAnswer = { status: 200, body: undefined, index: 0 }
+
+/** Reads the certificates for each connection, so that renewed ones are used. */
+class RenewingAgent extends TlsAgent {
+  readonly #certificates: () => SecureContextOptions
+
+  constructor(certificates: () => SecureContextOptions, options: AgentOptions) {
+    // A session that is resumed would go on with the old certificate.
+    super({ ...options, maxCachedSessions: 0 })
+    this.#certificates = certificates
+  }
+
+  override createConnection(
+    options: RequestOptions,
+    listener?: (error: Error | null, stream: Duplex) => void,
+  ): Duplex | null | undefined {
+    return super.createConnection({ ...options, ...this.#certificates() }, listener)
+  }
+}
+
+export class HttpClient {
+  readonly #options: HttpClientOptions
+  readonly #endpoints: readonly Endpoint[]
+  readonly #agents: { plain: Agent; secure: TlsAgent }
+  #current = 0
+  #state: 'reachable' | 'unreachable' = 'reachable'
+  /** True from a report that no server answers until the report that one does. */
+  #isReported = false
+  #reportedAt = Number.NEGATIVE_INFINITY
+
+  constructor(options: HttpClientOptions) {
+    const { urls, tls = {}, serverName, example } = options
+    if (urls.length === 0) throw new InvalidOption('url', urls, 'at least one address of a server')
+    this.#options = options
+    this.#endpoints = urls.map((url) => endpointOf(url, example))
+    this.#agents = {
+      plain: new Agent({ keepAlive: true }),
+      secure: new RenewingAgent(typeof tls === 'function' ? tls : () => tls, {
+        keepAlive: true,
+        ...(serverName !== undefined && { servername: serverName }),
+      }),
+    }
+  }
+
+  close(): void {
+    this.#agents.plain.destroy()
+    this.#agents.secure.destroy()
+  }
+
+  readonly ask: AskStore = async (request) => {
+    const outcomes: EndpointOutcome[] = []
+    const from = performance.now()
+    const endsAt = from + request.timeout
+    for (let tries = 0; tries < this.#endpoints.length; tries++) {
+      request.signal?.throwIfAborted()
+      const endpoint = this.#endpoints[this.#current]
+      const left = endsAt - performance.now()
+      if (left <= 0) break
+      const isLast = tries === this.#endpoints.length - 1 || request.waits === true
+      try {
+        const answer = await this.#askOne(endpoint, {
+          ...request,
+          timeout: isLast ? left : left * FIRST_SHARE,
+        })
+        this.#note('reachable', endpoint.shown)
+        return answer
+      } catch (error) {
+        request.signal?.throwIfAborted()
+        if (error instanceof StoreRefused || error instanceof Unauthenticated) throw error
+        if (request.waits === true && performance.now() - from > LEAST_WAIT) return NOTHING_NEW
+        outcomes.push({ url: endpoint.shown, error: reasonOf(error) })
+        this.#current = (this.#current + 1) % this.#endpoints.length
+      }
+    }
+    const unavailable = new StoreUnavailable(this.#options.rules.store, outcomes)
+    this.#note('unreachable', unavailable.message)
+    throw unavailable
+  }
+
+  /**
+   * Logs when the servers stop answering, and when they answer again. If they do both again and
+   * again, a minute is between two reports.
+   */
+  #note(state: 'reachable' | 'unreachable', detail: string): void {
+    if (state === this.#state) return
+    this.#state = state
+    const { logger, rules } = this.#options
+    if (state === 'reachable') {
+      if (this.#isReported) logger?.info(`${rules.store}: ${detail} answers again`)
+      this.#isReported = false
+    } else if (performance.now() - this.#reportedAt > REPORT_INTERVAL) {
+      logger?.warn(detail)
+      this.#isReported = true
+      this.#reportedAt = performance.now()
+    }
+  }
+
+  async #askOne(endpoint: Endpoint, request: StoreRequest): Promise<StoreAnswer> {
+    const { method = 'POST', path, body, timeout, signal, waits, until, authorization = {} } = request
+    const text = body === undefined ? '' : JSON.stringify(body)
+    const headers: Record<string, string | number> = {
+      accept: 'application/json',
+      'content-length': Buffer.byteLength(text),
+      ...(text !== '' && { 'content-type': 'application/json' }),
+      ...(endpoint.credentials !== '' && { authorization: `Basic ${endpoint.credentials}` }),
+      ...authorization,
+    }
+    const agent = endpoint.isSecure ? this.#agents.secure : this.#agents.plain
+    const send = endpoint.isSecure ? tlsRequest : plainRequest
+    const answer = await new Promise<StoreAnswer>((resolve, reject) => {
+      const sent = send({ ...endpoint.place, method, path: `${endpoint.prefix}${path}`, headers, agent })
+      const abort = () => sent.destroy(new Error('the request was given up'))
+      const timer = setTimeout(() => {
+        if (waits === true) resolve(NOTHING_NEW)
+        sent.destroy(new Error(`no answer within ${Math.round(timeout)} ms`))
+      }, timeout)
+      signal?.addEventListener('abort', abort, { once: true })
+      sent.on('response', (response) => {
+        read(response, until).then(resolve, reject)
+      })
+      sent.on('error', reject)
+      sent.on('close', () => {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', abort)
+      })
+      sent.end(text)
+    })
+    if (answer === NOTHING_NEW) return answer
+    const hidden = [...Object.values(authorization), request.secret ?? '', endpoint.credentials]
+    return judged(this.#options.rules, request, answer, (words) => shortened(withoutSecrets(words, hidden)))
+  }
+}
+
+async function read(response: IncomingMessage, until: StoreRequest['until']): Promise<StoreAnswer> {
+  const status = response.statusCode ?? 0
+  const index = Number(response.headers['x-consul-index'] ?? 0)
+  let text = ''
+  for await (const chunk of response.setEncoding('utf8')) {
+    text += chunk
+    if (text.length > LONGEST_ANSWER) throw new Error('the answer is too long')
+    if (until === undefined) continue
+    const lines = text.split('\n')
+    text = lines.pop() ?? ''
+    const found = lines.map(parsed).find((value) => until(value))
+    if (found === undefined) continue
+    response.destroy()
+    return { status, body: found, index }
+  }
+  return { status, body: parsed(text), index }
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}
+
+function endpointOf(url: string, example: string): Endpoint {
+  const bound = `an address of a server, such as ${example}`
+  // The address may have a password in it.
+  if (typeof url !== 'string' || !URL.canParse(url)) throw new InvalidOption('url', '(not shown)', bound)
+  const { protocol, hostname, port, pathname, username, password } = new URL(url)
+  const isSecure = protocol === 'https:'
+  if (protocol === 'unix:')
+    return {
+      shown: `unix://${pathname}`,
+      isSecure,
+      place: { socketPath: pathname },
+      credentials: '',
+      prefix: '',
+    }
+  if (!isSecure && protocol !== 'http:') throw new InvalidOption('url', '(not shown)', bound)
+  const pair = `${decoded(username)}:${decoded(password)}`
+  return {
+    shown: `${protocol}//${hostname}:${port || (isSecure ? 443 : 80)}`,
+    isSecure,
+    place: { host: hostname.replace(/^\[|\]$/g, ''), port: port || (isSecure ? '443' : '80') },
+    credentials: username === '' ? '' : Buffer.from(pair).toString('base64'),
+    prefix: pathname.replace(/\/$/, ''),
+  }
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    // A percent sign that begins no code.
+    return text
+  }
+}
+
+/** Messages are lines of a log. */
+function shortened(text: string): string {
+  const line = text.replace(/\s+/g, ' ')
+  return line.length > LONGEST_SHOWN ? `${line.slice(0, LONGEST_SHOWN)}…` : line
+}
+
+/** A proxy may repeat the headers of a request in its answer. */
+function withoutSecrets(text: string, secrets: readonly string[]): string {
+  return secrets
+    .filter((secret) => secret !== '')
+    .reduce((left, secret) => left.replaceAll(secret, '…'), text)
+}
+
+function reasonOf(error: unknown): string {
+  // Node puts the errors of all addresses of a name into one error without a text.
+  if (error instanceof AggregateError && error.message === '') return error.errors.map(reasonOf).join(', ')
+  return messageOf(error)
+}

@@ -1,0 +1,148 @@
+/**
+ * Work that one member does at a time. Each candidate goes round this circle until the
+ * work has returned:
+ *
+ *     wait until the lock is free -> start a session -> take the lock -> work, with the session renewed -> give the lock back
+ *          ^                                              | held by another one                            | the term ended before the work did
+ *          '----------------------------------------------+------------------------------------------------'
+ */
+import { InvalidArgument } from '../../errors/errors.ts'
+import { StoreUnavailable, TermOver } from '../../errors/stores.ts'
+import type { Clock, Lock } from './lock.ts'
+import { ActiveTerm, type Term } from './term.ts'
+
+export type Work<Value> = (term: Term) => Value | PromiseLike<Value>
+
+export interface LeadOptions {
+  /**
+   * Milliseconds after which a leader that is gone is replaced, at the earliest. Default
+   * 10,000 for etcd, at least 2,000. Default 15,000 for Consul, at least 10,000; there it
+   * can take twice as long.
+   */
+  ttl?: number
+  /**
+   * Gives the lead up. The signal of the term aborts, and the lock is free when the work
+   * has returned.
+   */
+  signal?: AbortSignal
+}
+
+/** The times to live that a store allows, in milliseconds. */
+export interface TtlBounds {
+  readonly least: number
+  readonly most: number
+  readonly usual: number
+}
+
+export interface Candidacy {
+  readonly lock: Lock
+  readonly clock: Clock
+  /** Aborts when this process is no candidate any more. */
+  readonly signal: AbortSignal
+  /** A number from 0 to 1. */
+  random(): number
+  /** Hears what the work throws when its term has ended, since it then runs again. */
+  interrupted?(error: unknown): void
+}
+
+/** Pauses after an error of the store. */
+const FIRST_PAUSE = 250
+const LONGEST_PAUSE = 5_000
+/** Pause while the store holds a free lock back. */
+const LATER = 1_000
+
+export function ttlOf(ttl: unknown, { least, most, usual }: TtlBounds): number {
+  if (ttl === undefined) return usual
+  if (typeof ttl === 'number' && Number.isInteger(ttl) && ttl >= least && ttl <= most) return ttl
+  throw new InvalidArgument(`lead: the ttl must be a whole number from ${least} to ${most}`)
+}
+
+/**
+ * Resolves with what the work returns. Rejects with what it throws, with StoreRefused, and with the
+ * reason of the signal while another member leads.
+ */
+export async function lead<Value>(candidacy: Candidacy, work: Work<Value>): Promise<Value> {
+  const { lock, signal } = candidacy
+  for (;;) {
+    const { term, session } = await elected(candidacy)
+    const wind = () => term.wind(signal.reason)
+    signal.addEventListener('abort', wind, { once: true })
+    if (signal.aborted) wind()
+    const outcome = await outcomeOf(work, term.shown)
+    signal.removeEventListener('abort', wind)
+    await term.written
+    const isCut = term.isOver
+    term.end('the work has ended')
+    // If this fails, the session ends by itself.
+    await lock.close(session).catch(() => undefined)
+    if (!isCut || signal.aborted) {
+      if ('error' in outcome) throw outcome.error
+      return outcome.value
+    }
+    if ('error' in outcome && !isAbort(outcome.error)) candidacy.interrupted?.(outcome.error)
+  }
+}
+
+async function elected(candidacy: Candidacy): Promise<{ term: ActiveTerm; session: string }> {
+  const { lock, clock, signal, random } = candidacy
+  let pause = FIRST_PAUSE
+  for (;;) {
+    signal.throwIfAborted()
+    try {
+      await lock.whenFree(signal)
+      const elect = await tried(candidacy)
+      if (elect !== undefined) return elect
+      pause = FIRST_PAUSE
+      // Another one was faster.
+      await clock.sleep(pause * random(), signal)
+    } catch (error) {
+      signal.throwIfAborted()
+      if (!(error instanceof StoreUnavailable)) throw error
+      await clock.sleep(pause * (0.5 + random() / 2), signal).catch(() => undefined)
+      pause = Math.min(2 * pause, LONGEST_PAUSE)
+    }
+  }
+}
+
+/** Tries to take the lock once. Undefined if another session has it. */
+async function tried(candidacy: Candidacy): Promise<{ term: ActiveTerm; session: string } | undefined> {
+  const { lock, clock, signal } = candidacy
+  let renewedAt = clock.now()
+  const session = await lock.open()
+  try {
+    for (;;) {
+      signal.throwIfAborted()
+      const holding = await lock.take(session)
+      if (typeof holding === 'object') {
+        const term = new ActiveTerm(lock, clock, holding, renewedAt)
+        return { term, session }
+      }
+      if (holding === 'held') break
+      await clock.sleep(LATER, signal)
+      const sentAt = clock.now()
+      if ((await lock.renew(session)) === 'ended') break
+      renewedAt = sentAt
+    }
+  } catch (error) {
+    // The lock may be taken, with its answer lost.
+    await lock.close(session).catch(() => undefined)
+    throw error
+  }
+  await lock.close(session).catch(() => undefined)
+  return undefined
+}
+
+/** True for errors that only say that the term has ended. */
+function isAbort(error: unknown): boolean {
+  return error instanceof TermOver || (error instanceof Error && error.name === 'AbortError')
+}
+
+type Outcome<Value> = { value: Value } | { error: unknown }
+
+async function outcomeOf<Value>(work: Work<Value>, term: Term): Promise<Outcome<Value>> {
+  try {
+    return { value: await work(term) }
+  } catch (error) {
+    return { error }
+  }
+}

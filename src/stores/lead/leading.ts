@@ -1,0 +1,79 @@
+/**
+ * The call `lead()` of Consul and etcd: its arguments, and the end of all leads when a
+ * member leaves.
+ */
+import { InvalidArgument } from '../../errors/errors.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import type { Logger } from '../../options/options.ts'
+import { type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
+import type { Clock, Lock } from './lock.ts'
+import type { Term } from './term.ts'
+
+export interface Leading {
+  /**
+   * Runs `work` while this process leads `name`; no other process does at that time. If the term
+   * ends before the work has, its signal aborts, and it runs again in the next term of this
+   * process. Resolves with what the work returns, once the next one can lead. Rejects with what it
+   * throws, with StoreRefused, and with ClusterLeft when this member leaves while it waits for its
+   * turn. While the store is down it waits.
+   */
+  lead<Value>(
+    name: string,
+    work: (term: Term) => Value | PromiseLike<Value>,
+    options?: LeadOptions,
+  ): Promise<Value>
+}
+
+export interface LeadsOptions {
+  /** Throws InvalidArgument for a name that the store cannot have. */
+  lockOf(name: string, ttl: number): Lock
+  readonly ttl: TtlBounds
+  readonly clock: Clock
+  random(): number
+  readonly logger: Logger | undefined
+}
+
+const LONGEST_NAME = 128
+
+/** All leads of a process that are under way. */
+export class Leads implements Leading {
+  readonly #options: LeadsOptions
+  readonly #running = new Set<Promise<unknown>>()
+  #ending = new AbortController()
+
+  constructor(options: LeadsOptions) {
+    this.#options = options
+  }
+
+  async lead<Value>(name: string, work: Work<Value>, options: LeadOptions = {}): Promise<Value> {
+    if (typeof name !== 'string' || name === '' || name.length > LONGEST_NAME)
+      throw new InvalidArgument(`lead: the name must be a string of 1 to ${LONGEST_NAME} characters`)
+    if (typeof work !== 'function') throw new InvalidArgument('lead: the work must be a function')
+    refuseUnknown('lead', options, ['ttl', 'signal'])
+    const { lockOf, clock, random, logger } = this.#options
+    const ttl = ttlOf(options.ttl, this.#options.ttl)
+    const ending = this.#ending.signal
+    const signal = options.signal === undefined ? ending : AbortSignal.any([options.signal, ending])
+    const interrupted = (error: unknown) =>
+      logger?.warn(
+        `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${error}`,
+      )
+    const running = lead({ lock: lockOf(name, ttl), clock, signal, random, interrupted }, work)
+    this.#running.add(running)
+    try {
+      return await running
+    } finally {
+      this.#running.delete(running)
+    }
+  }
+
+  /**
+   * Ends the leads that are under way, for this reason. Resolves when all their locks are free.
+   * Later calls can lead again.
+   */
+  async end(reason: unknown): Promise<void> {
+    this.#ending.abort(reason)
+    this.#ending = new AbortController()
+    await Promise.allSettled(this.#running)
+  }
+}

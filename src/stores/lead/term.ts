@@ -1,0 +1,171 @@
+/**
+ * One term of a leader. The store ends a session that is not renewed for its time to
+ * live, `ttl`. This process counts it from the moment when the last renewal was sent, so
+ * its own term ends earlier:
+ *
+ *     renewal sent ----------------------- 9/10 ttl: `signal` aborts
+ *              '--> received by the store ------------------------------ ttl: another member can lead
+ *
+ * The tenth between the two allows for clocks of different speed. A process that is stopped, or
+ * whose main thread is blocked, cannot notice the end of its term. So the store itself refuses its
+ * writes: each one names the holding of the lock.
+ */
+import { FolkmootError, InvalidArgument } from '../../errors/errors.ts'
+import { StoreUnavailable, TermOver } from '../../errors/stores.ts'
+import type { Changes, Clock, Holding, Lock } from './lock.ts'
+
+/** One term as leader. */
+export interface Term {
+  /**
+   * Higher in each term. Give it to whatever the work writes to, and let that refuse lower ones.
+   */
+  readonly token: bigint
+  /** Aborts when the term ends, and when the work is to end because the member leaves. */
+  readonly signal: AbortSignal
+  /**
+   * Throws TermOver when the term is over. It reads the clock, so it is also right after
+   * a long computation.
+   */
+  check(): void
+  /**
+   * Writes keys of the store in one step; `null` deletes. Writes take effect in the order
+   * of the calls. Rejects with TermOver, and the store has refused the write then, unless
+   * its answer was lost.
+   */
+  write(changes: Record<string, string | null>): Promise<void>
+}
+
+/** The share of the time to live after which a term ends by itself. */
+const OWN_SHARE = 0.9
+/** Renewals within the time to live. */
+const RENEWALS = 3
+/** Pause before a request is repeated, as a share of the time to live. */
+const RETRY = 1 / 20
+/** Keys of one write. Consul takes 64 operations in one transaction, and the lock needs some. */
+const MOST_CHANGES = 60
+
+export class ActiveTerm {
+  readonly #lock: Lock
+  readonly #clock: Clock
+  readonly #ttl: number
+  readonly #over = new AbortController()
+  readonly #told = new AbortController()
+  #holding: Holding
+  #endsAt: number
+  /** Renewals end here, when the work was told to end and does not. */
+  #lastAt = Number.POSITIVE_INFINITY
+  #writing: Promise<void> = Promise.resolve()
+
+  /** `renewedAt`: when the session was asked for, or its last renewal. */
+  constructor(lock: Lock, clock: Clock, holding: Holding, renewedAt: number) {
+    this.#lock = lock
+    this.#clock = clock
+    this.#ttl = lock.ttl
+    this.#holding = holding
+    this.#endsAt = renewedAt + OWN_SHARE * lock.ttl
+    this.#renew(renewedAt).catch(() => undefined)
+    this.#watch().catch(() => undefined)
+  }
+
+  /** The term as the work gets it. Its functions also work on their own, without the object. */
+  get shown(): Term {
+    return {
+      token: this.#holding.token,
+      signal: this.#told.signal,
+      check: () => this.#check(),
+      write: (changes) => this.#queue(changes),
+    }
+  }
+
+  get isOver(): boolean {
+    return this.#over.signal.aborted
+  }
+
+  #check(): void {
+    if (!this.isOver && this.#clock.now() >= this.#endsAt) this.#expire()
+    this.#over.signal.throwIfAborted()
+  }
+
+  #queue(changes: unknown): Promise<void> {
+    const written = this.#writing.then(() => this.#write(checked(changes)))
+    this.#writing = written.catch(() => undefined)
+    return written
+  }
+
+  /** Resolves when no write waits. */
+  get written(): Promise<void> {
+    return this.#writing
+  }
+
+  /** Tells the work to end. The term lasts until it has, and at most for another time to live. */
+  wind(reason: unknown): void {
+    this.#lastAt = this.#clock.now() + this.#ttl
+    this.#told.abort(reason)
+  }
+
+  /** The term is over, for the given reason. */
+  end(reason: string): void {
+    if (this.isOver) return
+    const over = new TermOver(this.#lock.name, reason)
+    this.#over.abort(over)
+    this.#told.abort(over)
+  }
+
+  async #write(changes: Changes): Promise<void> {
+    for (;;) {
+      this.#check()
+      try {
+        const holding = await this.#lock.write(this.#holding, changes)
+        if (holding === 'over') this.end('the session has lost the lock')
+        else this.#holding = holding
+        if (holding !== 'over') return
+      } catch (error) {
+        if (!(error instanceof StoreUnavailable)) throw error
+        await this.#clock.sleep(this.#ttl * RETRY, this.#over.signal).catch(() => undefined)
+      }
+    }
+  }
+
+  async #renew(renewedAt: number): Promise<void> {
+    const { signal } = this.#over
+    let pause = renewedAt + this.#ttl / RENEWALS - this.#clock.now()
+    for (;;) {
+      await this.#clock.sleep(Math.max(0, pause), signal)
+      const sentAt = this.#clock.now()
+      if (sentAt >= this.#lastAt) return
+      try {
+        if ((await this.#lock.renew(this.#holding.session)) === 'ended')
+          return this.end('the store has ended the session')
+        this.#endsAt = sentAt + OWN_SHARE * this.#ttl
+        pause = sentAt + this.#ttl / RENEWALS - this.#clock.now()
+      } catch (error) {
+        // A store without a leader answers with an error, and keeps the session.
+        if (!(error instanceof FolkmootError)) throw error
+        pause = this.#ttl * RETRY
+      }
+    }
+  }
+
+  /** Ends the term when the time is over, also while a renewal waits for its answer. */
+  async #watch(): Promise<void> {
+    for (;;) {
+      const left = this.#endsAt - this.#clock.now()
+      if (left <= 0) return this.#expire()
+      await this.#clock.sleep(left, this.#over.signal)
+    }
+  }
+
+  #expire(): void {
+    this.end(`the session was not renewed within ${OWN_SHARE * this.#ttl} ms`)
+  }
+}
+
+function checked(changes: unknown): Changes {
+  const entries = typeof changes === 'object' && changes !== null ? Object.entries(changes) : []
+  if (entries.length < 1 || entries.length > MOST_CHANGES)
+    throw new InvalidArgument(`write: the changes must be an object of 1 to ${MOST_CHANGES} keys`)
+  const wrong = entries.find(([key, value]) => key === '' || (typeof value !== 'string' && value !== null))
+  if (wrong !== undefined)
+    throw new InvalidArgument(`write: the value of ${JSON.stringify(wrong[0])} must be a string or null`)
+  return Object.fromEntries(entries)
+}

@@ -1,0 +1,59 @@
+/**
+ * `folkmoot/msgpack`: a codec for `typed()` with shorter payloads than JSON. It writes plain
+ * MessagePack, which other languages can read, without the records and extensions of msgpackr. It
+ * also carries bytes (Uint8Array) and dates.
+ */
+import { Packr } from 'msgpackr'
+import { Reader } from '../wire/msgpack/reader.ts'
+import type { Codec } from './typed.ts'
+
+const options = {
+  useRecords: false,
+  // A small map then begins with one byte instead of three.
+  variableMapSize: true,
+  encodeUndefinedAsNil: true,
+  onInvalidDate: () => {
+    throw new RangeError('MessagePack has nothing for an invalid date')
+  },
+}
+// Go writes an int64 in eight bytes. With `auto` it is read as a number, or as a bigint if a number
+// is not exact. The types of msgpackr lack `auto`.
+const packr = Object.assign(new Packr(options), { int64AsType: 'auto' })
+
+/** Carries maps, lists, texts, numbers, booleans, null, bytes (Uint8Array) and dates. */
+export const msgpack: Codec = {
+  // A copy, since msgpackr uses its buffer again.
+  encode: (value) => Uint8Array.from(packr.pack(plain(value))),
+  decode: (payload) => {
+    // Any member can send these bytes. msgpackr allocates memory for any length in them, and
+    // compiles code for some of its extensions. This check refuses both.
+    new Reader().reset(payload).skip('timestamps')
+    return packr.unpack(payload)
+  },
+}
+
+/**
+ * The value in types that every library has. As in JSON, undefined properties are left out,
+ * and `toJSON` is called.
+ */
+function plain(value: unknown): unknown {
+  if (typeof value === 'number') return isLong(value) ? BigInt(value) : value
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || value instanceof Date)
+    return value
+  // For other arrays msgpackr would write old bytes of its buffer.
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer)
+    throw new TypeError('MessagePack carries bytes: give a Uint8Array')
+  if (Array.isArray(value) || value instanceof Set) return Array.from(value, plain)
+  if ('toJSON' in value && typeof value.toJSON === 'function') return plain(value.toJSON())
+  const properties = value instanceof Map ? [...value] : Object.entries(value)
+  const present = properties.filter(([, inner]) => inner !== undefined)
+  return Object.fromEntries(present.map(([name, inner]) => [name, plain(inner)]))
+}
+
+/**
+ * Whether an integer has more than 32 bits, such as milliseconds since 1970. msgpackr would write a
+ * float, which Go does not read as an integer.
+ */
+function isLong(value: number): boolean {
+  return Number.isSafeInteger(value) && (value > 0xffff_ffff || value < -0x8000_0000)
+}

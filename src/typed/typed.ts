@@ -1,0 +1,450 @@
+/**
+ * `typed()`: tags, user events and queries with a schema each. Values that the application sends
+ * are checked first. Values of other members are checked when they arrive, and those that do not
+ * fit become `invalid` events.
+ *
+ *     send      value -> schema -> codec (by default JSON) -> payload -> codec -> schema -> must be the same value, or the call rejects
+ *     receive   payload -> codec -> schema -> value, or the event `invalid`
+ */
+
+import type { Member } from '../actors/member.ts'
+import { type Cluster, ignorable } from '../cluster/cluster.ts'
+import type {
+  Invalid,
+  MemberEvent,
+  MemberFilter,
+  QueryEvent,
+  UserEvent,
+  UserEventOptions,
+} from '../cluster/event-types.ts'
+import type { Payload } from '../cluster/events/payload.ts'
+import type { QueryAnswer, QueryHandle, QueryOptions, QueryResult } from '../cluster/queries.ts'
+import { InvalidArgument, InvalidPayload, type SchemaIssue } from '../errors/errors.ts'
+import { codecChange } from './codec-changes.ts'
+import {
+  asIssue,
+  type Checked,
+  check,
+  issuesText,
+  type SchemaInput,
+  type SchemaOutput,
+  type SchemaResult,
+  type StandardSchema,
+} from './standard-schema.ts'
+
+/**
+ * Schemas for the payloads of a query and of its answers. Without a schema, any value that the
+ * codec carries is accepted.
+ */
+export interface QuerySchemas {
+  readonly request?: StandardSchema
+  readonly response?: StandardSchema
+}
+
+/**
+ * One schema for all tags of a member, whose values are texts, and schemas for user events and
+ * queries by their names.
+ */
+export interface Schemas {
+  /** Must return its result at once, without a promise. */
+  readonly tags?: StandardSchema
+  readonly events?: Readonly<Record<string, StandardSchema>>
+  readonly queries?: Readonly<Record<string, QuerySchemas>>
+}
+
+/** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
+export interface Codec {
+  /** Throws for a value that it cannot carry. */
+  encode(value: unknown): Uint8Array | string
+  /** Throws for bytes that it cannot read. */
+  decode(payload: Uint8Array): unknown
+}
+
+type EventsOf<S> = S extends { readonly events: infer Events } ? Events : Record<never, never>
+type QueriesOf<S> = S extends { readonly queries: infer Queries } ? Queries : Record<never, never>
+type TagsOf<S> = S extends { readonly tags: infer Tags } ? Tags : undefined
+type EventName<S> = keyof EventsOf<S> & string
+type QueryName<S> = keyof QueriesOf<S> & string
+type Request<S, Name extends QueryName<S>> = QueriesOf<S>[Name] extends { readonly request: infer Schema }
+  ? Schema
+  : undefined
+type Response<S, Name extends QueryName<S>> = QueriesOf<S>[Name] extends { readonly response: infer Schema }
+  ? Schema
+  : undefined
+
+/**
+ * The arguments after a name: the value, which may be left out if the schema accepts
+ * undefined, and options.
+ */
+type Sent<Value, Options> = undefined extends Value
+  ? [value?: Value, options?: Options | undefined]
+  : [value: Value, options?: Options | undefined]
+
+/** A user event whose payload fits its schema. */
+export interface TypedEvent<Value> extends Omit<UserEvent, keyof Payload> {
+  readonly value: Value
+}
+
+/** A query whose payload fits its schema. */
+export interface TypedQuery<Value> extends Omit<QueryEvent, keyof Payload | 'respond'> {
+  readonly value: Value
+}
+
+export interface TypedAnswer<Value> {
+  readonly from: string
+  readonly value: Value
+}
+
+/** The result of a query. */
+export interface TypedResult<Value> extends Omit<QueryResult, 'answers'> {
+  /** The answers that fit the schema. */
+  readonly answers: readonly TypedAnswer<Value>[]
+  /** Names of the members whose answers do not fit. */
+  readonly invalid: readonly string[]
+}
+
+export interface TypedQueryHandle<Value> extends Pick<QueryHandle, 'started' | 'acks' | 'close'> {
+  /** As `finished` of `cluster.query()`, with the answers that fit the schema. */
+  readonly finished: Promise<TypedResult<Value>>
+  /** Answers that fit the schema, as they arrive. */
+  responses(): AsyncGenerator<TypedAnswer<Value>, void>
+}
+
+/** An answer, or a promise of it; undefined for no answer. */
+export type Answer<Value> = Value | undefined | Promise<Value | undefined>
+
+export interface TypedMember<Tags> {
+  readonly member: Member
+  /** Undefined if they do not fit the schema. */
+  readonly tags: Tags | undefined
+}
+
+const JSON_CODEC: Codec = {
+  encode: (value) => {
+    const text: string | undefined = JSON.stringify(value)
+    if (text === undefined) throw new TypeError(`JSON has nothing for a ${typeof value}`)
+    return text
+  },
+  decode: (payload) => JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(payload)),
+}
+
+/** The typed calls and events of a cluster. The cluster can still be used directly. */
+export class Typed<const S extends Schemas> {
+  readonly cluster: Cluster
+  readonly #schemas: S
+  readonly #codec: Codec
+  #stopChecks: () => void = () => undefined
+  /** Tags that were reported as invalid before their event arrived, as JSON, by member. */
+  readonly #reportedEarly = new Map<string, string>()
+
+  constructor(cluster: Cluster, schemas: S, codec: Codec) {
+    this.cluster = cluster
+    this.#schemas = schemas
+    this.#codec = codec
+    if (schemas.tags === undefined) return
+    const onMembers = ({ members }: MemberEvent) => {
+      for (const member of members) if (!this.#wasReported(member)) this.#checkTags(member)
+    }
+    let isWatching = true
+    cluster.on('member-join', onMembers)
+    cluster.on('member-update', onMembers)
+    // Present members are checked a moment later, so that the application can add a
+    // listener of `invalid` first.
+    Promise.resolve().then(() => {
+      if (isWatching) this.#checkPresent()
+    })
+    this.#stopChecks = () => {
+      isWatching = false
+      cluster.off('member-join', onMembers)
+      cluster.off('member-update', onMembers)
+    }
+  }
+
+  /**
+   * Stops the checks of received tags. All other methods, and the listeners of `onEvent()` and
+   * `onQuery()`, still work.
+   */
+  stop(): void {
+    this.#stopChecks()
+  }
+
+  /**
+   * Sends a user event. Rejects as `cluster.userEvent()` does, and with InvalidPayload if the value
+   * does not fit or the codec would change it.
+   */
+  userEvent<Name extends EventName<S>>(
+    name: Name,
+    ...[value, options]: Sent<SchemaInput<EventsOf<S>[Name]>, UserEventOptions>
+  ): Promise<{ lamportTime: number }> {
+    const send = async () => {
+      const payload = await this.#encoded(`user event ${name}`, eventSchema(this.#schemas, name), value)
+      return this.cluster.userEvent(name, payload, options)
+    }
+    return ignorable(this.cluster, 'userEvent', send())
+  }
+
+  /**
+   * Adds a listener for user events of a name whose payloads fit. They come in order, unless the
+   * schema returns promises. Returns a function that removes the listener.
+   */
+  onEvent<Name extends EventName<S>>(
+    name: Name,
+    listener: (event: TypedEvent<SchemaOutput<EventsOf<S>[Name]>>) => void,
+  ): () => void {
+    const schema = eventSchema(this.#schemas, name)
+    const onEvent = (event: UserEvent) => {
+      if (event.name !== name) return undefined
+      const { payload, ...rest } = event
+      return whenChecked(this.#decoded(schema, payload), (result) => {
+        if (result.issues === undefined) return listener({ ...rest, value: result.value })
+        return this.#invalid('user-event', name, event.source, result.issues)
+      })
+    }
+    return this.#listen(
+      () => this.cluster.on('user-event', onEvent),
+      () => this.cluster.off('user-event', onEvent),
+    )
+  }
+
+  /**
+   * Sends a query as `cluster.query()` does. An answer that does not fit causes an `invalid` event,
+   * and `finished` names its sender.
+   */
+  async query<Name extends QueryName<S>>(
+    name: Name,
+    ...[value, options]: Sent<SchemaInput<Request<S, Name>>, QueryOptions>
+  ): Promise<TypedQueryHandle<SchemaOutput<Response<S, Name>>>> {
+    const payload = await this.#encoded(`query ${name}`, requestSchema(this.#schemas, name), value)
+    const handle = this.cluster.query(name, payload, options)
+    const schema = responseSchema(this.#schemas, name)
+    const finished = handle.finished.then((result) => this.#finished(name, schema, result))
+    // Code that only iterates gets the error from the iterator, and must not cause an
+    // unhandled rejection.
+    finished.catch(() => undefined)
+    const decoded = (answer: QueryAnswer) => this.#decoded(schema, answer.payload)
+    return {
+      started: handle.started,
+      acks: () => handle.acks(),
+      close: () => handle.close(),
+      finished,
+      responses: async function* () {
+        for await (const answer of handle.responses()) {
+          const result = await decoded(answer)
+          if (result.issues === undefined) yield { from: answer.from, value: result.value }
+        }
+      },
+    }
+  }
+
+  /**
+   * Answers queries of a name whose payloads fit with the value that the function returns, unless
+   * that is undefined. An error of the function, or an answer that does not fit (InvalidPayload),
+   * causes a `handler-failed` event. Returns a function that stops it.
+   */
+  onQuery<Name extends QueryName<S>>(
+    name: Name,
+    answer: (query: TypedQuery<SchemaOutput<Request<S, Name>>>) => Answer<SchemaInput<Response<S, Name>>>,
+  ): () => void {
+    const request = requestSchema(this.#schemas, name)
+    const response = responseSchema(this.#schemas, name)
+    const onQuery = async (query: QueryEvent) => {
+      if (query.name !== name) return
+      const { payload, respond, ...rest } = query
+      const result = await this.#decoded(request, payload)
+      if (result.issues !== undefined) return this.#invalid('query', name, query.source, result.issues)
+      const value = await answer({ ...rest, value: result.value })
+      if (value === undefined) return
+      await respond((await this.#encoded(`the answer to ${name}`, response, value)) ?? '')
+    }
+    return this.#listen(
+      () => this.cluster.on('query', onQuery),
+      () => this.cluster.off('query', onQuery),
+    )
+  }
+
+  /**
+   * Replaces the tags of this member. Rejects as `cluster.setTags()` does, and with InvalidPayload.
+   */
+  setTags(tags: SchemaInput<TagsOf<S>>): Promise<void> {
+    const set = async () => {
+      const result = await check(this.#schemas.tags, tags)
+      if (result.issues !== undefined) throw refusal('the set of tags', result.issues)
+      await this.cluster.setTags(textsOf(tags))
+    }
+    return ignorable(this.cluster, 'setTags', set())
+  }
+
+  /** The members of `cluster.members()`, each with the tags that its schema returns. */
+  members(filter: MemberFilter = {}): readonly TypedMember<SchemaOutput<TagsOf<S>>>[] {
+    return this.cluster.members(filter).map((member) => ({ member, tags: this.tagsOf(member) }))
+  }
+
+  /** The tags of a member, as the schema returns them; undefined if they do not fit. */
+  tagsOf({ tags }: Member): SchemaOutput<TagsOf<S>> | undefined {
+    const result = atOnce(check(tagSchema(this.#schemas), { ...tags }))
+    return result.issues === undefined ? result.value : undefined
+  }
+
+  /**
+   * Each name has a listener of its own, and more than ten are no leak. So they do not count for
+   * the warning of the emitter.
+   */
+  #listen(add: () => unknown, remove: () => unknown): () => void {
+    const allow = (more: number) => {
+      const most = this.cluster.getMaxListeners()
+      // 0 stands for any number.
+      if (most > 0) this.cluster.setMaxListeners(most + more)
+    }
+    allow(1)
+    add()
+    let isListening = true
+    return () => {
+      if (isListening) allow(-1)
+      isListening = false
+      remove()
+    }
+  }
+
+  #checkPresent(): void {
+    for (const member of this.cluster.members()) {
+      if (member.status === 'left' || this.#checkTags(member)) continue
+      this.#reportedEarly.set(member.name, JSON.stringify(member.tags))
+    }
+  }
+
+  /**
+   * Whether the tags of an event were reported before it, since the list of members is
+   * ahead of the events.
+   */
+  #wasReported({ name, tags }: Member): boolean {
+    const reported = this.#reportedEarly.get(name)
+    this.#reportedEarly.delete(name)
+    return reported === JSON.stringify(tags)
+  }
+
+  /** Whether the tags of a member fit. Reports them if they do not. */
+  #checkTags({ name, tags }: Member): boolean {
+    const { issues } = atOnce(check(this.#schemas.tags, { ...tags }))
+    if (issues === undefined) return true
+    this.#invalid('tags', name, name, issues)
+    return false
+  }
+
+  async #finished<Schema>(name: string, schema: Schema, result: QueryResult) {
+    const answers: TypedAnswer<SchemaOutput<Schema>>[] = []
+    const invalid: string[] = []
+    for (const { from, payload } of result.answers) {
+      const checked = await this.#decoded(schema, payload)
+      if (checked.issues === undefined) answers.push({ from, value: checked.value })
+      else {
+        invalid.push(from)
+        this.#invalid('answer', name, from, checked.issues)
+      }
+    }
+    return { ...result, answers, invalid }
+  }
+
+  async #encoded(what: string, schema: unknown, value: unknown): Promise<Uint8Array | string | undefined> {
+    const sent = await check(schema, value)
+    if (sent.issues !== undefined) throw refusal(what, sent.issues)
+    if (value === undefined) return undefined
+    const payload = this.#payload(what, value)
+    const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : payload
+    const received = await this.#decoded(schema, bytes)
+    if (received.issues !== undefined) throw refusal(`${what}, as the codec carries it,`, received.issues)
+    const change = codecChange(sent.value, received.value)
+    if (change === undefined) return payload
+    // A schema with random defaults returns another value each time. That is no change by
+    // the codec.
+    const again = await check(schema, value)
+    if (again.issues === undefined && codecChange(sent.value, again.value) !== undefined) return payload
+    throw refusal(what, [change])
+  }
+
+  #payload(what: string, value: unknown): Uint8Array | string {
+    try {
+      return this.#codec.encode(value)
+    } catch (error) {
+      throw refusal(what, asIssue(error).issues)
+    }
+  }
+
+  #decoded<Schema>(schema: Schema, payload: Uint8Array): Checked<SchemaOutput<Schema>> {
+    try {
+      return check(schema, payload.length === 0 ? undefined : this.#codec.decode(payload))
+    } catch (error) {
+      return asIssue(error)
+    }
+  }
+
+  #invalid(what: Invalid['what'], name: string, member: string | undefined, issues: Invalid['issues']): void {
+    this.cluster.emit('invalid', { type: 'invalid', what, name, member, issues })
+  }
+}
+
+/** Calls the function with the result, at once unless the result is a promise. */
+function whenChecked<Output>(checked: Checked<Output>, run: (result: SchemaResult<Output>) => void): unknown {
+  return checked instanceof Promise ? checked.then(run) : run(checked)
+}
+
+/** The result of a schema that must not return a promise. */
+function atOnce<Output>(checked: Checked<Output>): SchemaResult<Output> {
+  return checked instanceof Promise
+    ? asIssue('a schema of tags must judge at once, without a promise')
+    : checked
+}
+
+function eventSchema<S extends Schemas, Name extends EventName<S>>(schemas: S, name: Name): EventsOf<S>[Name]
+function eventSchema({ events = {} }: Schemas, name: string): unknown {
+  return known(events, name)
+}
+
+function requestSchema<S extends Schemas, Name extends QueryName<S>>(schemas: S, name: Name): Request<S, Name>
+function requestSchema({ queries = {} }: Schemas, name: string): unknown {
+  return known(queries, name).request
+}
+
+function responseSchema<S extends Schemas, Name extends QueryName<S>>(
+  schemas: S,
+  name: Name,
+): Response<S, Name>
+function responseSchema({ queries = {} }: Schemas, name: string): unknown {
+  return known(queries, name).response
+}
+
+function tagSchema<S extends Schemas>(schemas: S): TagsOf<S>
+function tagSchema({ tags }: Schemas): unknown {
+  return tags
+}
+
+function known<Value>(schemas: Readonly<Record<string, Value>>, name: string): Value {
+  if (!Object.hasOwn(schemas, name)) throw new InvalidArgument(`typed: there is no schema for ${name}`)
+  return schemas[name]
+}
+
+function refusal(what: string, issues: readonly SchemaIssue[]): InvalidPayload {
+  return new InvalidPayload(what, issues, issuesText(issues))
+}
+
+/** The tags as texts. Undefined tags are left out. */
+function textsOf(tags: unknown): Record<string, string> {
+  const texts: Record<string, string> = {}
+  for (const [tag, text] of Object.entries(Object(tags))) {
+    if (typeof text === 'string') texts[tag] = text
+    else if (text !== undefined)
+      throw refusal('the set of tags', [{ message: 'a tag must be a string', path: [tag] }])
+  }
+  return texts
+}
+
+/**
+ * Gives a cluster typed calls and events. The schemas may come from any library with Standard
+ * Schema, such as zod, valibot or arktype. The default codec is JSON.
+ */
+export function typed<const S extends Schemas>(
+  cluster: Cluster,
+  schemas: S,
+  codec: Codec = JSON_CODEC,
+): Typed<S> {
+  return new Typed(cluster, schemas, codec)
+}

@@ -1,0 +1,90 @@
+/** The operations that bring Consul's catalog to what a node wants. */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { corrections, healthOf, servicesOf, warningsOf } from '../../../../src/stores/consul/catalog.ts'
+
+const wanted = servicesOf('consul', [{ name: 'shop', port: 80, tags: ['v2'], meta: { a: '1' } }])
+const [shop] = wanted
+/** The same service as Consul shows it, with further fields. */
+const shown = {
+  ...shop,
+  Weights: { Passing: 1 },
+  CreateIndex: 7,
+  Meta: { 'external-source': 'folkmoot', a: '1' },
+}
+const none = new Map()
+
+describe('corrections of the catalog', () => {
+  test('are none where all is as wanted', () => {
+    assert.deepEqual(corrections('web-1', wanted, none, { Services: { shop: shown } }, []), [])
+  })
+
+  test('write what is missing or different', () => {
+    const expected = [{ Service: { Verb: 'set', Node: 'web-1', Service: shop } }]
+    assert.deepEqual(corrections('web-1', wanted, none, { Services: {} }, []), expected)
+    const changed = { Services: { shop: { ...shown, Port: 81 } } }
+    assert.deepEqual(corrections('web-1', wanted, none, changed, []), expected)
+  })
+
+  test('take out services of a former process, and leave those of others alone', () => {
+    const Services = {
+      shop: shown,
+      old: { ID: 'old', Service: 'shop', Meta: { 'external-source': 'folkmoot' } },
+      theirs: { ID: 'theirs', Service: 'db', Meta: {} },
+    }
+    assert.deepEqual(corrections('web-1', wanted, none, { Services }, []), [
+      { Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'old', Service: 'shop' } } },
+    ])
+  })
+
+  test('keep a check only while a service has a health of its own', () => {
+    const found = { Services: { shop: shown } }
+    const health = new Map([['shop', healthOf('warning', 'slow')]])
+    const [set] = corrections('web-1', wanted, health, found, [])
+    const Check = {
+      Node: 'web-1',
+      CheckID: 'service:shop',
+      Name: 'shop says',
+      Status: 'warning',
+      Output: 'slow',
+      ServiceID: 'shop',
+      // Consul looks up the right by this name.
+      ServiceName: 'shop',
+    }
+    assert.deepEqual(set, { Check: { Verb: 'set', Check } })
+    assert.deepEqual(corrections('web-1', wanted, health, found, [Check]), [])
+    assert.deepEqual(corrections('web-1', wanted, none, found, [Check]), [
+      {
+        Check: {
+          Verb: 'delete',
+          Check: { Node: 'web-1', CheckID: 'service:shop', ServiceID: 'shop', ServiceName: 'shop' },
+        },
+      },
+    ])
+  })
+})
+
+test('services are checked, and the error names what is wrong', () => {
+  const wrong: [unknown, RegExp][] = [
+    ['shop', /must be a list/],
+    [[{}], /needs a name/],
+    [[{ name: 'shop', port: 70_000 }], /port of the service shop must be/],
+    [[{ name: 'shop', prot: 80 }], /prot of the service shop must be left out/],
+    [[{ name: 'shop' }, { name: 'shop' }], /two services have the id "shop"/],
+  ]
+  for (const [services, message] of wrong) assert.throws(() => servicesOf('consul', services), { message })
+})
+
+test('warns of services that DNS does not find', () => {
+  const names = ['shop', 'shop-2', 'shop.v1', 'shop_2', 'x'.repeat(64)]
+  const warnings = warningsOf(
+    servicesOf(
+      'consul',
+      names.map((name) => ({ name })),
+    ),
+  )
+  assert.deepEqual(
+    warnings.map((warning) => /"(.*)"/.exec(warning)?.[1]),
+    names.slice(2),
+  )
+})

@@ -1,0 +1,48 @@
+/**
+ * The options of `consulPool()`: what Consul reads of a node follows from its name, and
+ * cannot be changed.
+ */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { InvalidOption } from '../../../../src/index.ts'
+import { consulPool } from '../../../../src/stores/consul/index.ts'
+import { checkout } from '../../../helpers/checkout.ts'
+
+const pool = (nodeName: string, datacenter = 'dc1') => consulPool({ datacenter, nodeName })
+
+describe('consulPool()', () => {
+  test('gives a node the same id at each start, and each name another one', () => {
+    const idOf = (nodeName: string, datacenter?: string) => pool(nodeName, datacenter).fixedTags?.id ?? ''
+    assert.match(idOf('web-1'), /^[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/)
+    assert.equal(idOf('web-1'), idOf('web-1', 'DC1'))
+    const ids = [idOf('web-1'), idOf('web-2'), idOf('web-1', 'dc2')]
+    assert.equal(new Set(ids).size, 3)
+  })
+
+  test('gives the version of this package', () => {
+    const manifest = readFileSync(join(checkout, 'package.json'), 'utf8')
+    assert.equal(pool('web-1').fixedTags?.build, `${JSON.parse(manifest).version}:folkmoot`)
+  })
+
+  test('refuses tags that Consul reads, and names that are missing', () => {
+    const wrong: [unknown, string][] = [
+      [{ datacenter: 'dc1' }, 'nodeName'],
+      [{ datacenter: 'dc 1', nodeName: 'a' }, 'datacenter'],
+      [{ datacenter: 'dc1', nodeName: 'a', tags: { role: 'consul' } }, 'tags.role'],
+      [{ datacenter: 'dc1', nodeName: 'a', tags: { id: 'x' } }, 'tags.id'],
+      [{ datacenter: 'dc1', nodeName: 'a', forgetAfter: 0 }, 'forgetAfter'],
+    ]
+    for (const [options, option] of wrong)
+      assert.throws(
+        () => Reflect.apply(consulPool, undefined, [options]),
+        (error) => error instanceof InvalidOption && error.option === option,
+        option,
+      )
+    assert.equal(
+      consulPool({ datacenter: 'dc1', nodeName: 'a', forgetAfter: 60_000 }).fixedTags?.rc_tm,
+      '60000ms',
+    )
+  })
+})

@@ -1,0 +1,37 @@
+/** Converts between the crash memory, whose layout can change, and the stable `MemberState`. */
+import type { Self } from '../../src/actors/mail.ts'
+import { CrashMemory, newCrashMemory } from '../../src/gossip/local/crash-memory.ts'
+import { decodeTags, encodeTags, FULL_TAGS } from '../../src/wire/tags.ts'
+import type { MemberState } from './handshake.ts'
+import type { Replica } from './mail.ts'
+
+/** A crash memory that starts with a copy of `bytes`. `buffer` shows its later content. */
+export function crashMemoryOf(bytes: Uint8Array): { memory: CrashMemory; buffer: Uint8Array } {
+  const shared = newCrashMemory()
+  const buffer = new Uint8Array(shared)
+  buffer.set(bytes)
+  return { memory: new CrashMemory(shared), buffer }
+}
+
+export function memberStateOf(replica: Replica, self: Self, seeds: string[]): MemberState {
+  const { meta, keys, verify, ...clocks } = crashMemoryOf(replica.memory).memory.recall()
+  return {
+    ...clocks,
+    self,
+    tags: { ...decodeTags(meta ?? new Uint8Array(0)) },
+    overrides: replica.overrides,
+    ...(keys !== undefined && { keys: keys.map((key) => [...key]) }),
+    ...(verify !== undefined && { verify }),
+    seeds,
+    processes: replica.processes,
+  }
+}
+
+export function replicaOf(state: MemberState): Replica {
+  const { memory, buffer } = crashMemoryOf(new Uint8Array(0))
+  memory.note(state.incarnation, state.memberTime, state.eventTime, state.queryTime)
+  memory.tags(encodeTags(state.tags, FULL_TAGS))
+  if (state.keys !== undefined) memory.keys(state.keys.map((key) => Uint8Array.from(key)))
+  if (state.verify !== undefined) memory.verification(state.verify)
+  return { memory: buffer.slice(), overrides: state.overrides, processes: state.processes }
+}

@@ -1,0 +1,88 @@
+/** Keeps the tags of a shared member equal to those that follow from its processes. */
+import type { Reply } from '../../src/actors/actor.ts'
+import type { TagChange } from '../../src/actors/commands.ts'
+import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
+import { BroadcastTimeout } from '../../src/errors/errors.ts'
+import { type SerializedError, serializeError } from '../../src/errors/serialize.ts'
+import type { TagsSet } from './mail.ts'
+import type { Processes, Tags } from './processes.ts'
+
+export type Done = (reply: Reply<unknown>) => void
+
+export class MemberTags {
+  readonly #processes: Processes
+  readonly #set: (tags: Tags, done: Done) => void
+  #published: Tags
+
+  /** `published`: the current tags of the member. `set` changes them. */
+  constructor(processes: Processes, published: Tags, set: (tags: Tags, done: Done) => void) {
+    this.#processes = processes
+    this.#published = published
+    this.#set = set
+  }
+
+  get isCurrent(): boolean {
+    return textOf(this.#processes.tags()) === textOf(this.#published)
+  }
+
+  /** To be called when a process has attached or has gone. */
+  update(): void {
+    if (!this.isCurrent) this.#publish(() => undefined)
+  }
+
+  /** `setTags()` of a process. */
+  setOwn(id: number, given: Tags, done: Done): void {
+    const processes = this.#processes
+    const own = processes.ownTags(id, given)
+    const reply = (after: number, error?: SerializedError) => {
+      const value: TagsSet = { own, error }
+      done({ ok: true, value, after })
+    }
+    const [tags, overrides] = [processes.tagsOf(id), processes.overrides]
+    processes.overrides = processes.overridesAfter(id, own)
+    processes.setTags(id, own)
+    // The other processes still take work, so other members need not learn of this drain.
+    if (Object.hasOwn(own, DRAIN_TAG) && this.isCurrent)
+      return reply(0, serializeError(new BroadcastTimeout('tags')))
+    this.#publish((result) => {
+      if (result.ok) return reply(result.after)
+      if (!isRefusal(result)) return reply(0, result.error)
+      processes.setTags(id, tags)
+      processes.overrides = overrides
+      done(result)
+    })
+  }
+
+  /** An operator's change, which applies to all processes. */
+  override({ set, remove }: TagChange, done: Done): void {
+    const processes = this.#processes
+    const before = processes.overrides
+    processes.overrides = { ...before, ...set, ...Object.fromEntries(remove.map((name) => [name, null])) }
+    this.#publish((result) => {
+      if (isRefusal(result)) processes.overrides = before
+      done(result)
+    })
+  }
+
+  #publish(done: Done): void {
+    const before = this.#published
+    this.#published = this.#processes.tags()
+    this.#set(this.#published, (result) => {
+      if (isRefusal(result)) this.#published = before
+      done(result)
+    })
+  }
+}
+
+/** After a broadcast timeout the tags are in force. After any other error they are not. */
+function isRefusal(reply: Reply<unknown>): boolean {
+  return !reply.ok && reply.error.code !== 'ERR_BROADCAST_TIMEOUT'
+}
+
+function textOf(tags: Tags): string {
+  return JSON.stringify(
+    Object.keys(tags)
+      .sort()
+      .map((name) => [name, tags[name]]),
+  )
+}

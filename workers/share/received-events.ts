@@ -1,0 +1,92 @@
+/**
+ * The user events and queries that an attached process has received. With them it can attach to the
+ * next host process, or become it, without losing or repeating an event.
+ */
+import type { Command } from '../../src/actors/commands.ts'
+import type { EventPosition } from '../../src/actors/event-position.ts'
+import { EVENT, EventReader } from '../../src/actors/event-records.ts'
+import { type EventSummary, SummedEvents } from '../../src/actors/event-summary.ts'
+import type { EventDelivery } from '../../src/actors/mail.ts'
+import { type QueryOrigin, readQueryRecord } from '../../src/actors/query-records.ts'
+import { RecentEvents } from '../../src/dispatch/delivery/recent-events.ts'
+import { BoundedMap } from '../../src/util/rate-limits.ts'
+import { crashMemoryOf } from './member-state.ts'
+
+/** As in dispatch. Beyond it, the oldest query cannot be answered after a hand-over. */
+const MAX_QUERIES = 4_096
+
+export class ReceivedEvents {
+  readonly #clock: { readonly now: number }
+  readonly #attachedAt: number
+  readonly #first: number
+  readonly #heard: () => EventPosition | undefined
+  readonly #recent: RecentEvents
+  readonly #queries = new BoundedMap<string, { origin: QueryOrigin; deadline: number }>(MAX_QUERIES)
+
+  /**
+   * `memory`: the member's crash memory at the time when this process first attached. `heard`: how
+   * far the application has got in each sender's stream.
+   */
+  constructor(memory: Uint8Array, clock: { readonly now: number }, heard: () => EventPosition | undefined) {
+    this.#first = crashMemoryOf(memory).memory.recall().eventTime
+    this.#clock = clock
+    this.#attachedAt = clock.now
+    this.#heard = heard
+    this.#recent = new RecentEvents(clock)
+  }
+
+  /** Where gossip resumes if this process takes over. */
+  get position(): EventPosition {
+    const first = this.#first
+    const { next = 0, series = [] } = this.#heard() ?? {}
+    return { first, next: Math.max(first, next), series, ageMs: this.#clock.now - this.#attachedAt }
+  }
+
+  /** Includes the events from before this process attached. */
+  get summary(): EventSummary {
+    return this.#recent.all.summary
+  }
+
+  /** The latest events, as packed records. */
+  get recent(): Uint8Array {
+    return this.#recent.missedBy(new SummedEvents()).records
+  }
+
+  add({ buffers, runs, earlier }: EventDelivery): void {
+    if (earlier !== undefined) this.#recent.all.merge(earlier)
+    for (let run = 0; run < runs.length; run += 3) {
+      const reader = new EventReader(buffers[runs[run]], runs[run + 1])
+      for (let left = runs[run + 2]; left > 0; left--, reader.next()) {
+        if (reader.kind === EVENT.query) this.#addQuery(reader)
+        else if (reader.kind === EVENT.userEvent && reader.lostEvents === 0) this.#recent.add(reader)
+      }
+    }
+  }
+
+  /** Adds the origin of its query to a response, since the next host process does not know it. */
+  withOrigin(command: Command): Command {
+    if (command.type !== 'respond') return command
+    const query = this.#queries.get(`${command.lamportTime}:${command.queryId}`)
+    const timeout = (query?.deadline ?? 0) - this.#clock.now
+    return query !== undefined && timeout > 0 ? { ...command, origin: { ...query.origin, timeout } } : command
+  }
+
+  /** Sets the event clock of a crash memory back, so that gossip fetches the missing events. */
+  rewound(bytes: Uint8Array): Uint8Array {
+    const { memory, buffer } = crashMemoryOf(bytes)
+    const { incarnation, memberTime, queryTime } = memory.recall()
+    memory.note(incarnation, memberTime, this.position.next, queryTime)
+    return buffer
+  }
+
+  #addQuery(reader: EventReader): void {
+    const { now } = this.#clock
+    for (const [key, { deadline }] of this.#queries) {
+      if (deadline >= now) break
+      this.#queries.delete(key)
+    }
+    const { lamportTime, id, address, port, source, relayFactor, timeout } = readQueryRecord(reader)
+    const origin = { lamportTime, id, address, port, source, relayFactor }
+    this.#queries.set(`${lamportTime}:${id}`, { origin, deadline: now + timeout })
+  }
+}
