@@ -8,8 +8,8 @@ import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/acto
 import { EventQueue, emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { DeliveredMembers } from '../../src/cluster/members/delivered-members.ts'
 import { Mirror } from '../../src/cluster/members/mirror.ts'
+import { type SeenEvent, SeenEvents } from '../../src/gossip/events/event-buffer.ts'
 import { SuspicionTimers } from '../../src/gossip/membership/suspicion.ts'
-import { type SeenEvent, SeenEvents } from '../../src/gossip/serf/event-buffer.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 

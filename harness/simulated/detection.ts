@@ -7,7 +7,7 @@
 
 import type { Actor } from '../../src/actors/actor.ts'
 import type { ToGossip } from '../../src/actors/mail.ts'
-import { suspicionMin } from '../../src/gossip/membership/protocol-rules.ts'
+import { suspicionMin } from '../../src/gossip/table/protocol-rules.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
 import { quantile } from '../report/statistics.ts'
 import { curve, isFailure, Meter, mean, type Pool, restingPool, type Step } from './pool.ts'

@@ -5,7 +5,7 @@
  * for the last member. Three more rounds allow for ticks at different times.
  */
 import assert from 'node:assert/strict'
-import { retransmitLimit } from '../../src/gossip/membership/protocol-rules.ts'
+import { retransmitLimit } from '../../src/gossip/table/protocol-rules.ts'
 import type { Numbers } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
 import { quantile } from '../report/statistics.ts'

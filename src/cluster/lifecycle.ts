@@ -8,7 +8,7 @@
 
 import type { ActorExited } from '../errors/errors.ts'
 import { BroadcastTimeout, HandlerCut, InvalidArgument, TagsTooLarge } from '../errors/errors.ts'
-import { STALL_TAG } from '../gossip/local/main-thread-stall.ts'
+import { STALL_TAG } from '../gossip/leave/main-thread-stall.ts'
 import { refuseUnknown } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import type { ActorClient } from './actor-client.ts'

@@ -14,9 +14,9 @@ import type { Random } from '../util/random.ts'
 import type { Framing } from '../wire/framing/framing.ts'
 import { Broadcasts } from './broadcast/broadcasts.ts'
 import type { GossipEnvironment } from './environment.ts'
-import { MemberTable } from './membership/member-table.ts'
 import { Outbox } from './outbox.ts'
-import { SlicedTasks } from './push-pull/sliced-tasks.ts'
+import { SlicedTasks } from './sliced-tasks.ts'
+import { MemberTable } from './table/member-table.ts'
 
 /** The Lamport clocks of Serf. */
 export interface LamportClocks {

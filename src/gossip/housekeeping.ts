@@ -1,9 +1,9 @@
 /** Every five seconds: drops what is too old to matter, samples the queues, and checks watch connections. */
 import type { GossipContext } from './context.ts'
-import type { Reaper } from './leave/reaper.ts'
+import type { Watchers } from './failure/watchers.ts'
+import type { RecentIntents } from './membership/intents.ts'
 import type { Membership } from './membership/membership.ts'
-import type { RecentIntents } from './serf/intents.ts'
-import type { Watchers } from './watchers.ts'
+import type { Reaper } from './membership/reaper.ts'
 
 const INTERVAL = 5_000
 

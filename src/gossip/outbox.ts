@@ -31,9 +31,9 @@ import { formatIp } from '../wire/address.ts'
 import { checksumFor } from '../wire/framing/framing.ts'
 import type { QueryCursor } from '../wire/messages/queries.ts'
 import type { GossipEnvironment } from './environment.ts'
-import type { MemberTable } from './membership/member-table.ts'
-import { NODE_STATE } from './membership/protocol-rules.ts'
-import type { SeenEvent } from './serf/event-buffer.ts'
+import type { SeenEvent } from './events/event-buffer.ts'
+import type { MemberTable } from './table/member-table.ts'
+import { NODE_STATE } from './table/protocol-rules.ts'
 
 /** Milliseconds for which events are gathered. */
 const GATHER = 5

@@ -6,7 +6,7 @@
 import type { Actor } from '../actors/actor.ts'
 import type { ResolvedAddress, ToGossip } from '../actors/mail.ts'
 import type { RowFilter } from '../gossip/environment.ts'
-import type { MemberTable } from '../gossip/membership/member-table.ts'
+import type { MemberTable } from '../gossip/table/member-table.ts'
 import { type ClusterOptions, checkOptions } from '../options/options.ts'
 import { SeededRandom } from '../util/random.ts'
 import { Checks } from './checks/checks.ts'

@@ -12,12 +12,12 @@ export interface PlantedBug extends Bug {
 
 export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'refutations are not sent': {
-    source: 'src/gossip/local/refutation.ts',
+    source: 'src/gossip/membership/refutation.ts',
     changes: [['refute(suspected: number): void {', 'refute(suspected: number): void { return;']],
     trial: 'partition',
   },
   'wrong comparison of incarnations': {
-    source: 'src/gossip/membership/protocol-rules.ts',
+    source: 'src/gossip/table/protocol-rules.ts',
     changes: [['return incarnation > known', 'return incarnation >= known']],
   },
   'coalescer losing a change': {
@@ -30,7 +30,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   'dedup off by one': {
-    source: 'src/gossip/serf/event-buffer.ts',
+    source: 'src/gossip/events/event-buffer.ts',
     changes: [['candidates.some(', 'candidates.slice(1).some(']],
   },
   'a broadcast never retired': {
@@ -59,11 +59,11 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   // One more bug for each check that those above do not need.
   'a query is handled again': {
-    source: 'src/gossip/serf/event-buffer.ts',
+    source: 'src/gossip/events/event-buffer.ts',
     changes: [['if (isSameTime && slot.ids.has(id))', 'if (isSameTime && slot.ids.has(id) && length < 0)']],
   },
   'a forced leave of this node is believed': {
-    source: 'src/gossip/serf/member-status.ts',
+    source: 'src/gossip/membership/member-status.ts',
     changes: [
       [
         "if (row === self.row && self.phase === 'alive' && lamportTime >= members.statusTime(row))",
@@ -85,7 +85,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     scenario: { nodes: 5, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
   },
   'Serf misses a death': {
-    source: 'src/gossip/serf/member-status.ts',
+    source: 'src/gossip/membership/member-status.ts',
     changes: [['status[row] = STATUS.failed', '']],
   },
   'the probe list keeps dead members': {
@@ -93,7 +93,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['this.#states[row] = GONE', '']],
   },
   'events from before a join are delivered': {
-    source: 'src/gossip/serf/event-buffer.ts',
+    source: 'src/gossip/events/event-buffer.ts',
     changes: [["by === 'content' && lamportTime < this.minTime", 'length < 0']],
   },
   'a key is installed and not stored': {
@@ -105,7 +105,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))', '']],
   },
   'an event of another member is dropped': {
-    source: 'src/gossip/serf/event-buffer.ts',
+    source: 'src/gossip/events/event-buffer.ts',
     changes: [
       [
         "if (slot === undefined || slot.lamportTime !== lamportTime) return 'new'",
@@ -114,14 +114,14 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   'a member skips a number': {
-    source: 'src/gossip/serf/event-sender.ts',
+    source: 'src/gossip/events/event-sender.ts',
     changes: [
       ['outbox.reply(call.id, copy ===', 'this.#order.own.next += 1; outbox.reply(call.id, copy ==='],
     ],
     trial: 'burst',
   },
   'missing events are not asked for': {
-    source: 'src/gossip/serf/event-repair.ts',
+    source: 'src/gossip/events/event-repair.ts',
     changes: [['this.#routes.send(peer, question, isRelayed)', ';']],
     trial: 'burst',
   },

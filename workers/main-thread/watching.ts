@@ -8,7 +8,7 @@ import {
   type ToWatchConnections,
   WatchConnections,
   type WatchStreams,
-} from '../../src/cluster/watch-connections.ts'
+} from '../../src/gossip/failure/watch-connections.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isLoopback } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'

@@ -1,6 +1,6 @@
 /** Converts between the crash memory, whose layout can change, and the stable `MemberState`. */
 import type { Self } from '../../src/actors/mail.ts'
-import { CrashMemory, newCrashMemory } from '../../src/gossip/local/crash-memory.ts'
+import { CrashMemory, newCrashMemory } from '../../src/gossip/crash-memory.ts'
 import { decodeTags, encodeTags, FULL_TAGS } from '../../src/wire/tags.ts'
 import type { MemberState } from './handshake.ts'
 import type { Replica } from './mail.ts'

@@ -5,7 +5,7 @@
  */
 import type { Actor } from '../../../src/actors/actor.ts'
 import type { ToGossip } from '../../../src/actors/mail.ts'
-import { NODE_STATE, pushPullPeriod, suspicionMin } from '../../../src/gossip/membership/protocol-rules.ts'
+import { NODE_STATE, pushPullPeriod, suspicionMin } from '../../../src/gossip/table/protocol-rules.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { BOUND_RULES, firstBroken, REST_RULES } from '../../../src/simulator/checks/at-rest.ts'
 import { InvariantBroken } from '../../../src/simulator/checks/events.ts'

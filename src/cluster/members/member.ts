@@ -2,7 +2,7 @@
 
 import type { EventReader } from '../../actors/event-records.ts'
 import type { Member } from '../../actors/member.ts'
-import { STALL_TAG } from '../../gossip/local/main-thread-stall.ts'
+import { STALL_TAG } from '../../gossip/leave/main-thread-stall.ts'
 import { formatIp } from '../../wire/address.ts'
 import { decodeTags } from '../../wire/tags.ts'
 

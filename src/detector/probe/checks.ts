@@ -10,7 +10,7 @@
  * The system refuses connections to a process that has ended. Firewalls and proxies refuse them for
  * living members too, so a refusal is evidence and no proof, and it counts only if the port has
  * accepted a connection of this node before. Gossip draws the conclusion: see
- * `gossip/membership/verdict.ts`.
+ * `gossip/failure/verdict.ts`.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import type { CheckResult } from '../../actors/mail.ts'

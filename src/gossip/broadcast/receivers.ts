@@ -4,7 +4,7 @@
  * small cluster, two often go to one member then, and another member is left out.
  */
 import type { Random } from '../../util/random.ts'
-import { chooseRows, type NodeList } from '../membership/node-list.ts'
+import { chooseRows, type NodeList } from '../table/node-list.ts'
 
 /** The sends of a message in a cluster of up to 999 members. */
 const REMEMBERED = 12

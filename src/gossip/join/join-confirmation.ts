@@ -24,11 +24,11 @@ import type { Doubt, Refusal } from '../../errors/errors.ts'
 import type { Settings } from '../../options/options.ts'
 import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatPlace } from '../../wire/address.ts'
-import type { MemberTable } from '../membership/member-table.ts'
 import type { Outbox } from '../outbox.ts'
-import type { Exchange, OldEvents } from '../push-pull/exchange.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
-import type { PeerEntry } from './own-entry.ts'
+import type { Exchange, OldEvents } from '../streams/exchange.ts'
+import type { MemberTable } from '../table/member-table.ts'
+import type { PeerEntry } from '../table/own-entry.ts'
 
 export interface ConfirmationContext {
   settings: Pick<Settings, 'probeInterval' | 'requireNodeNames'>

@@ -8,8 +8,8 @@
 import { STATUS } from '../../actors/event-records.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
 
 export class Reconnect {
   readonly #context: GossipContext

@@ -23,9 +23,9 @@ import type { SeedOutcome } from '../../errors/errors.ts'
 import { fromLatin } from '../../util/bytes.ts'
 import { formatPlace, isMapped, parseIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import { isActive } from '../membership/protocol-rules.ts'
-import type { OldEvents } from '../push-pull/exchange.ts'
-import type { LeftPlaces } from './left-places.ts'
+import type { LeftPlaces } from '../membership/left-places.ts'
+import type { OldEvents } from '../streams/exchange.ts'
+import { isActive } from '../table/protocol-rules.ts'
 import type { JoinRequest } from './seed-dialer.ts'
 
 /**

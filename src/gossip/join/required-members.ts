@@ -7,11 +7,11 @@
 import { formatIp, formatPlace } from '../../wire/address.ts'
 import { decodeTags, hasTagValue } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
-import { NODE_STATE } from '../membership/protocol-rules.ts'
-import type { Exchange, OldEvents } from '../push-pull/exchange.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
+import type { Exchange, OldEvents } from '../streams/exchange.ts'
+import type { PeerEntry } from '../table/own-entry.ts'
+import { NODE_STATE } from '../table/protocol-rules.ts'
 import { confirmationTimeout, isListed, type JoinResult, nameTaken } from './join-confirmation.ts'
-import type { PeerEntry } from './own-entry.ts'
 
 /** A join that waits for a fitting member. */
 interface Waiting {

@@ -23,12 +23,12 @@ import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatPlace, literalOf, parsePlace } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import type { GossipEnvironment } from '../environment.ts'
+import type { OldEventLimit } from '../events/old-events.ts'
 import type { Outbox } from '../outbox.ts'
-import type { Findings, OldEvents, Overload } from '../push-pull/exchange.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
-import type { OldEventLimit } from '../serf/old-events.ts'
+import type { Findings, OldEvents, Overload } from '../streams/exchange.ts'
+import { ABSENT, type PeerEntry } from '../table/own-entry.ts'
 import { DnsLookups } from './dns-lookups.ts'
-import { ABSENT, type PeerEntry } from './own-entry.ts'
 
 export interface DialerContext {
   settings: Pick<Settings, 'bindIp' | 'bindPort' | 'tcpTimeout' | 'requireNodeNames'>

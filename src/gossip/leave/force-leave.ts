@@ -10,7 +10,7 @@
 import { BroadcastTimeout, InvalidArgument, TooManyPrunes, UnknownMember } from '../../errors/errors.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
-import type { Afterwards, MemberStatuses } from '../serf/member-status.ts'
+import type { Afterwards, MemberStatuses } from '../membership/member-status.ts'
 
 /** Prunes at once, and in a second. */
 const PRUNE_BURST = 64

@@ -9,9 +9,9 @@
  */
 import type { GossipContext } from '../context.ts'
 import type { Joins } from '../join/join.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { ClockReport } from '../outbox.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
 
 type Step = 'none' | 'intent' | 'death' | 'delay' | 'done'
 

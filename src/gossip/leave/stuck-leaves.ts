@@ -9,8 +9,8 @@
 import { STATUS } from '../../actors/event-records.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import type { DirectMessages } from '../serf/direct-messages.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
+import type { DirectMessages } from '../events/direct-messages.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 
 /** The interval of the checks, as a multiple of the longest leave that the settings allow. */
 const LONGEST_LEAVES = 3

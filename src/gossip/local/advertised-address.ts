@@ -32,7 +32,7 @@ import { placesOf, type Remembered } from '../join/rejoin.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
-import { NODE_STATE, suspicionMin } from '../membership/protocol-rules.ts'
+import { NODE_STATE, suspicionMin } from '../table/protocol-rules.ts'
 import type { EncryptionKeys } from './encryption-keys.ts'
 
 /** `apart`: the old address is gone, and no member can be reached. */

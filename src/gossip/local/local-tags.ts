@@ -7,8 +7,8 @@ import { longestTags } from '../../options/encryption.ts'
 import { encodeTags } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
 
 type Tags = Record<string, string>
 

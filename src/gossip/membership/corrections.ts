@@ -20,8 +20,8 @@ import { toLatin } from '../../util/bytes.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import type { GossipContext } from '../context.ts'
+import { NODE_STATE } from '../table/protocol-rules.ts'
 import type { Announcer, DownType } from './announcer.ts'
-import { NODE_STATE } from './protocol-rules.ts'
 
 /** Milliseconds between two answers to one member. */
 const ANSWER_INTERVAL = 1_000

@@ -20,8 +20,8 @@ import { formatIp, formatPlace } from '../../wire/address.ts'
 import { Claim, readAlive, writeAlive } from '../../wire/messages/claim.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
-import type { TcpStreams } from '../push-pull/tcp-streams.ts'
-import { isActive, NODE_STATE } from './protocol-rules.ts'
+import type { TcpStreams } from '../streams/tcp-streams.ts'
+import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 
 /**
  * What pings have shown about an alive message: the known owner of the name is silent, or the

@@ -3,7 +3,7 @@
  * shrinks with every independent confirmation. Shortly before the end `due` asks for a ping of the
  * suspect: see `final-check.ts`.
  */
-import { expectedConfirmations, suspicionLength, suspicionMin } from './protocol-rules.ts'
+import { expectedConfirmations, suspicionLength, suspicionMin } from '../table/protocol-rules.ts'
 
 interface Suspicion {
   /** Moved forward when the whole process was stopped. */

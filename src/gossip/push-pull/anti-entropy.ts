@@ -12,9 +12,9 @@
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatIp, formatPlace } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import { chooseRows } from '../membership/node-list.ts'
-import { NODE_STATE, pushPullPeriod } from '../membership/protocol-rules.ts'
-import type { Exchange } from './exchange.ts'
+import type { Exchange } from '../streams/exchange.ts'
+import { chooseRows } from '../table/node-list.ts'
+import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 import type { PushPull } from './push-pull.ts'
 
 /**

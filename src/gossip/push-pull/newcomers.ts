@@ -7,10 +7,10 @@ import { STATE } from '../../wire/message-types.ts'
 import { Claim } from '../../wire/messages/claim.ts'
 import type { ClaimList } from '../../wire/messages/claim-list.ts'
 import type { GossipContext } from '../context.ts'
-import type { Admission } from '../join/admission.ts'
-import { unusableReason } from '../membership/claim-checks.ts'
+import type { Admission } from '../membership/admission.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
+import { unusableReason } from '../table/claim-checks.ts'
 
 const NOTHING = new Uint8Array(0)
 

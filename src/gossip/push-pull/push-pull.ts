@@ -3,14 +3,14 @@
 import type { StreamSide } from '../../wire/framing/stream-reader.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import type { Admission } from '../join/admission.ts'
+import type { UserEvents } from '../events/user-events.ts'
+import type { Admission } from '../membership/admission.ts'
+import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { MemberStatuses } from '../serf/member-status.ts'
-import type { UserEvents } from '../serf/user-events.ts'
-import { BUSY, type Exchange, type Findings, type Reason, WORDLESS } from './exchange.ts'
+import { BUSY, type Exchange, type Findings, type Reason, WORDLESS } from '../streams/exchange.ts'
+import { isFramed, type PeerStream, type RemoteState, type TcpStreams } from '../streams/tcp-streams.ts'
 import { type Merged, StateMerger } from './state-merger.ts'
 import { StateWriter, type WrittenState } from './state-writer.ts'
-import { isFramed, type PeerStream, type RemoteState, type TcpStreams } from './tcp-streams.ts'
 
 /**
  * Push/pulls of peers at once, waiting ones included, from which on new ones are refused.

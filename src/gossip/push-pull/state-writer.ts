@@ -14,11 +14,11 @@ import { type EventSlot, writePushPullState } from '../../wire/messages/push-pul
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import type { MemberTable } from '../membership/member-table.ts'
-import { NODE_STATE } from '../membership/protocol-rules.ts'
-import type { SeenEvent } from '../serf/event-buffer.ts'
-import type { UserEvents } from '../serf/user-events.ts'
-import type { Reason } from './exchange.ts'
+import type { SeenEvent } from '../events/event-buffer.ts'
+import type { UserEvents } from '../events/user-events.ts'
+import type { Reason } from '../streams/exchange.ts'
+import type { MemberTable } from '../table/member-table.ts'
+import { NODE_STATE } from '../table/protocol-rules.ts'
 import { StateSize } from './state-size.ts'
 
 /** Members in one slice: about 5 ms of work. */

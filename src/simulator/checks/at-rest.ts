@@ -5,7 +5,7 @@
  */
 import { STATUS } from '../../actors/event-records.ts'
 import { type Member, memberOf } from '../../actors/member.ts'
-import { isActive, NODE_STATE } from '../../gossip/membership/protocol-rules.ts'
+import { isActive, NODE_STATE } from '../../gossip/table/protocol-rules.ts'
 import { toLatin } from '../../util/bytes.ts'
 import type { SimulatedNode } from '../node/node.ts'
 import type { World } from '../world.ts'

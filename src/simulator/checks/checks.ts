@@ -4,7 +4,7 @@
  * all of them occurred.
  */
 
-import { NODE_STATE } from '../../gossip/membership/protocol-rules.ts'
+import { NODE_STATE } from '../../gossip/table/protocol-rules.ts'
 import { Counters } from '../../util/counters.ts'
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'

@@ -3,8 +3,8 @@
  * earlier state, and the protocol must allow each change.
  */
 import { STATUS } from '../../actors/event-records.ts'
-import type { MemberTable } from '../../gossip/membership/member-table.ts'
-import { isActive, NODE_STATE } from '../../gossip/membership/protocol-rules.ts'
+import type { MemberTable } from '../../gossip/table/member-table.ts'
+import { isActive, NODE_STATE } from '../../gossip/table/protocol-rules.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 

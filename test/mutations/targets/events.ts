@@ -54,25 +54,25 @@ export const TARGETS: readonly Target[] = [
 export const BUGS: readonly UnitBug[] = [
   {
     name: 'an event of a previous process is delivered after those of the next',
-    source: 'src/gossip/serf/event-order.ts',
+    source: 'src/gossip/events/event-order.ts',
     changes: [["later !== undefined && event.source !== 'known'", 'false']],
-    test: 'test/unit/gossip/serf/event-order.test.ts',
+    test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {
     name: 'other members are not asked for a missing event',
-    source: 'src/gossip/serf/event-repair.ts',
+    source: 'src/gossip/events/event-repair.ts',
     changes: [['silentProbes > OTHERS_AFTER_PROBES ||', 'silentProbes > OTHERS_AFTER_PROBES &&']],
-    test: 'test/unit/gossip/serf/event-repair.test.ts',
+    test: 'test/unit/gossip/events/event-repair.test.ts',
   },
   {
     name: 'delivered events still count as held',
-    source: 'src/gossip/serf/event-order.ts',
+    source: 'src/gossip/events/event-order.ts',
     changes: [['this.held -= 1', '']],
-    test: 'test/unit/gossip/serf/event-order.test.ts',
+    test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {
     name: 'fan-outs go to members that are gone',
-    source: 'src/gossip/broadcast/gossip-tick.ts',
+    source: 'src/gossip/gossip-tick.ts',
     changes: [['if (row !== self.row && isActive(members.state[row]))', 'if (row !== self.row)']],
     test: 'test/unit/gossip/broadcast/fan-out.test.ts',
   },

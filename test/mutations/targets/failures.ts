@@ -9,7 +9,7 @@ export const TARGETS: readonly Target[] = [
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),
-  { source: 'src/gossip/watchers.ts', tests: ['test/unit/gossip/watchers.test.ts'] },
+  { source: 'src/gossip/failure/watchers.ts', tests: ['test/unit/gossip/failure/watchers.test.ts'] },
 ]
 
 export const BUGS: readonly UnitBug[] = [

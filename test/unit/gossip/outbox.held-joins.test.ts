@@ -7,8 +7,8 @@ import { test } from 'node:test'
 import { EVENT, EventReader, STATUS } from '../../../src/actors/event-records.ts'
 import { LocalNode } from '../../../src/actors/local-node.ts'
 import type { ToDispatch } from '../../../src/actors/mail.ts'
-import { MemberTable } from '../../../src/gossip/membership/member-table.ts'
 import { Outbox } from '../../../src/gossip/outbox.ts'
+import { MemberTable } from '../../../src/gossip/table/member-table.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 
 /** Two members that have just joined while join events are held. */

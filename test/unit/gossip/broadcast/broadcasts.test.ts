@@ -9,8 +9,8 @@ import {
   type QueueName,
   type QueueSettings,
 } from '../../../../src/gossip/broadcast/broadcasts.ts'
-import { MemberTable } from '../../../../src/gossip/membership/member-table.ts'
-import { NODE_STATE } from '../../../../src/gossip/membership/protocol-rules.ts'
+import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
+import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { checkOptions } from '../../../../src/options/options.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'

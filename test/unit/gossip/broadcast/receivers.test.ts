@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Receivers } from '../../../../src/gossip/broadcast/receivers.ts'
-import { NodeList } from '../../../../src/gossip/membership/node-list.ts'
+import { NodeList } from '../../../../src/gossip/table/node-list.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 
 const SELF = 0

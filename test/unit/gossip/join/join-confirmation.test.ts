@@ -11,8 +11,8 @@ import {
   type JoinResult,
   type Waiting,
 } from '../../../../src/gossip/join/join-confirmation.ts'
-import type { PeerEntry } from '../../../../src/gossip/join/own-entry.ts'
-import type { Exchange, Findings } from '../../../../src/gossip/push-pull/exchange.ts'
+import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange.ts'
+import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
 
 const INTERVAL = 1_000
 const PLACE = { ip: '10.0.0.1', port: 7946 }

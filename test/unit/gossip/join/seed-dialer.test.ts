@@ -8,7 +8,7 @@ import { LocalNode } from '../../../../src/actors/local-node.ts'
 import type { ResolvedAddress, ToDetector } from '../../../../src/actors/mail.ts'
 import type { SeedOutcome } from '../../../../src/errors/errors.ts'
 import { SeedDialer } from '../../../../src/gossip/join/seed-dialer.ts'
-import type { Exchange, Findings } from '../../../../src/gossip/push-pull/exchange.ts'
+import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 
 const SELF = { name: 'self', ip: '10.0.0.99', port: 7946, bindPort: 7946 }

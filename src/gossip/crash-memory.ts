@@ -1,0 +1,108 @@
+/**
+ * Shared memory that outlives a crash of the actors: incarnation, Lamport clocks, tags and keys of
+ * this node. Gossip writes it, and the supervisor reads it when gossip has ended. The facade has
+ * everything else that a restart needs.
+ *
+ *     f64 incarnation | f64 member clock | f64 event clock | f64 query clock | tags | keys | verify
+ *     tags            u16 length plus one (0: never written) | meta, as it travels
+ *     keys            u16 count plus one (0: never changed)  | u8 length and bytes of each
+ *     verify          u8: 0: never changed; 4, and 1 for incoming, 2 for outgoing
+ *
+ * Each turn of gossip writes the four numbers. Plain stores are enough, since nothing reads
+ * them while gossip runs.
+ */
+import type { Verification } from '../actors/commands.ts'
+import { MOST_KEYS } from '../wire/framing/keyring.ts'
+import { META_LIMIT } from '../wire/tags.ts'
+
+const NUMBERS = 4
+const LONGEST_KEY = 32
+const TAGS_AT = NUMBERS * 8
+const KEYS_AT = TAGS_AT + 2 + META_LIMIT
+const VERIFY_AT = KEYS_AT + 2 + MOST_KEYS * (1 + LONGEST_KEY)
+const SIZE = VERIFY_AT + 1
+
+/** The state at the end of gossip's last turn. */
+export interface Recollection {
+  /** 0: gossip had not begun. */
+  incarnation: number
+  /** The next times of the clocks. */
+  memberTime: number
+  eventTime: number
+  queryTime: number
+  /** The encoded tags; undefined if they are those of the start. */
+  meta: Uint8Array | undefined
+  /** The keys, the primary one first; undefined if they are those of the start. */
+  keys: Uint8Array[] | undefined
+  /** Whether packets must be encrypted; undefined if it is as at the start. */
+  verify: Verification | undefined
+}
+
+export function newCrashMemory(): SharedArrayBuffer {
+  return new SharedArrayBuffer(SIZE)
+}
+
+export class CrashMemory {
+  readonly #numbers: Float64Array
+  readonly #view: DataView
+  readonly #bytes: Uint8Array
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#numbers = new Float64Array(memory, 0, NUMBERS)
+    this.#view = new DataView(memory)
+    this.#bytes = new Uint8Array(memory)
+  }
+
+  /** Stores the four numbers. */
+  note(incarnation: number, memberTime: number, eventTime: number, queryTime: number): void {
+    const numbers = this.#numbers
+    numbers[0] = incarnation
+    numbers[1] = memberTime
+    numbers[2] = eventTime
+    numbers[3] = queryTime
+  }
+
+  /** Stores the encoded tags, which must be within their limit. */
+  tags(meta: Uint8Array): void {
+    this.#bytes.set(meta, TAGS_AT + 2)
+    this.#view.setUint16(TAGS_AT, meta.length + 1)
+  }
+
+  keys(keys: readonly Uint8Array[]): void {
+    let at = KEYS_AT + 2
+    for (const key of keys) {
+      this.#bytes[at] = key.length
+      this.#bytes.set(key, at + 1)
+      at += 1 + key.length
+    }
+    this.#view.setUint16(KEYS_AT, keys.length + 1)
+  }
+
+  verification({ verifyIncoming, verifyOutgoing }: Verification): void {
+    this.#bytes[VERIFY_AT] = 4 + (verifyIncoming ? 1 : 0) + (verifyOutgoing ? 2 : 0)
+  }
+
+  recall(): Recollection {
+    const [incarnation, memberTime, eventTime, queryTime] = this.#numbers
+    const metaLength = this.#view.getUint16(TAGS_AT)
+    const meta = metaLength === 0 ? undefined : this.#bytes.slice(TAGS_AT + 2, TAGS_AT + 2 + metaLength - 1)
+    const keys = this.#recalledKeys()
+    const flags = this.#bytes[VERIFY_AT]
+    const verify: Verification | undefined =
+      flags === 0 ? undefined : { verifyIncoming: (flags & 1) > 0, verifyOutgoing: (flags & 2) > 0 }
+    return { incarnation, memberTime, eventTime, queryTime, meta, keys, verify }
+  }
+
+  #recalledKeys(): Uint8Array[] | undefined {
+    const count = this.#view.getUint16(KEYS_AT)
+    if (count === 0) return undefined
+    const keys: Uint8Array[] = []
+    let at = KEYS_AT + 2
+    while (keys.length < count - 1) {
+      const length = this.#bytes[at]
+      keys.push(this.#bytes.slice(at + 1, at + 1 + length))
+      at += 1 + length
+    }
+    return keys
+  }
+}

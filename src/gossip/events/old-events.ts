@@ -1,0 +1,91 @@
+/**
+ * Serf's rule for old events: a Lamport time before which they are ignored, set by a join that
+ * ignores old events or by a snapshot. It applies to events without a sequence number, and to
+ * events from before the start of their stream.
+ */
+import type { EventPosition } from '../../actors/event-position.ts'
+import type { GossipContext } from '../context.ts'
+import type { OldEvents } from '../streams/exchange.ts'
+import type { SeenEvents } from './event-buffer.ts'
+
+export class OldEventLimit {
+  /** Whether this process has started from a snapshot that has seen events. */
+  hasSnapshot = false
+  /** Whether a member of a cluster joins once more and ignores old events. */
+  isJoiningAgain = false
+  readonly #context: GossipContext
+  readonly #seen: SeenEvents
+  #isJoinIgnoringOld = false
+  #hasState = false
+  /** Whether old events are held back only until the application asks for them. */
+  #isHeld = false
+  #firstStateTime = 0
+  /** The Lamport time at which the process that this one continues had joined. */
+  #continuedFrom: number | undefined
+
+  constructor(context: GossipContext, seen: SeenEvents) {
+    this.#context = context
+    this.#seen = seen
+  }
+
+  /** `eventTime`: the last Lamport time from before a restart; 0 for none. */
+  begin(eventTime: number, position: EventPosition | undefined): void {
+    this.hasSnapshot = eventTime > 0
+    if (this.hasSnapshot) this.#ignoreBefore(eventTime + 1)
+    this.#continuedFrom = position?.first
+    this.#hasState = position !== undefined
+  }
+
+  /** Events before this Lamport time look older than the join. Only sequence numbers are certain. */
+  get joinTime(): number {
+    return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
+  }
+
+  /** Events before this Lamport time are ignored for good; 0 for none. */
+  get ignoredBefore(): number {
+    return this.#isHeld ? 0 : this.#seen.minTime
+  }
+
+  /**
+   * Whether a join that ignores old events is in flight and has reached no member yet. Until then
+   * no old events are accepted from any peer.
+   */
+  setJoinIgnoringOld(isInFlight: boolean): void {
+    if (isInFlight !== this.#isJoinIgnoringOld) this.isJoiningAgain = isInFlight && this.#hasState
+    this.#isJoinIgnoringOld = isInFlight
+  }
+
+  /**
+   * Notes the event clock of a peer's state. Returns false if its events must not be merged, because
+   * old ones are to be ignored and the clock is not valid.
+   *
+   * A peer may push its state before the application has called `join()` and said whether it wants
+   * old events. These events are held back, and delivered after a join that wants them.
+   */
+  onState(oldEvents: OldEvents, eventTime: number): boolean {
+    const isValid = this.#context.lamport.events.admits(eventTime)
+    const isFirst = !this.#hasState && isValid
+    this.#hasState = true
+    if (isFirst) this.#firstStateTime = eventTime
+    if (oldEvents === 'ignore' || this.#isJoinIgnoringOld) {
+      if (isValid) this.#ignoreBefore(eventTime)
+      return isValid
+    }
+    if (oldEvents === 'deliver') this.#release()
+    else if (isFirst && this.#seen.minTime === 0) {
+      this.#seen.minTime = eventTime
+      this.#isHeld = this.#context.settings.rejoin.firstEvents === 'deliver'
+    }
+    return true
+  }
+
+  #ignoreBefore(lamportTime: number): void {
+    this.#isHeld = false
+    this.#seen.minTime = Math.max(this.#seen.minTime, lamportTime)
+  }
+
+  #release(): void {
+    if (this.#isHeld) this.#seen.minTime = 0
+    this.#isHeld = false
+  }
+}

@@ -1,0 +1,367 @@
+/**
+ * User events: received, and merged from a peer's state. Each is delivered at most once, and passed
+ * on in its original bytes. See `Serf.handleUserEvent`.
+ *
+ *     from a Folkmoot member    has a sequence number. `event-order.ts` delivers it in order, and
+ *                               `event-repair.ts` requests what is missing
+ *     from a Serf agent, or     delivered immediately, unless its Lamport time is too old
+ *     from before the join
+ *
+ * This code runs more often than any other. A new event costs one copy, which the queue and the
+ * buffer share, and one record for the application. A known event costs one lookup.
+ */
+
+import { firstWake, type TimedPart } from '../../actors/actor.ts'
+import type { RestoredState } from '../../actors/commands.ts'
+import type { EventSource } from '../../actors/event-records.ts'
+import { ByteArena } from '../../util/bytes.ts'
+import { CappedNames } from '../../util/counters.ts'
+import { MESSAGE, SERF } from '../../wire/message-types.ts'
+import {
+  readEventAnswer,
+  readEventQuestion,
+  readNewestEvents,
+  type StreamSummary,
+} from '../../wire/messages/event-series.ts'
+import type { SlotEvent } from '../../wire/messages/push-pull-state.ts'
+import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messages/user-events.ts'
+import { Writer } from '../../wire/msgpack/writer.ts'
+import type { GossipContext } from '../context.ts'
+import type { OldEvents } from '../streams/exchange.ts'
+import { type SeenEvent, SeenEvents } from './event-buffer.ts'
+import { EventCopies } from './event-copies.ts'
+import { EventOrder } from './event-order.ts'
+import { EventRepair } from './event-repair.ts'
+import { EventResponder } from './event-responder.ts'
+import { EventSender, MAX_EVENT_BYTES } from './event-sender.ts'
+import type { Arrival, EventSeries, NumberedEvent } from './event-series.ts'
+import { KeptEvents } from './kept-events.ts'
+import { NewestNumbers } from './newest-numbers.ts'
+import { OldEventLimit } from './old-events.ts'
+import { RepairRoutes } from './repair-routes.ts'
+import { SendWindow } from './send-window.ts'
+import { type StateOrigin, StreamStarts } from './stream-starts.ts'
+
+/** How often to check whether dispatch has room again. */
+const REPORT_INTERVAL_MS = 100
+
+/** What the state of a peer says about user events. */
+export interface PeerEvents extends StateOrigin {
+  readonly oldEvents: OldEvents
+  /** The peer's event clock. */
+  readonly eventTime: number
+  /** The peer's name, if it lists streams. */
+  readonly from: Uint8Array
+  readonly streams: readonly StreamSummary[]
+  /** In the order of their Lamport times. */
+  readonly events: readonly SlotEvent[]
+}
+
+export class UserEvents implements TimedPart {
+  readonly seen: SeenEvents
+  readonly old: OldEventLimit
+  readonly order: EventOrder
+  readonly starts: StreamStarts
+  readonly sender: EventSender
+  readonly #repair: EventRepair
+  readonly #responder: EventResponder
+  readonly #routes: RepairRoutes
+  readonly #newest: NewestNumbers
+  readonly #timed: readonly TimedPart[]
+  readonly #kept = new KeptEvents()
+  readonly #copies = new EventCopies()
+  /**
+   * Numbers of events that dispatch was too far behind to take. They are reported when it has room
+   * again.
+   */
+  readonly #dropped = new Map<EventSeries, number>()
+  readonly #context: GossipContext
+  readonly #cursor = new UserEventCursor()
+  readonly #writer = new Writer()
+  readonly #slab = new ByteArena()
+  readonly #names: CappedNames
+  /** Whether the state that is being merged belongs to a join that wants old events. */
+  #isReplaying = false
+
+  constructor(context: GossipContext) {
+    const { settings, counters } = context
+    const order = new EventOrder(context, {
+      deliver: (event) => this.#deliver(event),
+      lose: (series, count) => this.#lose(series, count),
+    })
+    const routes = new RepairRoutes(context)
+    const window = new SendWindow(context, routes)
+    const sender = new EventSender(context, order, window, (message) =>
+      this.apply(message, 0, message.length),
+    )
+    this.#context = context
+    this.#names = new CappedNames(counters, 'serf.events.name')
+    this.seen = new SeenEvents(settings.eventBuffer)
+    this.old = new OldEventLimit(context, this.seen)
+    this.order = order
+    this.starts = new StreamStarts(context, order)
+    this.sender = sender
+    this.#routes = routes
+    this.#newest = new NewestNumbers(context, order)
+    this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
+      sender.onRequest(first),
+    )
+    this.#repair = new EventRepair(context, order, this.starts, routes, {
+      take: (message) => this.apply(message, 0, message.length, 'answer'),
+      joinTime: () => this.old.joinTime,
+      confirm: (probe) => window.onResponse(probe),
+    })
+    this.#timed = [this.#repair, this.#newest, sender]
+  }
+
+  /** The process starts, possibly from a snapshot or after a crash. */
+  begin(restored: RestoredState | undefined): void {
+    const { eventTime = 0, crash } = restored ?? {}
+    const position = crash && {
+      next: 0,
+      series: [],
+      ...crash.position,
+      first: crash.position?.first || eventTime + 1,
+    }
+    this.old.begin(eventTime, position)
+    this.starts.begin(position)
+    if (position !== undefined) this.#newest.onContinue()
+  }
+
+  get wakeAt(): number {
+    const { now } = this.#context.clock
+    if (this.order.started.size > 0) return now
+    const reportAt = this.#dropped.size === 0 ? Number.POSITIVE_INFINITY : now + REPORT_INTERVAL_MS
+    return Math.min(firstWake(this.#timed), this.#copies.wakeAt, reportAt)
+  }
+
+  wake(): void {
+    const { clock, outbox, counters } = this.#context
+    this.#applyParked()
+    for (let copy = this.#copies.take(clock.now); copy !== undefined; copy = this.#copies.take(clock.now))
+      if (!outbox.userEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
+    if (this.#dropped.size > 0 && outbox.hasRoom) this.#reportDropped()
+    for (const part of this.#timed) part.wake()
+  }
+
+  /** A message with an event: memberlist's type byte, Serf's type byte, body. */
+  apply(bytes: Uint8Array, start: number, end: number, arrival: Arrival = 'message'): void {
+    const { lamport, counters } = this.#context
+    const cursor = this.#cursor
+    if (this.#isTooLong(end - start - 1)) return
+    if (!readUserEvent(cursor, bytes, start + 2, end)) return counters.add('drop.user-event')
+    if (!lamport.events.admits(cursor.lamportTime)) return counters.add('drop.lamport-time')
+    lamport.events.witness(cursor.lamportTime)
+    if (cursor.number > 0) this.#applyNumbered(start, end, arrival)
+    else this.#applyAsSerf(start, end, arrival)
+  }
+
+  /** A message of repair: memberlist's type byte at `start`, then Serf's. */
+  applyRepair(bytes: Uint8Array, start: number, end: number): void {
+    const type = bytes[start + 1]
+    if (type === SERF.eventQuestion) {
+      const question = readEventQuestion(bytes, start + 2, end)
+      if (question !== undefined) {
+        this.#routes.addPeer(question.from)
+        return this.#responder.respond(question)
+      }
+    } else if (type === SERF.eventAnswer) {
+      const answer = readEventAnswer(bytes, start + 2, end)
+      if (answer !== undefined) return this.#repair.onAnswer(answer)
+    } else {
+      const newest = readNewestEvents(bytes, start + 2, end)
+      if (newest !== undefined) return this.#repair.onNewest(newest)
+    }
+    this.#context.counters.add('drop.event-repair')
+  }
+
+  /** Merges the streams and events of a peer's state. The events are delivered, but not broadcast. */
+  merge(state: PeerEvents): void {
+    const { old, starts } = this
+    // A snapshot's process may have delivered events just before it exited.
+    const listing = old.hasSnapshot && state.listing === 'alive' ? 'gone' : state.listing
+    const isEntry = starts.onState({ ...state, listing })
+    const areOld = isEntry || (old.isJoiningAgain && state.isResponse && listing === 'absent')
+    const areEventsUsable = old.onState(state.oldEvents, state.eventTime)
+    if (state.streams.length > 0) {
+      const peer = this.#routes.addPeer(state.from)
+      for (const stream of state.streams) starts.merge(stream, peer, areOld)
+    }
+    this.#isReplaying = state.oldEvents === 'deliver'
+    if (areEventsUsable) for (const event of state.events) this.#applyFromState(event)
+    this.#isReplaying = false
+  }
+
+  /** Applies Serf's rules to the event in the cursor. Returns it if it was new. */
+  #applyAsSerf(start: number, end: number, arrival: Arrival): SeenEvent | undefined {
+    const { broadcasts, counters, outbox } = this.#context
+    const cursor = this.#cursor
+    if (!this.#isNew(cursor)) return undefined
+    const event = this.#copyOf(cursor, start, end)
+    const { lamportTime } = cursor
+    this.seen.add(lamportTime, event)
+    if (arrival === 'message') broadcasts.add('events', event.bytes)
+    if (!outbox.userEvent(cursor, lamportTime, sourceOf(cursor, arrival))) counters.add('drop.event-dispatch')
+    return event
+  }
+
+  /** The event in the cursor has a sender and a sequence number. */
+  #applyNumbered(start: number, end: number, arrival: Arrival): void {
+    const { order, starts } = this
+    const { bytes, sourceStart, sourceEnd, processNumber, number, lamportTime } = this.#cursor
+    let series = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (series === undefined || series.first === 0) {
+      const looksNew = lamportTime >= this.old.joinTime
+      if (series === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
+        return this.#applyUnlisted(start, end, arrival)
+      series ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
+      if (arrival !== 'message' || !starts.beginsWith(number, looksNew))
+        return this.#park(series, start, end, arrival)
+      order.begin(series, number)
+    }
+    if (number >= series.first) return this.#applyInOrder(series, start, end, arrival)
+    // An old event does not follow newer ones of its sender, unless the application asks for it.
+    if (series.next === series.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
+  }
+
+  /**
+   * An event that looks old, of a stream that no state has listed. If it turns out to count, it is
+   * requested, and must not be delivered again.
+   */
+  #applyUnlisted(start: number, end: number, arrival: Arrival): void {
+    const event = this.#applyAsSerf(start, end, arrival)
+    if (event !== undefined)
+      this.#copies.add(event, this.#cursor.lamportTime, this.#context.clock.now, 'delivered')
+  }
+
+  #park(series: EventSeries, start: number, end: number, arrival: Arrival): void {
+    const { bytes, number, lamportTime } = this.#cursor
+    if (series.parked.has(number)) return
+    if (!this.order.hasRoom(series, number)) return this.#context.counters.add('drop.event-order')
+    this.order.park(series, number, { message: this.#slab.keep(bytes, start, end), lamportTime, arrival })
+  }
+
+  #applyParked(): void {
+    for (const series of this.order.started)
+      for (const { message, arrival } of this.order.unpark(series))
+        this.apply(message, 0, message.length, arrival)
+  }
+
+  #applyInOrder(series: EventSeries, start: number, end: number, arrival: Arrival): void {
+    const { broadcasts, counters, lamport } = this.#context
+    const cursor = this.#cursor
+    const { number, lamportTime } = cursor
+    if (!series.lacks(number)) return
+    if (!this.order.hasRoom(series, number)) return counters.add('drop.event-order')
+    const novelty = this.seen.novelty(lamportTime, lamport.events.time, cursor, 'number')
+    const event = this.#copyOf(cursor, start, end)
+    const copy = this.#copies.claim(event, lamportTime)
+    const isKnown = novelty === 'seen' || copy === 'delivered'
+    if (!isKnown && copy === undefined) this.#count(cursor)
+    if (novelty === 'new') {
+      this.seen.add(lamportTime, event)
+      if (arrival === 'message') broadcasts.add('events', event.bytes)
+    }
+    const source = isKnown ? 'known' : sourceOf(cursor, arrival)
+    const numbered: NumberedEvent = { series, number, event, lamportTime, source }
+    const kept = this.order.isOwn(series) ? this.#kept.own : this.#kept.others
+    kept.add(numbered)
+    this.order.take(numbered)
+    this.#newest.onEvent()
+  }
+
+  #deliver({ series, event, lamportTime, source }: NumberedEvent): void {
+    const { counters, outbox } = this.#context
+    if (source === 'known') return
+    if (this.#dropped.has(series) && outbox.hasRoom) this.#reportDropped()
+    if (outbox.userEvent(event, lamportTime, source)) return
+    counters.add('drop.event-dispatch')
+    this.#dropped.set(series, (this.#dropped.get(series) ?? 0) + 1)
+  }
+
+  /** Events of a sender are lost: the application hears of it before the next one. */
+  #lose(series: EventSeries, count: number): void {
+    const { counters, outbox } = this.#context
+    counters.add('events.lost', count)
+    outbox.eventsLost(series.source, count)
+  }
+
+  #reportDropped(): void {
+    for (const [series, count] of this.#dropped) this.#lose(series, count)
+    this.#dropped.clear()
+  }
+
+  /** Name and payload of the event are in `event.bytes`. */
+  #applyFromState(event: SlotEvent): void {
+    const { counters, outbox, clock, lamport } = this.#context
+    const { lamportTime } = event
+    if (event.number > 0) return this.#applyNumberedFromState(event)
+    const cursor = this.#cursor
+    const start = Math.min(event.nameStart, event.payloadStart)
+    const end = Math.max(event.nameEnd, event.payloadEnd)
+    if (this.#isTooLong(end - start)) return
+    if (!lamport.events.admits(lamportTime)) return counters.add('drop.lamport-time')
+    lamport.events.witness(lamportTime)
+    Object.assign(cursor, event, { coalesce: false })
+    if (!this.#isNew(cursor)) return
+    const copy = this.#copyOf(cursor, start, end)
+    this.seen.add(lamportTime, copy)
+    // An agent's state has no sequence numbers, so the event itself may still arrive.
+    const state = lamportTime >= this.old.joinTime && this.order.hasOthers ? 'waiting' : 'delivered'
+    this.#copies.add(copy, lamportTime, clock.now, state)
+    if (state === 'waiting') return
+    if (!outbox.userEvent(cursor, lamportTime, 'replayed')) counters.add('drop.event-dispatch')
+  }
+
+  /** Most events of a state are known. The others become the message that they were. */
+  #applyNumberedFromState(event: SlotEvent): void {
+    const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, number } = event
+    const series = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (series !== undefined && number >= series.first && !series.lacks(number)) return
+    const name = bytes.subarray(event.nameStart, event.nameEnd)
+    const payload = event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd)
+    const origin = { source: bytes.subarray(sourceStart, sourceEnd), processNumber, number }
+    this.#writer.reset().byte(MESSAGE.user)
+    writeUserEvent(this.#writer, { lamportTime, name, payload, coalesce: false }, origin)
+    this.apply(this.#writer.view(), 0, this.#writer.length, 'state')
+  }
+
+  #isTooLong(bytes: number): boolean {
+    if (bytes <= MAX_EVENT_BYTES) return false
+    this.#context.counters.add('drop.event-too-long')
+    return true
+  }
+
+  #isNew(cursor: UserEventCursor): boolean {
+    const { lamport, counters } = this.#context
+    const novelty = this.seen.novelty(cursor.lamportTime, lamport.events.time, cursor)
+    if (novelty === 'new') this.#count(cursor)
+    else if (novelty !== 'seen') counters.add(novelty === 'old' ? 'drop.event-old' : 'drop.event-ring-full')
+    return novelty === 'new'
+  }
+
+  #count({ bytes, nameStart, nameEnd }: UserEventCursor): void {
+    this.#context.counters.add('serf.events')
+    this.#names.count(bytes, nameStart, nameEnd)
+  }
+
+  /** A copy of the message from `start` to `end`, with the positions of name and payload in it. */
+  #copyOf(cursor: UserEventCursor, start: number, end: number): SeenEvent {
+    return {
+      bytes: this.#slab.keep(cursor.bytes, start, end),
+      nameStart: cursor.nameStart - start,
+      nameEnd: cursor.nameEnd - start,
+      payloadStart: cursor.payloadStart - start,
+      payloadEnd: cursor.payloadEnd - start,
+      payloadNil: cursor.payloadNil,
+      sourceStart: cursor.sourceStart - start,
+      sourceEnd: cursor.sourceEnd - start,
+      processNumber: cursor.processNumber,
+      number: cursor.number,
+    }
+  }
+}
+
+function sourceOf({ coalesce }: UserEventCursor, arrival: Arrival): EventSource {
+  return arrival === 'state' ? 'replayed' : coalesce ? 'coalesce' : 'single'
+}

@@ -1,0 +1,100 @@
+/**
+ * The rules of fast failure detection: when a member that fails its checks is suspected, and when
+ * it is declared dead before its suspicion times out. `early-deaths.ts` collects the observations.
+ *
+ *     watch connection   port      who agrees                    dead after
+ *     closed             any       another watcher               the first failed check
+ *     closed             refuses   any other member              2 s; 0.75 s in a cluster of two
+ *     none               refuses   any other member              3 s; 2 s for a Folkmoot member in a mass failure
+ *     open               any       any                           its suspicion
+ *
+ * No other member has to agree in a cluster of two or three, or if all other members refuse. A
+ * firewall on this host looks the same, so such a verdict stays local: see `declareEarly`.
+ *
+ * A Serf agent that is restarted in place is back within the 3 s.
+ */
+import { WATCHERS } from './watch-ring.ts'
+
+/** How long a port must refuse if no second watcher has lost its connection. */
+export const REFUSAL_MS = 2_000
+/** How long it must refuse in a cluster of two. A network may drop all packets for half a second. */
+export const PAIR_REFUSAL_MS = 750
+/** How long the port of a member without watchers must refuse. */
+export const UNWATCHED_REFUSAL_MS = 3_000
+
+/** What this node has observed of a member whose last check failed. */
+export interface Observations {
+  /** The connection by which this node watches the member. */
+  readonly connection: 'open' | 'closed' | 'none'
+  /** Since the connection closed; 0 if it did not. */
+  readonly closedForMs: number
+  /** Since the first of the failed checks began. */
+  readonly failingForMs: number
+  /** The time that the member has for a restart. */
+  readonly graceMs: number
+  /** Its port refused the last check. */
+  readonly isRefused: boolean
+  /** Who else suspects it: a `watcher` has lost its connection too. */
+  readonly witness: 'watcher' | 'member' | 'none'
+  /** Whether this node is to watch it. A `settled` member has had the time to connect. */
+  readonly ward: 'settled' | 'new' | 'none'
+  /** It opens watch connections, which a Serf agent does not. */
+  readonly isFolkmoot: boolean
+  readonly isLeaving: boolean
+  /** A process at another address claims its name. */
+  readonly isNameContested: boolean
+  /** The application has called `probe()` for it. */
+  readonly isAsked: boolean
+  /** Another member has just answered a check, so the network of this node works. */
+  readonly isNetworkUp: boolean
+  /** Live and suspected members, this node included. */
+  readonly memberCount: number
+  /** This node has lost its watch connections, and the ports of all other members refuse. */
+  readonly isLastMember: boolean
+  readonly isMassFailure: boolean
+  /** A member has announced a restart. Others may restart with it, and their watchers too. */
+  readonly isRestartUnderWay: boolean
+}
+
+/**
+ * `disconnected` and `refused` declare the member dead, and name the evidence. `exempt` leaves it
+ * to its suspicion, and `undecided` to further checks.
+ */
+export type Verdict = 'disconnected' | 'refused' | 'undecided' | 'exempt'
+
+/** Whether a failed check makes the member a suspect. */
+export function maySuspect(seen: Observations): boolean {
+  if (seen.isLeaving || seen.failingForMs < seen.graceMs) return false
+  if (seen.connection === 'closed') return true
+  // A node that no member answers may be at fault itself.
+  const hasSupport = seen.isNetworkUp || seen.witness !== 'none' || seen.isLastMember
+  if (!hasSupport && !(seen.isAsked && seen.memberCount === 2)) return false
+  // The connection of an unreachable host stays open. So does that of a process that restarts its
+  // threads, whose port refuses for a moment.
+  if (seen.connection === 'open') return seen.isAsked && (!seen.isRefused || seen.failingForMs >= REFUSAL_MS)
+  if (seen.isAsked) return true
+  // Only its watchers can tell whether it holds its connections.
+  return !seen.isRestartUnderWay && (seen.ward !== 'none' || seen.isMassFailure)
+}
+
+/** Whether a suspect is dead. */
+export function verdictOn(seen: Observations): Verdict {
+  if (seen.connection === 'open' || seen.isLeaving || seen.isNameContested) return 'exempt'
+  if (seen.connection === 'closed') {
+    if (seen.closedForMs < seen.graceMs) return 'undecided'
+    if (seen.witness === 'watcher') return 'disconnected'
+    const refusalMs = seen.memberCount === 2 ? PAIR_REFUSAL_MS : REFUSAL_MS
+    return hasRefusedFor(seen, refusalMs) ? 'disconnected' : 'undecided'
+  }
+  // In a mass failure, most members have lost their watchers.
+  const isUnwatched = seen.ward === 'settled' || (seen.ward === 'new' && seen.isMassFailure)
+  if (!isUnwatched || seen.isRestartUnderWay) return 'undecided'
+  const refusalMs = seen.isFolkmoot && seen.isMassFailure ? REFUSAL_MS : UNWATCHED_REFUSAL_MS
+  return hasRefusedFor(seen, Math.max(refusalMs, seen.graceMs)) ? 'refused' : 'undecided'
+}
+
+/** A refusal counts only if a second member agrees, or if there may be none. */
+function hasRefusedFor(seen: Observations, ms: number): boolean {
+  const isAgreed = seen.witness !== 'none' || seen.memberCount <= WATCHERS || seen.isLastMember
+  return seen.isRefused && seen.failingForMs >= ms && isAgreed
+}

@@ -1,0 +1,213 @@
+/**
+ * The connections by which other members watch this process. Nothing is said on them after a
+ * ping and its ack. The main thread holds them, so the system closes them when the process
+ * ends, and not when a thread of this package crashes. Their end tells the watchers at once to
+ * look what has happened.
+ *
+ *     gossip: these may watch, best first --> dial --> ping --> ack --> stays open for `SETTLED`: a watcher
+ *                                                           '-------> closed twice: asked again much later
+ *
+ * Three are held. A better watcher replaces another one only when its own connection stays
+ * open. The other one is told so by a single byte: otherwise it would take the end for
+ * that of the process.
+ */
+import type { Actor } from '../../actors/actor.ts'
+import type { Watcher, WatcherList } from '../../actors/mail.ts'
+import type { Streams } from '../../actors/transport.ts'
+import { FAREWELL, WATCHERS } from './watch-ring.ts'
+
+/** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
+const SETTLED = 1_000
+/** The pause before a member that could not be reached is dialled again. It doubles with each failure. */
+const FIRST_RETRY_MS = 300
+/** The longest pause for the three best members, and so the time without watchers after a TCP outage. */
+const MAX_RETRY_MS = 5_000
+const MAX_SPARE_RETRY_MS = 60_000
+/** Milliseconds until a member that has twice answered and closed the connection is dialled again. */
+const NEXT_TRY = 600_000
+/** Milliseconds for the connection and the answer. */
+const TIMEOUT = 10_000
+
+export type ToWatchConnections =
+  | WatcherList
+  | { type: 'connected'; stream: number }
+  | { type: 'data'; stream: number }
+  /** `error` is empty for a clean end. */
+  | { type: 'closed'; stream: number; error: string }
+  /** The process leaves the cluster without ending. */
+  | { type: 'end' }
+  /** The member has stopped, and will be started again in a moment. */
+  | { type: 'restart' }
+
+interface Connection {
+  readonly stream: number
+  readonly watcher: Watcher
+  state: 'dialled' | 'answered' | 'settled'
+  /** When the state must have changed. */
+  dueAt: number
+}
+
+interface Pause {
+  until: number
+  /** Failures in a row; 0 if the member does not hold such connections. */
+  failures: number
+  /** Whether the member has answered and closed a connection since it last held one. */
+  hasClosed: boolean
+}
+
+/** Dials from the address of this member, which the watcher compares with that in its table. */
+export interface WatchStreams extends Pick<Streams, 'write' | 'destroy'> {
+  dial(stream: number, ip: string, port: number, from: string): void
+}
+
+export class WatchConnections implements Actor<ToWatchConnections> {
+  readonly #streams: WatchStreams
+  /** By name of the watcher. */
+  readonly #held = new Map<string, Connection>()
+  /** Members that are not dialled for a while, by name and address. */
+  readonly #pauses = new Map<string, Pause>()
+  #ip = ''
+  #wanted: readonly Watcher[] = []
+  #dialled = 0
+  wakeAt = Number.POSITIVE_INFINITY
+
+  constructor(streams: WatchStreams) {
+    this.#streams = streams
+  }
+
+  receive(mail: ToWatchConnections, now: number): void {
+    switch (mail.type) {
+      case 'watchers':
+        this.#ip = mail.ip
+        this.#wanted = mail.wanted
+        this.#forgetPauses()
+        break
+      case 'connected':
+        this.#onConnected(mail.stream)
+        break
+      case 'data':
+        this.#onAnswer(mail.stream, now)
+        break
+      case 'closed':
+        this.#onClosed(mail.stream, mail.error, now)
+        break
+      case 'restart':
+        this.#wanted = []
+        for (const connection of this.#held.values()) this.#release(connection, FAREWELL.restart)
+        break
+      case 'end':
+        this.#wanted = []
+        break
+    }
+    this.wake(now)
+  }
+
+  wake(now: number): void {
+    for (const connection of this.#held.values()) {
+      if (now < connection.dueAt) continue
+      if (connection.state === 'answered') {
+        connection.state = 'settled'
+        connection.dueAt = Number.POSITIVE_INFINITY
+        this.#pauses.delete(keyOf(connection.watcher))
+      } else this.#fail(connection, now)
+    }
+    this.#balance(now)
+    this.wakeAt = this.#nextAt(now)
+  }
+
+  /**
+   * Dials the best members that are not paused. The others are dropped when all of these
+   * stay connected.
+   */
+  #balance(now: number): void {
+    const best = this.#wanted
+      .filter((watcher) => (this.#pauses.get(keyOf(watcher))?.until ?? 0) <= now)
+      .slice(0, WATCHERS)
+    for (const watcher of best) {
+      const connection = this.#held.get(watcher.name)
+      if (connection !== undefined && keyOf(connection.watcher) !== keyOf(watcher)) this.#drop(connection)
+      if (!this.#held.has(watcher.name)) this.#dial(watcher, now)
+    }
+    if (best.some(({ name }) => this.#held.get(name)?.state !== 'settled')) return
+    for (const connection of this.#held.values())
+      if (!best.some(({ name }) => name === connection.watcher.name)) this.#release(connection)
+  }
+
+  #dial(watcher: Watcher, now: number): void {
+    this.#dialled -= 1
+    this.#held.set(watcher.name, { stream: this.#dialled, watcher, state: 'dialled', dueAt: now + TIMEOUT })
+    this.#streams.dial(this.#dialled, watcher.ip, watcher.port, this.#ip)
+  }
+
+  #onConnected(stream: number): void {
+    const connection = this.#find(stream)
+    if (connection !== undefined) this.#streams.write(stream, connection.watcher.opener.slice())
+  }
+
+  #onAnswer(stream: number, now: number): void {
+    const connection = this.#find(stream)
+    if (connection?.state !== 'dialled') return
+    connection.state = 'answered'
+    connection.dueAt = now + SETTLED
+  }
+
+  #onClosed(stream: number, error: string, now: number): void {
+    const connection = this.#find(stream)
+    if (connection === undefined) return
+    // A connection that broke says nothing about the member at its other end.
+    if (connection.state !== 'answered' || error !== '') return this.#fail(connection, now)
+    const key = keyOf(connection.watcher)
+    // A shared member also closes it when it moves to another process, so it gets a second chance.
+    if (!this.#pauses.get(key)?.hasClosed) return this.#fail(connection, now, true)
+    this.#drop(connection)
+    this.#pauses.set(key, { until: now + NEXT_TRY, failures: 0, hasClosed: true })
+  }
+
+  #fail(connection: Connection, now: number, isCleanClose = false): void {
+    this.#drop(connection)
+    const key = keyOf(connection.watcher)
+    const { failures = 0, hasClosed = false } = this.#pauses.get(key) ?? {}
+    const longest = this.#isSpare(key) ? MAX_SPARE_RETRY_MS : MAX_RETRY_MS
+    const wait = Math.min(longest, FIRST_RETRY_MS * 2 ** failures)
+    this.#pauses.set(key, { until: now + wait, failures: failures + 1, hasClosed: hasClosed || isCleanClose })
+  }
+
+  /** Whether three better members would hold a connection if they could be reached. */
+  #isSpare(key: string): boolean {
+    const willing = this.#wanted.map(keyOf).filter((other) => this.#pauses.get(other)?.failures !== 0)
+    return willing.indexOf(key) >= WATCHERS
+  }
+
+  #release(connection: Connection, farewell: number = FAREWELL.released): void {
+    if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(farewell))
+    this.#drop(connection)
+  }
+
+  #drop({ stream, watcher }: Connection): void {
+    this.#held.delete(watcher.name)
+    this.#streams.destroy(stream)
+  }
+
+  #find(stream: number): Connection | undefined {
+    for (const connection of this.#held.values()) if (connection.stream === stream) return connection
+    return undefined
+  }
+
+  /** Keeps the pauses of members that may still be dialled. */
+  #forgetPauses(): void {
+    const keys = new Set(this.#wanted.map(keyOf))
+    for (const key of this.#pauses.keys()) if (!keys.has(key)) this.#pauses.delete(key)
+  }
+
+  /** When a connection is due, or a pause ends. */
+  #nextAt(now: number): number {
+    let next = Number.POSITIVE_INFINITY
+    for (const { dueAt } of this.#held.values()) next = Math.min(next, dueAt)
+    for (const { until } of this.#pauses.values()) if (until > now) next = Math.min(next, until)
+    return next
+  }
+}
+
+function keyOf({ name, ip, port }: Watcher): string {
+  return `${ip} ${port} ${name}`
+}

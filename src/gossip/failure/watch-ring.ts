@@ -1,0 +1,98 @@
+/**
+ * Who watches whom: the members stand on a ring in the order of hashes of their names, and each is
+ * watched by those that follow it. All members compute the same ring from their tables. Members at
+ * the watched one's own address come last, since a host that dies takes them along.
+ */
+import { hashOf } from '../../util/bytes.ts'
+import type { MemberTable } from '../table/member-table.ts'
+import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
+
+/** Members that watch another one. Two of them must agree on a death, and one may be dead too. */
+export const WATCHERS = 3
+
+/** The one byte that a member can say to a watcher before it closes their connection. */
+export const FAREWELL = {
+  /** The end means nothing. Unknown bytes say the same. */
+  released: 0,
+  /** The process ends, and the member will be back in a moment. */
+  restart: 1,
+} as const
+
+/** Why the connection of a watched member has ended, as far as the member has said. */
+export type WatchEnd = 'unannounced' | 'restart'
+
+/** Members before one on the ring that are looked at. So many may be dead in a row. */
+const MOST_FOLLOWED = 64
+
+/** Members of all versions must compute the same ring, so this never changes. */
+const SEED = 0
+const ROUND = 2 ** 32
+
+/**
+ * The rows of up to `count` members that follow the one in `row`, nearest first. Only members in
+ * one of these states count.
+ */
+export function followers(
+  members: MemberTable,
+  row: number,
+  count: number,
+  counts: (state: number) => boolean,
+): number[] {
+  const from = placeOf(members, row)
+  const rows: number[] = []
+  const distances: number[] = []
+  for (let i = 0; i < members.list.size; i++) {
+    const other = members.list.at(i)
+    if (other === row || !counts(members.state[other])) continue
+    let distance = (placeOf(members, other) - from) >>> 0
+    if (rows.length === count && distance >= distances[count - 1]) continue
+    if (members.sharesAddress(row, other)) distance += ROUND
+    if (rows.length === count && distance >= distances[count - 1]) continue
+    let at = rows.length
+    while (at > 0 && distances[at - 1] > distance) at -= 1
+    rows.splice(at, 0, other)
+    distances.splice(at, 0, distance)
+    if (rows.length > count) {
+      rows.pop()
+      distances.pop()
+    }
+  }
+  return rows
+}
+
+/**
+ * The rows of the members that the one in `row` is to watch, suspects included. A suspect watches
+ * nobody, so the members behind it are watched by the next one on the ring.
+ */
+export function followed(members: MemberTable, row: number): number[] {
+  const own = placeOf(members, row)
+  const before: { row: number; distance: number }[] = []
+  for (let i = 0; i < members.list.size; i++) {
+    const other = members.list.at(i)
+    if (other === row || !isActive(members.state[other])) continue
+    const distance = (own - placeOf(members, other)) >>> 0
+    if (before.length === MOST_FOLLOWED && distance >= before[MOST_FOLLOWED - 1].distance) continue
+    let at = before.length
+    while (at > 0 && before[at - 1].distance > distance) at -= 1
+    before.splice(at, 0, { row: other, distance })
+    if (before.length > MOST_FOLLOWED) before.pop()
+  }
+  const rows: number[] = []
+  let missed = 0
+  for (const { row: other } of before) {
+    if (followers(members, other, WATCHERS, isAlive).includes(row)) rows.push(other)
+    else if (members.state[other] === NODE_STATE.alive) missed += 1
+    // Some members in between may share an address with one of those behind them.
+    if (missed > WATCHERS) break
+  }
+  return rows
+}
+
+function isAlive(state: number): boolean {
+  return state === NODE_STATE.alive
+}
+
+function placeOf(members: MemberTable, row: number): number {
+  const name = members.name(row)
+  return hashOf(SEED, name, 0, name.length)
+}

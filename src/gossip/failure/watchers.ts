@@ -1,0 +1,136 @@
+/**
+ * Chooses the members that are to watch this one by an open TCP connection. The main thread dials
+ * them and holds the connections, so that they end with the process and not with a crash of gossip:
+ * see `gossip/failure/watch-connections.ts`.
+ *
+ * It also knows the members that this one is to watch. When others before it on the ring are
+ * suspected or dead, they become more, and are checked at once.
+ */
+import type { TimedPart } from '../../actors/actor.ts'
+import type { Watcher } from '../../actors/mail.ts'
+import { fromLatin, textOf } from '../../util/bytes.ts'
+import { formatIp } from '../../wire/address.ts'
+import { writeStream } from '../../wire/framing/stream-writer.ts'
+import { writePing } from '../../wire/messages/pings.ts'
+import type { GossipContext } from '../context.ts'
+import type { GossipEnvironment } from '../environment.ts'
+import type { WatchedStreams } from '../streams/watched-streams.ts'
+import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import { followed, followers, WATCHERS } from './watch-ring.ts'
+
+/** Further members for those that do not keep the connection, such as Serf agents. */
+const SPARES = 9
+/**
+ * Milliseconds from a change to the next choice, so that a cluster that just forms causes few.
+ * Until then the main thread has its spares.
+ */
+const INTERVAL = 1_000
+/** The same while members are suspected. */
+const SOON = 50
+/** Stands for the empty list of a member that leaves. */
+const LEAVING = 'leaving'
+
+type Environment = Pick<GossipEnvironment, 'watchers'>
+
+export class Watchers implements TimedPart {
+  readonly #context: GossipContext
+  readonly #environment: Environment
+  readonly #streams: WatchedStreams
+  /** The members that this one is to watch, by row, and since when. */
+  readonly wards = new Map<number, { readonly instance: number; readonly since: number }>()
+  /** Called with each row that is new among them. */
+  onNewWard: (row: number) => void = () => undefined
+  /** The changes of the member table that the last choice has seen. */
+  #seen = -1
+  /** What the main thread was told, as one text. */
+  #told = ''
+  #hasWarned = false
+  wakeAt = Number.POSITIVE_INFINITY
+
+  constructor(context: GossipContext, environment: Environment, streams: WatchedStreams) {
+    this.#context = context
+    this.#environment = environment
+    this.#streams = streams
+  }
+
+  /** Plans a new choice if members have changed. To be called at the end of every turn. */
+  check(): void {
+    const { members, self, clock } = this.#context
+    if (self.row < 0) return
+    // Nobody is to take the end of this process for a failure.
+    if (self.phase !== 'alive' && this.#told !== LEAVING) this.wakeAt = clock.now
+    if (members.changes === this.#seen) return
+    const isSuspecting = members.countOf(NODE_STATE.suspect) > 0
+    // In a cluster of ten thousand each choice takes milliseconds.
+    const wait = isSuspecting ? Math.min(INTERVAL, Math.max(SOON, members.nodeCount / 10)) : INTERVAL
+    this.wakeAt = Math.min(this.wakeAt, clock.now + wait)
+  }
+
+  /** New connections need a ping with the new keys. */
+  keysChanged(): void {
+    this.#told = ''
+    this.#seen = -1
+  }
+
+  /** Warns once of a member whose watch connection is not evidence, since it comes from another address. */
+  warnOfRewrittenSource(): void {
+    const { members, log } = this.#context
+    for (const { name, ip } of this.#streams.members) {
+      const bytes = fromLatin(name)
+      const row = members.find(bytes, 0, bytes.length)
+      if (this.#hasWarned || members.state[row] !== NODE_STATE.alive) continue
+      const advertised = formatIp(members.address(row))
+      if (this.#streams.find(name, advertised) !== undefined) continue
+      this.#hasWarned = true
+      const seen = `${textOf(bytes)} advertises ${advertised} but connects from ${ip}`
+      log(
+        'warn',
+        `${seen}, so a crash takes about 5 s to detect. Does a NAT or proxy rewrite source addresses?`,
+      )
+    }
+  }
+
+  wake(): void {
+    const { clock, members, self } = this.#context
+    if (clock.now < this.wakeAt) return
+    this.wakeAt = Number.POSITIVE_INFINITY
+    this.#seen = members.changes
+    this.#chooseWards()
+    if (self.phase !== 'alive') {
+      if (this.#told !== LEAVING) this.#environment.watchers?.(self.ip, [])
+      this.#told = LEAVING
+      return
+    }
+    const rows = followers(members, self.row, WATCHERS + SPARES, isActive)
+    const wanted = rows.map((row) => ({ row, ip: formatIp(members.address(row)), port: members.port[row] }))
+    const told = [
+      self.ip,
+      ...wanted.map(({ row, ip, port }) => `${row} ${members.instance.get(row)} ${ip} ${port}`),
+    ]
+    if (told.join() === this.#told) return
+    this.#told = told.join()
+    this.#environment.watchers?.(
+      self.ip,
+      wanted.map(({ row, ip, port }) => this.#watcher(members.name(row).slice(), ip, port)),
+    )
+  }
+
+  #chooseWards(): void {
+    const { members, self, clock } = this.#context
+    const rows = self.phase === 'left' ? [] : followed(members, self.row)
+    for (const row of this.wards.keys()) if (!rows.includes(row)) this.wards.delete(row)
+    for (const row of rows) {
+      const instance = members.instance.get(row)
+      if (this.wards.get(row)?.instance === instance) continue
+      this.wards.set(row, { instance, since: clock.now })
+      this.onNewWard(row)
+    }
+  }
+
+  #watcher(node: Uint8Array, ip: string, port: number): Watcher {
+    const { self, framing } = this.#context
+    const ping = { seqNo: 1, node, sourceAddress: null, sourcePort: 0, sourceNode: self.name, watch: true }
+    const opener = writeStream(writePing(ping), framing, 'opener').slice()
+    return { name: textOf(node), ip, port, opener }
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * Decides whether a new member is let in: by its network, its name, the application's
+ * rules, and the functions of the application's module. These are memberlist's
+ * `AliveDelegate` and `MergeDelegate`. Refusals are counted, and reported to the
+ * application once in ten seconds for each name.
+ *
+ * It also limits new names, since a peer with the key can invent members, and each one costs
+ * memory on all members:
+ *
+ *     source                                    new names
+ *     a push/pull that this node started        up to `maxMembers` in all
+ *     packets and push/pulls from an address    also at most 16,384 at once and 1,024 a second
+ *
+ * A packet can have a forged address, so only `maxMembers` limits memory. The rate stops a faulty
+ * member from filling the table.
+ */
+
+import type { AdmitRules } from '../../options/admission.ts'
+import { isValidName } from '../../options/admission.ts'
+import { toLatin } from '../../util/bytes.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { BoundedMap, Throttle, TokenBucket } from '../../util/rate-limits.ts'
+import { formatIp } from '../../wire/address.ts'
+import type { Claim } from '../../wire/messages/claim.ts'
+import { Networks } from '../../wire/networks.ts'
+import { decodeTags, META_LIMIT, tagValues } from '../../wire/tags.ts'
+import type { GossipContext } from '../context.ts'
+import type { Candidate, GossipEnvironment } from '../environment.ts'
+import { addressStart } from '../table/claim-checks.ts'
+
+/** Milliseconds between two reports about one name. */
+const REPORT_INTERVAL = 10_000
+const MOST_REPORTED = 1_024
+const VERSION_SERF = 5
+/** New names from one address: at once, and in a second. */
+const BURST = 16_384
+const PER_SECOND = 1_024
+const MOST_SOURCES = 1_024
+const WARN_INTERVAL = 60_000
+
+export class Admission {
+  /**
+   * The address that the current messages come from. Empty for the answer to a push/pull
+   * of this node.
+   */
+  source = ''
+  /** Whether the application has rules for new members. */
+  readonly hasRules: boolean
+  readonly #context: GossipContext
+  readonly #environment: GossipEnvironment
+  readonly #networks: Networks
+  readonly #reports = new Throttle<string>(REPORT_INTERVAL, MOST_REPORTED)
+  readonly #newNames = new BoundedMap<string, TokenBucket>(MOST_SOURCES)
+  readonly #warnings = new Throttle<'new names'>(WARN_INTERVAL, 1)
+
+  constructor(context: GossipContext, environment: GossipEnvironment) {
+    this.#context = context
+    this.#environment = environment
+    this.#networks = new Networks(context.settings.cidrsAllowed)
+    this.hasRules = Object.keys(context.settings.admit).length > 0
+  }
+
+  /** Whether every member may be in the cluster, so that `admits` need not be asked. */
+  get isOpen(): boolean {
+    const { cidrsAllowed, validateNodeNames } = this.#context.settings
+    const isAsked = this.hasRules || this.#environment.vetoes?.()?.alive !== undefined
+    return cidrsAllowed.length === 0 && !validateNodeNames && !isAsked
+  }
+
+  /** Whether a member may be in the cluster. */
+  admits(claim: Claim): boolean {
+    const reason = this.#objection(claim) || this.#veto(claim)
+    if (reason === '') return true
+    this.#context.counters.add('drop.refused')
+    this.#report(claim, reason)
+    return false
+  }
+
+  /** Whether one more name is accepted from the current source. */
+  admitsNewName(): boolean {
+    const { members, counters, settings, clock } = this.#context
+    if (members.size >= settings.maxMembers) {
+      counters.add('drop.too-many-members')
+      this.#warn(`there are ${members.size} members, as many as maxMembers allows`)
+      return false
+    }
+    if (this.source === '') return true
+    const bucket = this.#newNames.get(this.source) ?? new TokenBucket(BURST, PER_SECOND, clock.now)
+    // Set again, it is the newest entry, and the last one to be dropped.
+    this.#newNames.set(this.source, bucket)
+    if (bucket.take(clock.now)) return true
+    counters.add('drop.new-names-rate')
+    this.#warn(`more than ${PER_SECOND} a second`)
+    return false
+  }
+
+  /** Why the rules refuse a member of a cluster that is to be joined; empty when they do not. */
+  objection(claim: Claim): string {
+    const reason = this.#objection(claim)
+    return reason === '' ? '' : `${candidateOf(claim).name}: ${reason}`
+  }
+
+  /** Why the application's module refuses a cluster; empty when it does not. */
+  mergeVeto(members: readonly Candidate[]): string {
+    return ask(() => this.#environment.vetoes?.()?.merge?.(members))
+  }
+
+  #objection(claim: Claim): string {
+    const { cidrsAllowed, validateNodeNames, admit } = this.#context.settings
+    if (cidrsAllowed.length > 0 && !this.#networks.allows(claim.bytes, addressStart(claim), claim.addressEnd))
+      return 'its address is in none of the allowed networks'
+    if (validateNodeNames && !isValidName(claim.bytes, claim.nodeStart, claim.nodeEnd))
+      return 'its name has characters other than A-Z, a-z, 0-9, - and ., or more than 128 of them'
+    if (!this.hasRules) return ''
+    if (claim.metaEnd - claim.metaStart > META_LIMIT)
+      return `its tags take more than ${META_LIMIT} bytes when encoded`
+    return brokenRule(admit, candidateOf(claim))
+  }
+
+  #veto(claim: Claim): string {
+    const vetoes = this.#environment.vetoes?.()
+    return vetoes?.alive === undefined ? '' : ask(() => vetoes.alive?.(candidateOf(claim)))
+  }
+
+  #report(claim: Claim, reason: string): void {
+    const { outbox, clock } = this.#context
+    if (!this.#reports.allows(toLatin(claim.bytes, claim.nodeStart, claim.nodeEnd), clock.now)) return
+    const { name, address, port } = candidateOf(claim)
+    const refusal = { type: 'member-refused', name, ip: address, port, reason } as const
+    outbox.toDispatch({ type: 'refused', refusal })
+  }
+
+  #warn(reason: string): void {
+    const { log, clock } = this.#context
+    if (!this.#warnings.allows('new names', clock.now)) return
+    const from = this.source === '' ? '' : ` from ${this.source}`
+    log('warn', `new members${from} are dropped: ${reason}`)
+  }
+}
+
+/** A claim as an object, for rules and modules. */
+export function candidateOf(claim: Claim): Candidate {
+  const { bytes, nodeStart, nodeEnd, metaStart, metaEnd, versionsStart } = claim
+  return {
+    name: new TextDecoder().decode(bytes.subarray(nodeStart, nodeEnd)),
+    address: formatIp(bytes, addressStart(claim), claim.addressEnd),
+    port: claim.port,
+    tags: decodeTags(bytes.slice(metaStart, metaEnd)),
+    protocol: bytes[versionsStart + VERSION_SERF],
+  }
+}
+
+/** The first rule that a member breaks; empty when it breaks none. */
+function brokenRule(rules: AdmitRules, { name, tags, protocol }: Candidate): string {
+  for (const [tag, wanted] of Object.entries(rules.tags ?? {})) {
+    const values = typeof wanted === 'string' ? [wanted] : wanted
+    const value = Object.hasOwn(tags, tag) ? tags[tag] : undefined
+    if (value === undefined) return `it has no tag ${tag}`
+    const isAllowed = values.includes(value) || tagValues(value).every((one) => values.includes(one))
+    if (values.length > 0 && !isAllowed) return `its tag ${tag} is none of ${values.join(', ')}`
+  }
+  const { namePrefixes = [], nameSuffixes = [] } = rules
+  if (namePrefixes.length > 0 && !namePrefixes.some((prefix) => name.startsWith(prefix)))
+    return `its name begins with none of ${namePrefixes.join(', ')}`
+  if (nameSuffixes.length > 0 && !nameSuffixes.some((suffix) => name.endsWith(suffix)))
+    return `its name ends with none of ${nameSuffixes.join(', ')}`
+  const { least = 0, most = 255 } = rules.protocol ?? {}
+  if (protocol >= least && protocol <= most) return ''
+  return `it speaks Serf protocol ${protocol}, not ${least} to ${most}`
+}
+
+/** Calls a function of the application's module. An error counts as a refusal. */
+function ask(veto: () => string | undefined): string {
+  try {
+    return veto() ?? ''
+  } catch (error) {
+    return `the module that judges threw: ${messageOf(error)}`
+  }
+}

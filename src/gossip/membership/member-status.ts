@@ -1,0 +1,343 @@
+/**
+ * Status of each member in Serf: alive, leaving, left or failed. memberlist says which members
+ * answer. Whether a member that stopped answering left or failed depends on its leave intent.
+ *
+ *     status     memberlist: alive   memberlist: gone   newer leave intent   newer join intent
+ *     unknown    alive, join         (nothing)          kept for later       kept for later
+ *     alive      alive, join         failed (1)         leaving              (time only)
+ *     leaving    alive, join         left, leave        (time only)          alive
+ *     failed     alive, join         (nothing)          left, leave          (time only)
+ *     left       alive, join         (nothing)          (time only)          (time only)
+ *
+ * (1) left, if it was declared dead in its own name: then only the intent was lost.
+ *
+ * See `handleNodeJoin`, `handleNodeLeave`, `handleNodeLeaveIntent` and
+ * `handleNodeJoinIntent` of Serf.
+ */
+import { type Before, EVENT, type MemberEventKind, STATUS } from '../../actors/event-records.ts'
+import type { MemberStatus } from '../../actors/member.ts'
+import { toLatin } from '../../util/bytes.ts'
+import { MESSAGE } from '../../wire/message-types.ts'
+import { writeJoin, writeLeave } from '../../wire/messages/user-events.ts'
+import { Writer } from '../../wire/msgpack/writer.ts'
+import type { GossipContext } from '../context.ts'
+import { type Forward, isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import type { Intent, RecentIntents, Ties } from './intents.ts'
+import type { LeftPlaces } from './left-places.ts'
+import type { Reaper } from './reaper.ts'
+import { RestartDetection } from './restart-detection.ts'
+
+/** Whether a member that is made to leave is also removed. */
+export type Afterwards = 'keep' | 'prune'
+
+/** Status of a member after it was made to leave. */
+export type ForcedStatus = MemberStatus | 'erased'
+
+const STATUS_NAMES: readonly ForcedStatus[] = ['erased', 'alive', 'leaving', 'left', 'failed']
+
+export interface StatusCounts {
+  alive: number
+  leaving: number
+  left: number
+  failed: number
+  /** All members that Serf knows. */
+  known: number
+  /** Alive members without this node. */
+  othersAlive: number
+}
+
+export class MemberStatuses {
+  readonly #context: GossipContext
+  readonly #intents: RecentIntents
+  readonly #reaper: Reaper
+  readonly #leftPlaces: LeftPlaces
+  readonly #restarts: RestartDetection
+  readonly #writer = new Writer()
+  /** Lamport time of the last join intent of this node. */
+  #joinTime = -1
+
+  constructor(context: GossipContext, intents: RecentIntents, reaper: Reaper, leftPlaces: LeftPlaces) {
+    this.#context = context
+    this.#intents = intents
+    this.#reaper = reaper
+    this.#leftPlaces = leftPlaces
+    this.#restarts = new RestartDetection(context)
+  }
+
+  /** Whether nothing is known about members that are not in the table. */
+  get isUntold(): boolean {
+    return this.#intents.size === 0 && this.#leftPlaces.size === 0
+  }
+
+  /** memberlist has a new member, or one that has returned. */
+  onAlive(row: number): void {
+    const { members, counters, settings, clock } = this.#context
+    const status = members.status[row]
+    const isFlap = status === STATUS.failed && clock.now - members.leftAt(row) < settings.flapTimeout
+    if (isFlap) counters.add('serf.member.flap')
+    members.status[row] = STATUS.alive
+    members.setLeftAt(row, undefined)
+    if (status === STATUS.none && this.#intents.size > 0) this.#applyRecentIntent(row)
+    counters.add('serf.member.join')
+    this.#emit(EVENT.memberJoin, row)
+  }
+
+  /** memberlist has declared a member dead, or left. */
+  onGone(row: number): void {
+    const { members, counters, clock } = this.#context
+    const { status, state } = members
+    // Without the intent Serf says failed, even if the member declared itself dead. But only a
+    // graceful leave does that.
+    if (status[row] === STATUS.leaving || (status[row] === STATUS.alive && state[row] === NODE_STATE.left)) {
+      status[row] = STATUS.left
+      counters.add('serf.member.left')
+      this.#emit(EVENT.memberLeave, row)
+    } else if (status[row] === STATUS.alive) {
+      status[row] = STATUS.failed
+      counters.add('serf.member.failed')
+      this.#emit(EVENT.memberFailed, row)
+    } else return
+    members.setLeftAt(row, clock.now)
+  }
+
+  /**
+   * A message with a newer incarnation of an alive member is about to be applied. `onUpdate`
+   * or `onChange` follows.
+   */
+  onNewIncarnation(row: number): void {
+    this.#restarts.beforeNewIncarnation(row)
+  }
+
+  /** A member has new tags. `before` is what they replaced. */
+  onUpdate(row: number, before: Before): void {
+    this.#restarts.afterNewIncarnation(row)
+    this.#context.counters.add('serf.member.update')
+    this.#emit(EVENT.memberUpdate, row, before)
+  }
+
+  /**
+   * A member has a new incarnation or address. This changes the facade's mirror and is no event
+   * for the application.
+   */
+  onChange(row: number): void {
+    this.#restarts.afterNewIncarnation(row)
+    this.#emit(EVENT.memberState, row)
+  }
+
+  /** Restores a member that the application knows from before a restart. */
+  restore(row: number, status: number, statusTime: number): void {
+    const { members, clock } = this.#context
+    members.status[row] = status
+    members.setStatusTime(row, statusTime)
+    if (status === STATUS.failed || status === STATUS.left) members.setLeftAt(row, clock.now)
+    this.#emit(EVENT.memberRestored, row)
+  }
+
+  /** Row of the member that Serf knows by this name, or -1. */
+  find(name: Uint8Array): number {
+    const { members } = this.#context
+    const row = members.find(name, 0, name.length)
+    return row >= 0 && members.status[row] !== STATUS.none ? row : -1
+  }
+
+  /** Status of a member that was made to leave. */
+  statusOf(name: Uint8Array): ForcedStatus {
+    const row = this.find(name)
+    return row < 0 ? 'erased' : STATUS_NAMES[this.#context.members.status[row]]
+  }
+
+  /** A leave intent: received, merged, or of this node. */
+  applyLeaveIntent(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    lamportTime: number,
+    afterwards: Afterwards = 'keep',
+  ): Forward {
+    const { members, lamport, self } = this.#context
+    lamport.members.witness(lamportTime)
+    const row = members.find(bytes, start, end)
+    if (row < 0 || members.status[row] === STATUS.none)
+      return this.#keepIntent('leave', bytes, start, end, lamportTime)
+    // A leave with the time of the own join is refuted as well: members that got the leave first
+    // ignore a join of the same time.
+    if (row === self.row && self.phase === 'alive' && lamportTime >= members.statusTime(row)) {
+      this.announceJoin()
+      return 'stop'
+    }
+    if (lamportTime <= members.statusTime(row)) return 'stop'
+    // The time is stored even if the status stays. Otherwise two members would pass the
+    // same leave on for ever.
+    members.setStatusTime(row, lamportTime)
+    if (members.status[row] === STATUS.alive) {
+      members.status[row] = STATUS.leaving
+      this.#emit(EVENT.memberState, row)
+    } else if (members.status[row] === STATUS.failed) {
+      members.status[row] = STATUS.left
+      this.#emit(EVENT.memberLeave, row)
+    } else this.#emit(EVENT.memberState, row)
+    if (afterwards === 'prune') this.#reaper.prune(row)
+    return 'rebroadcast'
+  }
+
+  /**
+   * A peer's state has a member among those that left. The peer may have missed its return. So a
+   * member that is alive here stays alive. If it does die, the next push/pull says that it left.
+   *
+   * Serf sets such a member to leaving until it restarts: no message about it is sent, so the
+   * member cannot contradict.
+   */
+  applyLeftInState(bytes: Uint8Array, start: number, end: number, lamportTime: number): void {
+    const { members, lamport, counters, self } = this.#context
+    const row = members.find(bytes, start, end)
+    const isUnknown = row < 0 || members.status[row] === STATUS.none
+    const isAlive = row >= 0 && row !== self.row && isActive(members.state[row])
+    if (!isUnknown && !isAlive) {
+      this.applyLeaveIntent(bytes, start, end, lamportTime)
+      return
+    }
+    lamport.members.witness(lamportTime)
+    counters.add('folkmoot.left-by-rumour')
+    // The time is a guess, one above the peer's. It may be the time of the join with which the
+    // member returns, and must not beat that.
+    if (isUnknown) this.#keepIntent('join', bytes, start, end, lamportTime - 1)
+  }
+
+  /**
+   * A join intent, received or of this node, or the Lamport time of a member in a peer's `state`.
+   *
+   * A leave and a join with the same time mean that a member was made to leave and has
+   * contradicted. The join counts, in whatever order they come. In Serf the first one counts, and
+   * the sender of the forced leave may show the member as leaving for ever. The time in a state may
+   * be that of a leave, so there the first one counts.
+   */
+  applyJoinIntent(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    lamportTime: number,
+    source: 'message' | 'state' = 'message',
+  ): Forward {
+    const { members, lamport, self } = this.#context
+    lamport.members.witness(lamportTime)
+    const row = members.find(bytes, start, end)
+    if (row < 0 || members.status[row] === STATUS.none) {
+      const ties = source === 'message' ? 'to the join' : 'to the first'
+      return this.#keepIntent('join', bytes, start, end, lamportTime, ties)
+    }
+    const isTie = lamportTime === members.statusTime(row) && source === 'message'
+    const isContradicted = isTie && members.status[row] === STATUS.leaving
+    if (lamportTime <= members.statusTime(row) && !isContradicted) return 'stop'
+    if (row === self.row && self.phase === 'alive' && lamportTime !== this.#joinTime) {
+      // The time is not from this node. It may be that of a forced leave which this node has
+      // missed, and which it must contradict.
+      this.announceJoin()
+      return 'stop'
+    }
+    if (row !== self.row && members.statusTime(row) > 0 && members.status[row] === STATUS.alive)
+      this.#restarts.onJoinIntent(row)
+    members.setStatusTime(row, lamportTime)
+    if (members.status[row] === STATUS.leaving) members.status[row] = STATUS.alive
+    this.#emit(EVENT.memberState, row)
+    return 'rebroadcast'
+  }
+
+  /**
+   * Broadcasts a join intent of this node: after a join, and against a leave intent about
+   * this node.
+   */
+  announceJoin(): void {
+    const { lamport, broadcasts, self } = this.#context
+    const { name } = self
+    const lamportTime = lamport.members.time
+    this.#joinTime = lamportTime
+    this.applyJoinIntent(name, 0, name.length, lamportTime)
+    this.#writer.reset().byte(MESSAGE.user)
+    writeJoin(this.#writer, { lamportTime, name })
+    broadcasts.noteOwnNews()
+    broadcasts.add('intents', this.#writer.copy())
+  }
+
+  /**
+   * Broadcasts a leave intent about a member, this node included. `finished` is called when that is
+   * done. Returns the message.
+   */
+  announceLeave(row: number, afterwards: Afterwards, finished: () => void): Uint8Array {
+    const { broadcasts, members, self } = this.#context
+    const name = members.name(row).slice()
+    const lamportTime = this.#nextTime()
+    this.applyLeaveIntent(name, 0, name.length, lamportTime, afterwards)
+    const message = this.#writeLeave(name, lamportTime, afterwards)
+    broadcasts.add('intents', message, -1, finished, row === self.row ? 'first' : 'in turn')
+    return message
+  }
+
+  /**
+   * A new leave intent for its member alone. A member that stays contradicts it. The status
+   * here does not change.
+   */
+  leaveIntentFor(row: number): Uint8Array {
+    const { members, counters } = this.#context
+    const lamportTime = this.#nextTime()
+    counters.add('folkmoot.leaving.asked')
+    return this.#writeLeave(members.name(row), lamportTime, 'keep')
+  }
+
+  /** Number of members in each status. */
+  counts(): StatusCounts {
+    const { members, self } = this.#context
+    const counts = { alive: 0, leaving: 0, left: 0, failed: 0, known: 0, othersAlive: 0 }
+    for (let row = 0; row < members.rowCount; row++) {
+      if (!members.isUsed(row)) continue
+      const status = members.status[row]
+      counts.known += Number(status !== STATUS.none)
+      counts.alive += Number(status === STATUS.alive)
+      counts.leaving += Number(status === STATUS.leaving)
+      counts.left += Number(status === STATUS.left)
+      counts.failed += Number(status === STATUS.failed)
+      counts.othersAlive += Number(status === STATUS.alive && row !== self.row)
+    }
+    return counts
+  }
+
+  #emit(kind: MemberEventKind, row: number, before?: Before): void {
+    this.#leftPlaces.onMemberEvent(kind, row)
+    this.#context.outbox.memberEvent(kind, row, before)
+  }
+
+  /**
+   * The Lamport time of a new leave intent. The clock moves on, so that the next intent is newer.
+   */
+  #nextTime(): number {
+    const { members: clock } = this.#context.lamport
+    const { time } = clock
+    clock.increment()
+    return time
+  }
+
+  #writeLeave(name: Uint8Array, lamportTime: number, afterwards: Afterwards): Uint8Array {
+    this.#writer.reset().byte(MESSAGE.user)
+    writeLeave(this.#writer, { lamportTime, name, prune: afterwards === 'prune' })
+    return this.#writer.copy()
+  }
+
+  #keepIntent(
+    kind: Intent['kind'],
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    lamportTime: number,
+    ties: Ties = 'to the first',
+  ): Forward {
+    const intent = { kind, lamportTime, receivedAt: this.#context.clock.now }
+    return this.#intents.keep(toLatin(bytes, start, end), intent, ties) ? 'rebroadcast' : 'stop'
+  }
+
+  #applyRecentIntent(row: number): void {
+    const { members } = this.#context
+    const intent = this.#intents.get(toLatin(members.name(row)))
+    if (intent === undefined) return
+    members.setStatusTime(row, intent.lamportTime)
+    if (intent.kind === 'leave') members.status[row] = STATUS.leaving
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Removes members that are gone, as `Serf.reap` and `Serf.handlePrune` do:
+ *
+ *     failed    `reconnectTimeout` after it failed
+ *     left      `tombstoneTimeout` after it left
+ *     pruned    as soon as it is gone
+ *
+ * Serf waits six seconds with its lock held before it removes a pruned member that was alive,
+ * and then removes it even if it still lives. Here a timer waits as long, and a member that is
+ * alive by then is kept.
+ *
+ * A late message must not bring a removed member back. So the time of its last intent stays
+ * with the recent intents, and memberlist's entry stays until `gossipToTheDeadTime` is over.
+ * The entry refuses old alive messages. A push/pull shows it to the member, which can then
+ * answer with a newer one.
+ */
+import { EVENT, STATUS } from '../../actors/event-records.ts'
+import { ruledTimeout } from '../../options/reap-rules.ts'
+import { toLatin } from '../../util/bytes.ts'
+import { Throttle, TokenBucket } from '../../util/rate-limits.ts'
+import type { GossipContext } from '../context.ts'
+import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import type { RecentIntents } from './intents.ts'
+
+/**
+ * Prunes that are carried out at once, and in a second. One member sends 64 and then one a second.
+ * A prune above it counts as a leave.
+ */
+const PRUNE_BURST = 256
+const PRUNES_PER_SECOND = 16
+const WARN_INTERVAL = 60_000
+
+/** A member that is to be removed when it is gone. */
+interface Pruning {
+  /** Recognises the member if another one has got its row. */
+  instance: number
+  at: number
+}
+
+export class Reaper {
+  readonly #context: GossipContext
+  readonly #intents: RecentIntents
+  /** By row. All wait equally long, so the first one is due first. */
+  readonly #prunings = new Map<number, Pruning>()
+  readonly #prunes = new TokenBucket(PRUNE_BURST, PRUNES_PER_SECOND)
+  readonly #warnings = new Throttle<'prunes'>(WARN_INTERVAL, 1)
+  #reapAt = Number.POSITIVE_INFINITY
+
+  constructor(context: GossipContext, intents: RecentIntents) {
+    this.#context = context
+    this.#intents = intents
+  }
+
+  begin(): void {
+    this.#planReap()
+  }
+
+  get wakeAt(): number {
+    for (const { at } of this.#prunings.values()) return Math.min(at, this.#reapAt)
+    return this.#reapAt
+  }
+
+  /**
+   * A leave intent asks to remove this member. One that is not known to be gone gets the
+   * time that a leave takes.
+   */
+  prune(row: number): void {
+    const { members, self, counters, settings, clock } = this.#context
+    if (row === self.row) return
+    if (!this.#prunes.take(clock.now)) {
+      counters.add('drop.prune-rate')
+      return this.#warn()
+    }
+    const status = members.status[row]
+    if (status === STATUS.left || status === STATUS.failed) this.#remove(row)
+    else if (!this.#prunings.has(row)) {
+      const at = clock.now + settings.broadcastTimeout + settings.leavePropagateDelay
+      this.#prunings.set(row, { instance: members.instance.get(row), at })
+    }
+  }
+
+  #warn(): void {
+    const { log, clock } = this.#context
+    if (!this.#warnings.allows('prunes', clock.now)) return
+    const rate = `${PRUNES_PER_SECOND} prunes a second`
+    log('warn', `more than ${rate} come in: whom the others name is remembered as one that left`)
+  }
+
+  wake(): void {
+    const { now } = this.#context.clock
+    for (const [row, pruning] of this.#prunings) {
+      if (pruning.at > now) break
+      this.#prunings.delete(row)
+      this.#finishPrune(row, pruning.instance)
+    }
+    if (now < this.#reapAt) return
+    this.#planReap()
+    this.#reap()
+  }
+
+  /**
+   * Forgets the members in memberlist's layer to which nothing is gossiped any more
+   * (`memberlist.resetNodes`).
+   */
+  forgetDead(): void {
+    const { members, self, outbox, settings, clock } = this.#context
+    for (const row of this.#goneRows()) {
+      if (row === self.row || clock.now - members.goneAt(row) < settings.gossipToTheDeadTime) continue
+      members.setState(row, NODE_STATE.forgotten, clock.now)
+      outbox.peerChanged(row)
+      if (members.status[row] === STATUS.none) this.#freeRow(row)
+    }
+  }
+
+  /**
+   * Rows that are dead or left. They are collected first, since the list changes while
+   * members are forgotten.
+   */
+  #goneRows(): number[] {
+    const { members } = this.#context
+    const rows: number[] = []
+    if (members.countOf(NODE_STATE.dead) + members.countOf(NODE_STATE.left) === 0) return rows
+    for (let i = 0; i < members.list.size; i++) {
+      const row = members.list.at(i)
+      if (!isActive(members.state[row])) rows.push(row)
+    }
+    return rows
+  }
+
+  /** Frees the row of a member that both layers have forgotten. */
+  #freeRow(row: number): void {
+    this.#context.broadcasts.membership.forget(row)
+    this.#context.members.remove(row)
+  }
+
+  #finishPrune(row: number, instance: number): void {
+    const { members, counters } = this.#context
+    const isSame = members.isUsed(row) && members.instance.get(row) === instance
+    if (!isSame || members.status[row] === STATUS.none) return
+    if (isActive(members.state[row])) counters.add('folkmoot.prune.kept')
+    else this.#remove(row)
+  }
+
+  #planReap(): void {
+    this.#reapAt = this.#context.clock.now + this.#context.settings.reapInterval
+  }
+
+  #reap(): void {
+    const { members, self, clock } = this.#context
+    for (let row = 0; row < members.rowCount; row++) {
+      if (!members.isUsed(row) || row === self.row) continue
+      const status = members.status[row]
+      if (status !== STATUS.failed && status !== STATUS.left) continue
+      if (clock.now - members.leftAt(row) > this.#timeout(row, status)) this.#remove(row)
+    }
+  }
+
+  #timeout(row: number, status: number): number {
+    const { reconnectTimeout, tombstoneTimeout, reapRules } = this.#context.settings
+    const ruled =
+      reapRules.length === 0 ? undefined : ruledTimeout(reapRules, this.#context.members.meta(row))
+    return ruled ?? (status === STATUS.failed ? reconnectTimeout : tombstoneTimeout)
+  }
+
+  /** Removes a member from Serf's layer. */
+  #remove(row: number): void {
+    const { members, outbox, counters, clock } = this.#context
+    this.#intents.keepForRemoved(toLatin(members.name(row)), members.statusTime(row), clock.now)
+    counters.add('folkmoot.member.reaped')
+    outbox.memberEvent(EVENT.memberReap, row)
+    members.status[row] = STATUS.none
+    members.setStatusTime(row, 0)
+    // If memberlist has forgotten it already, its entry comes back for a while, to refuse
+    // old alive messages.
+    if (members.state[row] === NODE_STATE.forgotten) members.setState(row, NODE_STATE.left, clock.now)
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Restores members from before a restart.
+ *
+ * A snapshot names failed members, which Serf forgets. Here they are listed as failed again, and
+ * are tried until they return or are removed. Only their name and address are known. memberlist's
+ * layer does not have them, so peers are not told about them.
+ *
+ * After a crash of an actor the table begins with the members that the application knows, and there
+ * are no join events. Probes find the members that failed meanwhile, and push/pulls the new ones.
+ */
+
+import type { RestoredState, SnapshotMember, StateBeforeCrash } from '../actors/commands.ts'
+import { EventReader, STATUS } from '../actors/event-records.ts'
+import { fromLatin } from '../util/bytes.ts'
+import { parseIp, parsePlace } from '../wire/address.ts'
+import { encodeTags } from '../wire/tags.ts'
+import type { GossipContext } from './context.ts'
+import type { GossipEnvironment } from './environment.ts'
+import type { Joins } from './join/join.ts'
+import type { MemberStatuses } from './membership/member-status.ts'
+import type { Membership } from './membership/membership.ts'
+import type { AntiEntropy } from './push-pull/anti-entropy.ts'
+import { NODE_STATE } from './table/protocol-rules.ts'
+
+/** From this protocol version on, no tags are encoded as no tags and not as an empty role. */
+const TAGGED = 3
+
+/** The state in memberlist of a member with a status in Serf. */
+const STATE_OF: Record<number, number> = {
+  [STATUS.alive]: NODE_STATE.alive,
+  [STATUS.leaving]: NODE_STATE.alive,
+  [STATUS.failed]: NODE_STATE.dead,
+  [STATUS.left]: NODE_STATE.left,
+}
+
+export class Restore {
+  readonly #context: GossipContext
+  readonly #environment: GossipEnvironment
+  readonly #membership: Membership
+  readonly #statuses: MemberStatuses
+  readonly #joins: Joins
+  readonly #antiEntropy: AntiEntropy
+
+  constructor(
+    context: GossipContext,
+    environment: GossipEnvironment,
+    membership: Membership,
+    statuses: MemberStatuses,
+    joins: Joins,
+    antiEntropy: AntiEntropy,
+  ) {
+    this.#context = context
+    this.#environment = environment
+    this.#membership = membership
+    this.#statuses = statuses
+    this.#joins = joins
+    this.#antiEntropy = antiEntropy
+  }
+
+  /** To be called once this node is in the table. */
+  begin(restored: RestoredState | undefined): void {
+    if (restored?.crash !== undefined) this.#continueAfter(restored.crash)
+    else for (const member of restored?.members ?? []) if (member.status === 'failed') this.#addFailed(member)
+  }
+
+  #addFailed({ name, address }: SnapshotMember): void {
+    const { members } = this.#context
+    const bytes = fromLatin(name)
+    const place = parsePlace(address)
+    const ip = place === undefined ? undefined : parseIp(place.ip)
+    if (ip === undefined || members.find(bytes, 0, bytes.length) >= 0) return
+    const row = members.add(bytes, 0, bytes.length, ip, encodeTags({}, TAGGED))
+    members.port[row] = place?.port ?? 0
+    this.#statuses.restore(row, STATUS.failed, 0)
+  }
+
+  #continueAfter(crash: StateBeforeCrash): void {
+    // The actors have crashed before the facade heard of this member, and it still waits for that.
+    if (crash.knownMembers.length === 0) this.#statuses.onAlive(this.#context.self.row)
+    for (const reader = new EventReader(crash.knownMembers); !reader.atEnd; reader.next()) {
+      if (reader.isMember) this.#addKnown(reader)
+    }
+    this.#joins.remember(crash.seeds)
+    this.#antiEntropy.runSoon()
+  }
+
+  #addKnown(reader: EventReader): void {
+    const { members, outbox, self, clock } = this.#context
+    const { name, status, statusTime } = reader
+    const known = members.find(name, 0, name.length)
+    if (known === self.row) {
+      this.#membership.restoreOwnAddress(reader.address)
+      return this.#statuses.restore(known, STATUS.alive, statusTime)
+    }
+    const state = STATE_OF[status]
+    if (state === undefined || known >= 0) return
+    const row = members.add(name, 0, name.length, reader.address, reader.meta)
+    members.setVersions(row, reader.versions, 0)
+    members.port[row] = reader.port
+    members.incarnation.set(row, reader.incarnation)
+    members.setState(row, state, clock.now)
+    this.#statuses.restore(row, status, statusTime)
+    outbox.peerChanged(row)
+  }
+
+  /**
+   * Writes incarnation and clocks to the memory that outlives a crash. To be called at
+   * the end of every turn.
+   */
+  save(): void {
+    const { memory } = this.#environment
+    const { self, members, lamport } = this.#context
+    if (memory === undefined || self.row < 0) return
+    memory.note(
+      members.incarnation.get(self.row),
+      lamport.members.time,
+      lamport.events.time,
+      lamport.queries.time,
+    )
+  }
+}

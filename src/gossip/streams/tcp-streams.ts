@@ -1,0 +1,457 @@
+/**
+ * TCP streams: one message each way, and one deadline for all of it. The environment has the
+ * sockets; here are only bytes and deadlines.
+ *
+ *     accepted --> message --+-- ping ------> ack
+ *                            +-- ping that asks to be watched: ack, and the stream stays open (`watched-streams.ts`)
+ *                            +-- push/pull -> handed on, answered with the state of this node
+ *                            '-- user ------> handed on
+ *     dialled  --> connected --> request --> answer
+ *
+ * The deadline is absolute, so a peer that sends single bytes cannot keep a stream open.
+ */
+
+import type { ToGossip } from '../../actors/mail.ts'
+import type { Refusal } from '../../errors/errors.ts'
+import { toLatin } from '../../util/bytes.ts'
+import { FramingWarnings } from '../../util/log-limiter.ts'
+import type { MetricName } from '../../util/metric-names.ts'
+import { labelBytes, outgoingEncryption } from '../../wire/framing/framing.ts'
+import {
+  LARGE_STREAM,
+  StreamReader,
+  type StreamSide,
+  type StreamStep,
+} from '../../wire/framing/stream-reader.ts'
+import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
+import { readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
+import type { GossipContext } from '../context.ts'
+import type { GossipEnvironment } from '../environment.ts'
+import { FAREWELL, type WatchEnd } from '../failure/watch-ring.ts'
+import { describeRefusal, type Exchange, type Findings, KEY_REASONS, WORDLESS } from './exchange.ts'
+import { type Ends, ended, type Inbound, streamToClose, UNENDED } from './stream-limits.ts'
+import { MOST_WATCHED, WatchedStreams } from './watched-streams.ts'
+
+export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
+
+/**
+ * The state of a peer as it was received: entries of members from `nodesStart` on, then
+ * Serf's part.
+ */
+export type RemoteState = Extract<StreamStep, { kind: 'push-pull' }>
+
+/**
+ * A message that a peer has sent on a stream of its own. A push/pull must be answered by
+ * `answer` or `refuse`.
+ */
+export type StreamMessage = RemoteState | Extract<StreamStep, { kind: 'user' }>
+
+/**
+ * What this node asks on a stream that it dials. One of `answered` and `failed` is called, unless
+ * the stream is cancelled.
+ */
+export interface StateRequest {
+  kind: 'push-pull'
+  /** Writes the message in slices, as `encode` returns it. */
+  write(): Generator<void, Uint8Array>
+  answered(state: RemoteState): void
+  failed(error: string, findings: Findings): void
+}
+
+interface PingRequest {
+  kind: 'ping'
+  seqNo: number
+  name: Uint8Array
+  answered(): void
+  failed(error: string, findings: Findings): void
+}
+
+interface Stream extends Inbound, Ends {
+  readonly id: number
+  received: number
+  /** Undefined once the message is complete, so that its bytes do not stay until the deadline. */
+  reader: StreamReader | undefined
+  /** Undefined on streams that peers opened. */
+  readonly request: StateRequest | PingRequest | undefined
+  deadlineAt: number
+  isConnected: boolean
+  /** The message is complete. More bytes are ignored. */
+  isSettled: boolean
+}
+
+/** A stream that a peer has opened. */
+export type PeerStream = Pick<Stream, 'id' | 'ip'>
+
+/**
+ * Most bytes of incomplete messages on all streams together. The stream that exceeds it is closed.
+ */
+const MOST_UNFINISHED = 256 * 1024 * 1024
+
+export class TcpStreams {
+  readonly #context: GossipContext
+  readonly #environment: GossipEnvironment
+  readonly #onMessage: (message: StreamMessage, stream: PeerStream) => void
+  readonly #open = new Map<number, Stream>()
+  readonly #framingWarnings: FramingWarnings
+  /** Streams that members keep open. They are in no other list. */
+  readonly watched = new WatchedStreams()
+  readonly #onWatchedEnded: (name: string, ip: string, end: WatchEnd) => void
+  #dialled = 0
+
+  /**
+   * `onMessage` gets complete messages of peers, and `onWatchedEnded` the member whose process does
+   * not hold its stream any more.
+   */
+  constructor(
+    context: GossipContext,
+    environment: GossipEnvironment,
+    onMessage: (message: StreamMessage, stream: PeerStream) => void,
+    onWatchedEnded: (name: string, ip: string, end: WatchEnd) => void,
+  ) {
+    const { log, framing, settings } = context
+    this.#context = context
+    this.#environment = environment
+    this.#onMessage = onMessage
+    this.#onWatchedEnded = onWatchedEnded
+    this.#framingWarnings = new FramingWarnings(log, framing.label, settings.keyringFile)
+  }
+
+  get size(): number {
+    return this.#open.size
+  }
+
+  /** The peer's address; empty for a stream that is closed. */
+  ipOf(stream: number): string {
+    return this.#open.get(stream)?.ip ?? ''
+  }
+
+  get wakeAt(): number {
+    let next = Number.POSITIVE_INFINITY
+    for (const { deadlineAt } of this.#open.values()) next = Math.min(next, deadlineAt)
+    return next
+  }
+
+  /**
+   * Dials a member for a push/pull. Returns the number of the stream: dialled streams count
+   * down, accepted ones up.
+   */
+  dial(ip: string, port: number, request: StateRequest): number {
+    const { self, clock, settings } = this.#context
+    this.#dialled -= 1
+    // A muted node must look dead, so its streams time out at once.
+    this.#add(this.#dialled, request, ip, self.isMuted ? clock.now : clock.now + settings.tcpTimeout)
+    if (!self.isMuted) this.#environment.dial(this.#dialled, ip, port)
+    return this.#dialled
+  }
+
+  /**
+   * Pings a member by its name. `done` gets an empty text if it answers within `timeout`
+   * milliseconds, else the error.
+   */
+  ping(ip: string, port: number, name: Uint8Array, timeout: number, done: Exchange['done']): void {
+    const { clock, settings } = this.#context
+    this.#dialled -= 1
+    const request: PingRequest = {
+      kind: 'ping',
+      seqNo: -this.#dialled,
+      name,
+      answered: () => done('', {}),
+      failed: done,
+    }
+    this.#add(this.#dialled, request, ip, clock.now + Math.min(timeout, settings.tcpTimeout))
+    this.#environment.dial(this.#dialled, ip, port)
+  }
+
+  /**
+   * Drops a dialled stream without calling its request. A state that was received already
+   * is still merged.
+   */
+  cancel(id: number): void {
+    if (this.#open.delete(id)) this.#environment.destroy(id)
+  }
+
+  receive(mail: StreamMail): void {
+    const { clock, settings, counters } = this.#context
+    switch (mail.type) {
+      case 'stream-accepted':
+        counters.add('memberlist.tcp.accept')
+        this.#makeRoom(mail.ip)
+        return this.#add(mail.stream, undefined, mail.ip, clock.now + settings.tcpTimeout)
+      case 'stream-connected':
+        return this.#onConnected(mail.stream)
+      case 'stream-data':
+        return this.#onData(mail.stream, mail.bytes)
+      case 'stream-closed':
+        return this.#onClosed(mail.stream, mail.error)
+    }
+  }
+
+  /** Compresses and encrypts a message in slices. */
+  *encode(message: Uint8Array, side: StreamSide): Generator<void, Uint8Array> {
+    const writer = new StreamWriter(message, this.#context.framing, side)
+    while (!writer.step()) yield
+    return writer.result()
+  }
+
+  /** Answers a push/pull of a peer with an encoded message. */
+  answer({ id }: PeerStream, bytes: Uint8Array): void {
+    const { clock, settings } = this.#context
+    const stream = this.#open.get(id)
+    if (stream === undefined) return
+    stream.deadlineAt = clock.now + settings.tcpTimeout
+    this.#write(stream, bytes)
+    this.#finish(stream)
+  }
+
+  /** Closes a stream of a peer, with an error message unless `reply` is empty. */
+  refuse({ id }: PeerStream, reason: string, reply: string): void {
+    const { counters, framing } = this.#context
+    const stream = this.#open.get(id)
+    counters.add(`drop.stream-${reason}`)
+    if (stream === undefined) return
+    if (reply !== '') this.#write(stream, writeStream(writeError(reply), framing, 'reply'))
+    this.#finish(stream)
+  }
+
+  #onConnected(id: number): void {
+    const { counters, tasks, clock } = this.#context
+    const stream = this.#open.get(id)
+    if (stream?.request === undefined) return
+    stream.isConnected = true
+    if (stream.request.kind === 'ping') return this.#sendPing(stream, stream.request)
+    counters.add('memberlist.tcp.connect')
+    tasks.add(this.#sendRequest(stream, stream.request, clock.now))
+  }
+
+  #onData(id: number, bytes: Uint8Array): void {
+    if (this.watched.has(id) && bytes[0] === FAREWELL.restart) return this.#endWatched(id, 'restart')
+    // The member says that others watch it now, and that it is about to close this stream.
+    if (this.watched.remove(id) !== undefined) return this.#environment.destroy(id)
+    const stream = this.#open.get(id)
+    if (stream?.reader === undefined || stream.isSettled) return
+    stream.reader.push(bytes)
+    stream.received = stream.reader.received
+    if (this.#unfinishedBytes() <= MOST_UNFINISHED) this.#advance(stream, stream.reader)
+    else this.#giveUp(stream, 'drop.stream-memory', 'too many bytes are on their way')
+  }
+
+  /** Bytes of incomplete messages. There are few streams, so they are added up each time. */
+  #unfinishedBytes(): number {
+    let bytes = 0
+    for (const { reader } of this.#open.values()) bytes += reader?.received ?? 0
+    return bytes
+  }
+
+  /** Closes a stream of a peer if there are too many, in all or from one address. */
+  #makeRoom(ip: string): void {
+    const surplus = streamToClose(this.#inbound(), ip)
+    if (surplus !== undefined) this.#giveUp(surplus.stream, surplus.counter, '')
+  }
+
+  *#inbound(): Iterable<Stream> {
+    for (const stream of this.#open.values()) if (stream.request === undefined) yield stream
+  }
+
+  #giveUp(stream: Stream, counter: MetricName, error: string): void {
+    this.#context.counters.add(counter)
+    this.#close(stream)
+    stream.request?.failed(error, {})
+  }
+
+  #close({ id }: Stream): void {
+    this.#environment.destroy(id)
+    this.#open.delete(id)
+  }
+
+  /** The peer has closed the stream by which it was watched, or the stream broke. */
+  #endWatched(id: number, end: WatchEnd): void {
+    const member = this.watched.remove(id)
+    this.#environment.destroy(id)
+    if (member !== undefined) this.#onWatchedEnded(member.name, member.ip, end)
+  }
+
+  #onClosed(id: number, error: string): void {
+    if (this.watched.has(id)) return this.#endWatched(id, 'unannounced')
+    const stream = this.#open.get(id)
+    // A peer may end its side before it has its answer. The deadline closes the stream.
+    if (stream?.isSettled) return ended(stream, 'theirs')
+    if (stream === undefined) return
+    this.#close(stream)
+    if (stream.request !== undefined) {
+      if (error === '') stream.request.failed(WORDLESS, { refusal: 'label', overload: 'possible' })
+      // Members close streams when one address has too many, so a broken connection may
+      // have this cause.
+      else stream.request.failed(error, stream.isConnected ? { overload: 'possible' } : {})
+    } else if ((stream.reader?.received ?? 0) > 0) this.#context.counters.add('drop.stream-cut-short')
+  }
+
+  /** Closes the streams whose deadline is over. */
+  wake(): void {
+    const { clock, settings } = this.#context
+    for (const stream of this.#open.values()) {
+      if (clock.now < stream.deadlineAt) continue
+      if (stream.isSettled) this.#close(stream)
+      else this.#giveUp(stream, 'drop.stream-timeout', `no answer within ${settings.tcpTimeout} ms`)
+    }
+  }
+
+  #add(id: number, request: Stream['request'], ip: string, deadlineAt: number): void {
+    const reader = new StreamReader(this.#context.framing, request === undefined ? 'opener' : 'reply')
+    const state = { received: 0, isConnected: false, isSettled: false, ...UNENDED }
+    this.#open.set(id, { id, reader, request, ip, deadlineAt, ...state })
+  }
+
+  #advance(stream: Stream, reader: StreamReader): void {
+    const step = reader.step()
+    if (step.kind === 'more') return
+    if (step.kind === 'working') {
+      stream.isSettled = true
+      this.#context.tasks.add(this.#decode(stream, reader))
+    } else this.#settle(stream, step)
+  }
+
+  /** Decrypts and decompresses a long message in slices. */
+  *#decode(stream: Stream, reader: StreamReader): Generator<void, void> {
+    let step = reader.step()
+    while (step.kind === 'working') {
+      yield
+      step = reader.step()
+    }
+    stream.isSettled = false
+    if (step.kind !== 'more') this.#settle(stream, step)
+  }
+
+  #settle(stream: Stream, step: StreamStep): void {
+    stream.isSettled = true
+    this.#checkLength(stream)
+    stream.reader = undefined
+    if (stream.request === undefined) this.#serve(stream, step)
+    else this.#conclude(stream, stream.request, step)
+  }
+
+  /** Warns of an encrypted message that is near the limit, while peers still accept it. */
+  #checkLength({ reader, ip }: Stream): void {
+    const { counters, log } = this.#context
+    const bytes = reader?.sealedLength ?? 0
+    if (bytes === 0) return
+    counters.observe('memberlist.size.remote', bytes)
+    if (bytes > LARGE_STREAM) log('warn', `a stream of ${bytes} bytes from ${ip} is near the limit`)
+  }
+
+  /** Handles a message on a stream that a peer has opened. */
+  #serve(stream: Stream, step: StreamStep): void {
+    const { counters, self } = this.#context
+    if (self.isMuted && (step.kind === 'push-pull' || step.kind === 'ping')) {
+      counters.add('drop.host-stalled')
+      return this.#finish(stream)
+    }
+    switch (step.kind) {
+      case 'push-pull':
+        return this.#onMessage(step, stream)
+      case 'ping':
+        this.#answerPing(stream, step.bytes, step.start, step.end)
+        return
+      case 'user':
+        if (step.payload.length > 0) this.#onMessage(step, stream)
+        this.#finish(stream)
+        return
+      case 'refused':
+        this.#warnOfStranger(stream, step.reason)
+        this.refuse(stream, step.reason, step.reply)
+        return
+      default:
+        counters.add('drop.stream-type')
+        this.#finish(stream)
+    }
+  }
+
+  #answerPing(stream: Stream, bytes: Uint8Array, start: number, end: number): void {
+    const { counters, framing, self } = this.#context
+    const ping = readPing(bytes, start, end)
+    if (ping === undefined) counters.add('drop.stream-ping')
+    else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
+    else {
+      this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))
+      if (ping.watch && this.#watch(stream, toLatin(ping.sourceNode))) return
+    }
+    this.#finish(stream)
+  }
+
+  /**
+   * Keeps the stream open until the process of this member ends. Returns false if there is no room.
+   */
+  #watch({ id, ip }: Stream, name: string): boolean {
+    const before = this.watched.find(name, ip)
+    if (before === undefined && this.watched.size >= MOST_WATCHED) return false
+    if (before !== undefined) {
+      this.watched.remove(before)
+      this.#environment.destroy(before)
+    }
+    this.watched.add(id, name, ip)
+    this.#open.delete(id)
+    return true
+  }
+
+  *#sendRequest(stream: Stream, request: StateRequest, connectedAt: number): Generator<void, void> {
+    const bytes = yield* request.write()
+    stream.deadlineAt = connectedAt + 2 * this.#context.settings.tcpTimeout
+    if (this.#open.get(stream.id) === stream) this.#write(stream, bytes)
+  }
+
+  #sendPing(stream: Stream, { seqNo, name }: PingRequest): void {
+    const { self, framing } = this.#context
+    const source = { sourceAddress: null, sourcePort: 0, sourceNode: self.name }
+    this.#write(stream, writeStream(writePing({ seqNo, node: name, ...source }), framing, 'opener'))
+  }
+
+  /** Logs refusals that a wrong label or key causes. */
+  #warnOfStranger({ ip }: Stream, reason: string): void {
+    const { now } = this.#context.clock
+    if (reason === 'label') this.#framingWarnings.onOtherLabel('streams', ip, undefined, now)
+    if (KEY_REASONS.has(reason)) this.#framingWarnings.onUnreadable('stream', ip, now)
+  }
+
+  /** Handles the answer on a stream that this node has dialled. */
+  #conclude(stream: Stream, request: StateRequest | PingRequest, step: StreamStep): void {
+    this.#close(stream)
+    if (request.kind === 'ping' && step.kind === 'ack') {
+      if (readAck(step.bytes, step.start, step.end)?.seqNo === request.seqNo) request.answered()
+      else request.failed('answered another ping', {})
+    } else if (request.kind !== 'ping' && step.kind === 'push-pull') request.answered(step)
+    else {
+      if (step.kind === 'refused') this.#warnOfStranger(stream, step.reason)
+      if (step.kind !== 'err') this.#context.counters.add('drop.stream-answer')
+      const { error, findings } = describeRefusal(step, this.#likelyRefusal)
+      request.failed(error, findings)
+    }
+  }
+
+  /** The likely reason of an error in a peer's own words. */
+  get #likelyRefusal(): Refusal {
+    const { label, encryption } = this.#context.framing
+    if (label.length > 0) return 'label'
+    return encryption.keyring.size > 0 ? 'key' : 'other'
+  }
+
+  #write(stream: Stream, bytes: Uint8Array): void {
+    const { counters, framing } = this.#context
+    // As in memberlist, the label's header is not counted. Only the side that opens a
+    // stream sends one.
+    const label = stream.request === undefined ? 0 : labelBytes(framing)
+    counters.add('memberlist.tcp.sent', bytes.length - label)
+    this.#environment.write(stream.id, bytes)
+  }
+
+  /**
+   * Ends the sending side. The stream stays open until its deadline, since the peer may still read.
+   */
+  #finish(stream: Stream): void {
+    this.#environment.end(stream.id)
+    ended(stream, 'ours')
+  }
+}
+
+/** Whether messages are compressed or encrypted, which lowers the limit for their length. */
+export function isFramed({ framing }: GossipContext): boolean {
+  return framing.compression || outgoingEncryption(framing) !== undefined
+}

@@ -1,0 +1,49 @@
+/** When all members are checked because several seem to have exited together. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MassFailure } from '../../../../src/gossip/failure/mass-failure.ts'
+import { alive, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+
+/** Members in the rows 1 to 4, of which the last is a suspect. */
+function setUp() {
+  const lone = new LoneGossip()
+  lone.receive(...['a', 'b', 'c', 'd'].map((name) => alive({ incarnation: 1, name })), suspect('d', 1, 'a'))
+  const { context } = lone.gossip
+  const checked: number[] = []
+  const massFailure = new MassFailure(context, (row) => checked.push(row))
+  /** The rows that are checked because of a sign about this row at this time. */
+  const signAt = (now: number, row: number) => {
+    context.clock.now = now
+    massFailure.onSign(row)
+    return checked.splice(0).sort()
+  }
+  return { massFailure, signAt, clock: context.clock }
+}
+
+test('checks all live members at the second sign within five seconds, if it is about another member', () => {
+  const { signAt } = setUp()
+  assert.deepEqual([signAt(0, 1), signAt(10, 1), signAt(5_011, 2)], [[], [], []])
+  assert.deepEqual(signAt(10_000, 1), [1, 2, 3])
+})
+
+test('doubles the pause between rounds until a member fails a check', () => {
+  const { signAt, massFailure } = setUp()
+  const rounds = (from: number, seconds: number) =>
+    Array.from({ length: seconds }, (_, i) => from + i).filter(
+      (at) => signAt(at * 1_000, 1 + (at % 2)).length > 0,
+    )
+  assert.deepEqual(rounds(0, 10), [1, 2, 4, 8])
+  massFailure.onNewFailure()
+  assert.deepEqual(rounds(10, 4), [10, 11, 13])
+})
+
+test('is under way for five seconds after three members were failing', () => {
+  const { massFailure, clock } = setUp()
+  massFailure.onFailing(2)
+  assert.ok(!massFailure.isUnderWay)
+  massFailure.onFailing(3)
+  clock.now += 5_000
+  assert.ok(massFailure.isUnderWay)
+  clock.now += 1
+  assert.ok(!massFailure.isUnderWay)
+})

@@ -1,0 +1,71 @@
+/** Rounds of gossip at the ticks and between them, as the actor plans them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { eachOutgoing } from '../../../src/actors/message-batches.ts'
+import { alive, dead, hex, LoneGossip } from '../../helpers/actors/gossip-alone.ts'
+
+const AT_ONCE = { extraGossipRounds: 200 }
+const EVENT = { type: 'user-event', name: 'deploy', payload: null, coalesce: false } as const
+
+test('waits for ticks while it is alone', () => {
+  const lone = new LoneGossip(AT_ONCE)
+  // Longer than a quarter of a packet, so that a round for it would be free.
+  const payload = new Uint8Array(400)
+  lone.gossip.receive({ type: 'command', id: 1, command: { ...EVENT, payload } }, lone.now)
+  let wakes = 0
+  while (lone.now < 2_000) {
+    lone.now = Math.max(lone.now, Math.min(2_000, lone.gossip.wakeAt))
+    lone.gossip.wake(lone.now)
+    wakes += 1
+  }
+  assert.ok(wakes < 40, `${wakes} in 2 s`)
+})
+
+test('sends an event in the turn after it, and the last of its sends at a later tick', () => {
+  const lone = new LoneGossip(AT_ONCE)
+  // Too many for a fan-out.
+  for (let i = 2; i < 40; i++)
+    lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+  lone.advance(30_000)
+  const from = lone.now
+  lone.toDetector.length = 0
+  lone.gossip.receive({ type: 'command', id: 1, command: EVENT }, from)
+  const times: number[] = []
+  while (lone.now < from + 1_000) {
+    lone.now = Math.max(lone.now, Math.min(from + 1_000, lone.gossip.wakeAt))
+    lone.gossip.wake(lone.now)
+    for (const mail of lone.toDetector.splice(0))
+      if (mail.type === 'send') eachOutgoing(mail.bytes, () => times.push(lone.now - from))
+  }
+  assert.deepEqual(times.slice(0, 6), [0, 0, 0, 0, 0, 0])
+  // The detector has the eighth for a ping.
+  assert.ok(times.length === 7 && times[6] >= 400 && times[6] <= 600, times.join())
+})
+
+test('tells a dead member that it is dead, and nothing else', () => {
+  for (const extraGossipRounds of [0, 200]) {
+    const lone = new LoneGossip({ extraGossipRounds, pushPullInterval: 0, reconnectInterval: 0 })
+    for (const i of [2, 3]) {
+      lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+    }
+    lone.advance(10_000)
+    lone.toDetector.length = 0
+    lone.receive(dead('peer-2', 1, 'peer-3'))
+    // Its death leaves the queue long before the last event.
+    for (let id = 1; id <= 20; id++) {
+      lone.gossip.receive({ type: 'command', id, command: EVENT }, lone.now)
+      lone.advance(500)
+    }
+    const heard = new Set<string>()
+    let events = 0
+    for (const mail of lone.toDetector) {
+      if (mail.type !== 'send') continue
+      eachOutgoing(mail.bytes, (message, ip) => {
+        if (ip === '127.0.0.2') heard.add(hex(message))
+        else events += 1
+      })
+    }
+    assert.deepEqual([...heard], [hex(dead('peer-2', 1, 'peer-3')), hex(dead('peer-2', 1, 'self'))])
+    assert.ok(events >= 20, `${events} packets to the living member`)
+  }
+})
