@@ -2,13 +2,15 @@
  * Micro-benchmarks of the parts between the codec and the application: event buffers, suspicions,
  * messages between threads, the member mirror, and listeners.
  */
+
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Bench } from 'tinybench'
+import type { SeenEvent } from '../../src/actors/event-records.ts'
 import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/actors/event-records.ts'
 import { EventQueue, emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { DeliveredMembers } from '../../src/cluster/members/delivered-members.ts'
 import { Mirror } from '../../src/cluster/members/mirror.ts'
-import { type SeenEvent, SeenEvents } from '../../src/gossip/events/event-buffer.ts'
+import { SeenEvents } from '../../src/gossip/events/event-buffer.ts'
 import { SuspicionTimers } from '../../src/gossip/membership/suspicion.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'

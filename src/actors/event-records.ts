@@ -236,6 +236,14 @@ export interface UserEventFields {
   number: number
 }
 
+/** A user event: offsets into bytes that belong to the buffer. */
+export interface SeenEvent extends UserEventFields {
+  /**
+   * Whether the payload was nil on the wire. It equals an empty one, but is encoded differently.
+   */
+  payloadNil: boolean
+}
+
 export function writeUserEvent(
   byteBuffer: ByteBuffer,
   lamportTime: number,

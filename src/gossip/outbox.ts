@@ -8,7 +8,13 @@
 
 import type { Clock, Mailbox } from '../actors/actor.ts'
 import type { StateBeforeCrash } from '../actors/commands.ts'
-import type { Before, EventSource, MemberEventKind, MemberNumbers } from '../actors/event-records.ts'
+import type {
+  Before,
+  EventSource,
+  MemberEventKind,
+  MemberNumbers,
+  SeenEvent,
+} from '../actors/event-records.ts'
 import {
   EVENT,
   MEMBER_FIXED,
@@ -31,7 +37,6 @@ import { formatIp } from '../wire/address.ts'
 import { checksumFor } from '../wire/framing/framing.ts'
 import type { QueryCursor } from '../wire/messages/queries.ts'
 import type { GossipEnvironment } from './environment.ts'
-import type { SeenEvent } from './events/event-buffer.ts'
 import type { MemberTable } from './table/member-table.ts'
 import { NODE_STATE } from './table/protocol-rules.ts'
 

@@ -168,6 +168,20 @@ const LAYERS = [
   ['cli', 'client', 'socket-io'],
 ]
 
+const GOSSIP_LAYERS = [
+  ['table', 'crash-memory.ts', 'sliced-tasks.ts'],
+  ['broadcast', 'environment.ts'],
+  ['outbox.ts'],
+  ['context.ts'],
+  ['streams'],
+  ['events', 'membership'],
+  ['push-pull', 'local', 'gossip-tick.ts'],
+  ['failure', 'join'],
+  ['leave'],
+  ['restore.ts', 'message-router.ts', 'housekeeping.ts'],
+  ['gossip.ts'],
+]
+
 /** The modules that a module names in its imports, by their paths from the root. */
 function importedBy({ path, tree }: Source): string[] {
   const found: string[] = []
@@ -354,6 +368,12 @@ test('finds imports between folders in one direction alone', () => {
   const rule = importsInLayers('src/', LAYERS)
   assert.notDeepEqual(rule(parse('src/wire/x.ts', "import { Cluster } from '../cluster/cluster.ts'")), [])
   assert.deepEqual(layered.flatMap(rule), [])
+})
+
+test('finds imports between the layers of gossip in one direction alone', () => {
+  const rule = importsInLayers('src/gossip/', GOSSIP_LAYERS)
+  assert.notDeepEqual(rule(parse('src/gossip/table/x.ts', "import { Joins } from '../join/join.ts'")), [])
+  assert.deepEqual(sources('src/gossip').flatMap(rule), [])
 })
 
 test('finds what tests and benchmarks share in harness alone', () => {

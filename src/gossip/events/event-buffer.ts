@@ -6,16 +6,8 @@
  * Serf scans the list of a slot, which is quadratic when many events have one Lamport time. Here a
  * long slot has an index by hash.
  */
-import type { UserEventFields } from '../../actors/event-records.ts'
+import type { SeenEvent } from '../../actors/event-records.ts'
 import { isEqualRange } from '../../util/bytes.ts'
-
-/** A user event: offsets into bytes that belong to the buffer. */
-export interface SeenEvent extends UserEventFields {
-  /**
-   * Whether the payload was nil on the wire. It equals an empty one, but is encoded differently.
-   */
-  payloadNil: boolean
-}
 
 interface Slot {
   lamportTime: number

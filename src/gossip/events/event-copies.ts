@@ -3,8 +3,9 @@
  * itself may still come, with its sender and number. So a copy waits for it for a moment, and
  * counts as the same event afterwards.
  */
+import type { SeenEvent } from '../../actors/event-records.ts'
 import { Fifo } from '../../util/fifo.ts'
-import { isSame, type SeenEvent } from './event-buffer.ts'
+import { isSame } from './event-buffer.ts'
 
 /**
  * Milliseconds for which a copy waits. After a cut, most events came within 5 s. States come every

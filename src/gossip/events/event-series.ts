@@ -6,8 +6,7 @@
  *     1 2     3 4          5          6 . 8     9
  *             first        next
  */
-import type { EventSource } from '../../actors/event-records.ts'
-import type { SeenEvent } from './event-buffer.ts'
+import type { EventSource, SeenEvent } from '../../actors/event-records.ts'
 import { SendHistory } from './send-history.ts'
 
 /** How an event arrived: by gossip, in response to a request, or in the state of a peer. */

@@ -13,7 +13,7 @@
 
 import { firstWake, type TimedPart } from '../../actors/actor.ts'
 import type { RestoredState } from '../../actors/commands.ts'
-import type { EventSource } from '../../actors/event-records.ts'
+import type { EventSource, SeenEvent } from '../../actors/event-records.ts'
 import { ByteArena } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
 import { MESSAGE, SERF } from '../../wire/message-types.ts'
@@ -28,7 +28,7 @@ import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messa
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { OldEvents } from '../streams/exchange.ts'
-import { type SeenEvent, SeenEvents } from './event-buffer.ts'
+import { SeenEvents } from './event-buffer.ts'
 import { EventCopies } from './event-copies.ts'
 import { EventOrder } from './event-order.ts'
 import { EventRepair } from './event-repair.ts'

@@ -17,7 +17,7 @@ import type { GossipContext } from '../context.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
-import type { WatchedStreams } from '../streams/watched-streams.ts'
+import type { WatchEnd, WatchedStreams } from '../streams/watched-streams.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 import { MassFailure, TOGETHER_MS } from './mass-failure.ts'
@@ -29,7 +29,7 @@ import {
   UNWATCHED_REFUSAL_MS,
   verdictOn,
 } from './verdict.ts'
-import { followers, WATCHERS, type WatchEnd } from './watch-ring.ts'
+import { followers, WATCHERS } from './watch-ring.ts'
 import type { Watchers } from './watchers.ts'
 
 /** The time that a member has for a restart that it has announced. */

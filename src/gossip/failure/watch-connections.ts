@@ -14,7 +14,8 @@
 import type { Actor } from '../../actors/actor.ts'
 import type { Watcher, WatcherList } from '../../actors/mail.ts'
 import type { Streams } from '../../actors/transport.ts'
-import { FAREWELL, WATCHERS } from './watch-ring.ts'
+import { FAREWELL } from '../streams/watched-streams.ts'
+import { WATCHERS } from './watch-ring.ts'
 
 /** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
 const SETTLED = 1_000

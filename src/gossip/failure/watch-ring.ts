@@ -10,17 +10,6 @@ import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 /** Members that watch another one. Two of them must agree on a death, and one may be dead too. */
 export const WATCHERS = 3
 
-/** The one byte that a member can say to a watcher before it closes their connection. */
-export const FAREWELL = {
-  /** The end means nothing. Unknown bytes say the same. */
-  released: 0,
-  /** The process ends, and the member will be back in a moment. */
-  restart: 1,
-} as const
-
-/** Why the connection of a watched member has ended, as far as the member has said. */
-export type WatchEnd = 'unannounced' | 'restart'
-
 /** Members before one on the ring that are looked at. So many may be dead in a row. */
 const MOST_FOLLOWED = 64
 

@@ -15,17 +15,17 @@
  * one that has its address by now.
  */
 
-import type { RestoredState, SnapshotMember } from '../../actors/commands.ts'
+import type { RestoredState } from '../../actors/commands.ts'
 import { EventReader } from '../../actors/event-records.ts'
 import type { ResolvedAddress, Self } from '../../actors/mail.ts'
 import type { Connection } from '../../actors/notices.ts'
 import type { SeedOutcome } from '../../errors/errors.ts'
-import { fromLatin } from '../../util/bytes.ts'
-import { formatPlace, isMapped, parseIp } from '../../wire/address.ts'
+import { isMapped, parseIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { LeftPlaces } from '../membership/left-places.ts'
 import type { OldEvents } from '../streams/exchange.ts'
 import { isActive } from '../table/protocol-rules.ts'
+import { placesOf, type Remembered } from '../table/remembered.ts'
 import type { JoinRequest } from './seed-dialer.ts'
 
 /**
@@ -283,25 +283,6 @@ function keyOf(address: Uint8Array, port: number): number {
   return Math.imul(hash ^ (hash >>> 13), 0x5bd1e995) >>> 0
 }
 
-/** A member from before a restart. */
-export interface Remembered {
-  /** Its address in the form of a seed. */
-  seed: string
-  name: Uint8Array
-}
-
-/**
- * The remembered members except this one. Live ones come last, since the first are dropped
- * when there are too many.
- */
-export function placesOf(members: readonly SnapshotMember[], self: Self): Remembered[] {
-  const own = formatPlace(self.ip, self.port)
-  const others = members.filter(({ name, address }) => name !== self.name && address !== own)
-  const placed = (wanted: SnapshotMember['status']) =>
-    others.filter(({ status }) => status === wanted).map(placeOf)
-  return [...placed('failed'), ...placed('alive')]
-}
-
 /** Whether this node was in a cluster with others before its restart. */
 export function lifeOf(restored: RestoredState | undefined, self: Self): Life {
   if (restored === undefined) return 'first'
@@ -312,9 +293,4 @@ export function lifeOf(restored: RestoredState | undefined, self: Self): Life {
     if (reader.isMember) members += 1
   }
   return members > 1 ? 'later' : 'first'
-}
-
-/** The seed has the member's name, if that can stand before an address. */
-function placeOf({ name, address }: SnapshotMember): Remembered {
-  return { seed: /^[!-.0-~]+$/.test(name) ? `${name}/${address}` : address, name: fromLatin(name) }
 }

@@ -28,11 +28,11 @@ import { Writer } from '../../wire/msgpack/writer.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import { placesOf, type Remembered } from '../join/rejoin.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
 import { NODE_STATE, suspicionMin } from '../table/protocol-rules.ts'
+import { placesOf, type Remembered } from '../table/remembered.ts'
 import type { EncryptionKeys } from './encryption-keys.ts'
 
 /** `apart`: the old address is gone, and no member can be reached. */

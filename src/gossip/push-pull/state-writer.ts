@@ -6,6 +6,7 @@
  * A state that peers would refuse for its length is sent in parts, a different one each time.
  */
 
+import type { SeenEvent } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
 import { writePlacedNode, writePushPullHeader } from '../../wire/messages/claim.ts'
@@ -14,7 +15,6 @@ import { type EventSlot, writePushPullState } from '../../wire/messages/push-pul
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import type { SeenEvent } from '../events/event-buffer.ts'
 import type { UserEvents } from '../events/user-events.ts'
 import type { Reason } from '../streams/exchange.ts'
 import type { MemberTable } from '../table/member-table.ts'

@@ -27,10 +27,9 @@ import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
 import { readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import { FAREWELL, type WatchEnd } from '../failure/watch-ring.ts'
 import { describeRefusal, type Exchange, type Findings, KEY_REASONS, WORDLESS } from './exchange.ts'
 import { type Ends, ended, type Inbound, streamToClose, UNENDED } from './stream-limits.ts'
-import { MOST_WATCHED, WatchedStreams } from './watched-streams.ts'
+import { FAREWELL, MOST_WATCHED, type WatchEnd, WatchedStreams } from './watched-streams.ts'
 
 export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
 

@@ -4,6 +4,17 @@
  * nobody can hold a stream in the name of another.
  */
 
+/** The one byte that a member can say to a watcher before it closes their connection. */
+export const FAREWELL = {
+  /** The end means nothing. Unknown bytes say the same. */
+  released: 0,
+  /** The process ends, and the member will be back in a moment. */
+  restart: 1,
+} as const
+
+/** Why the connection of a watched member has ended, as far as the member has said. */
+export type WatchEnd = 'unannounced' | 'restart'
+
 /**
  * Most streams of this kind. A member is watched by three others, so a node has about three. More
  * if many members share one host.

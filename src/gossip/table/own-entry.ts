@@ -1,14 +1,19 @@
 /**
  * How peers show this node in their states and messages, which tells whether a join was successful.
  */
+
+import type { LocalNode } from '../../actors/local-node.ts'
 import { formatIp, formatPlace } from '../../wire/address.ts'
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
-import type { GossipContext } from '../context.ts'
 import { isAtAddress, isSameEntry, portOf } from './claim-checks.ts'
+import type { MemberTable } from './member-table.ts'
 import { NODE_STATE } from './protocol-rules.ts'
 
-type Context = Pick<GossipContext, 'members' | 'self'>
+interface Context {
+  readonly members: MemberTable
+  readonly self: LocalNode
+}
 
 /**
  * How a peer's state shows this node:

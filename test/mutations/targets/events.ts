@@ -9,12 +9,12 @@ const TESTS = [
   'send-history',
   'stream-starts',
   'user-events',
-].map((name) => `test/unit/gossip/serf/${name}.test.ts`)
+].map((name) => `test/unit/gossip/events/${name}.test.ts`)
 
 const SHORTCUT = 'saves work, and changes no result'
 
 const target = (name: string, accepted: Target['accepted'] = {}): Target => ({
-  source: `src/gossip/serf/${name}.ts`,
+  source: `src/gossip/events/${name}.ts`,
   tests: TESTS,
   accepted,
 })

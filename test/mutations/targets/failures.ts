@@ -1,8 +1,8 @@
 import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
-const SOURCE = 'src/gossip/membership'
-const TESTS = 'test/unit/gossip/membership'
+const SOURCE = 'src/gossip/failure'
+const TESTS = 'test/unit/gossip/failure'
 
 export const TARGETS: readonly Target[] = [
   ...['early-deaths', 'mass-failure', 'reported-deaths', 'verdict'].map((name) => ({
@@ -39,7 +39,7 @@ export const BUGS: readonly UnitBug[] = [
   },
   {
     name: 'a verdict without a witness spreads as a death',
-    source: `${SOURCE}/membership.ts`,
+    source: 'src/gossip/membership/membership.ts',
     changes: [['if (evidence.witness.length > 0)', 'if (evidence.witness.length >= 0)']],
     test: `${TESTS}/early-deaths.test.ts`,
   },

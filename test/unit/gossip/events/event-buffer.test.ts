@@ -1,7 +1,9 @@
 /** The buffer of seen events: which events are new, seen or too old, and its bounds in a flood. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SeenEvent, SeenEvents } from '../../../../src/gossip/events/event-buffer.ts'
+import type { SeenEvent } from '../../../../src/actors/event-records.ts'
+import { SeenEvents } from '../../../../src/gossip/events/event-buffer.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 function event(name: string, payload: string | null): SeenEvent {
