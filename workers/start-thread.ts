@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import type { ThreadFileSettings, ThreadName } from '../src/options/threads.ts'
 
-const START: Record<ThreadName, (options: WorkerOptions) => Worker> = {
+const START_WORKER: Record<ThreadName, (options: WorkerOptions) => Worker> = {
   detector: (options) => new Worker(new URL('./detector.js', import.meta.url), options),
   gossip: (options) => new Worker(new URL('./gossip.js', import.meta.url), options),
   dispatch: (options) => new Worker(new URL('./dispatch.js', import.meta.url), options),
@@ -77,6 +77,6 @@ export function startThread(name: ThreadName, files: ThreadFileSettings, options
   if (location !== '') return started(/^(file|data):/.test(location) ? new URL(location) : location, options)
   const avoidsPool = READS_IN_POOL && !hasLoaders(options)
   const file = fileBesideThis(name, avoidsPool)
-  if (file === undefined) return START[name](options)
+  if (file === undefined) return START_WORKER[name](options)
   return avoidsPool ? startedWithoutPool(file, options) : started(file, options)
 }

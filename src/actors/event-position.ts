@@ -7,7 +7,7 @@ import { BoundedMap } from '../util/rate-limits.ts'
 import { EVENT, EventReader } from './event-records.ts'
 
 /** Beyond it, the sender that was silent for longest is forgotten. */
-const MOST_SERIES = 4_096
+const MAX_STREAMS = 4_096
 
 export interface EventPosition {
   /** Events before this Lamport time are from before the process came; 0 if unknown. */
@@ -33,7 +33,7 @@ export interface SeriesPosition {
 export class HeardEvents {
   readonly #first: number
   #next: number
-  readonly #series = new BoundedMap<string, SeriesPosition>(MOST_SERIES)
+  readonly #series = new BoundedMap<string, SeriesPosition>(MAX_STREAMS)
   /** Most events continue the stream of the one before. */
   #last: SeriesPosition | undefined
 

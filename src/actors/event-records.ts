@@ -69,18 +69,17 @@ export type MemberEventKind =
 export const STATUS = { none: 0, alive: 1, leaving: 2, left: 3, failed: 4 } as const
 
 /** Bytes of a member record before the address. */
-export const MEMBER_FIXED = 44
-const BEFORE_FIXED = 8
+export const MEMBER_HEADER_BYTES = 44
+const BEFORE_HEADER_BYTES = 8
 const IS_CONTINUED = 1
 const HAS_BEFORE = 2
 /** Bytes of a user event or query before its name. */
-export const EVENT_FIXED = 32
+export const EVENT_HEADER_BYTES = 32
 const LOST_BYTES = 8
 
-const KIND = 4
+const KIND_OFFSET = 4
 
-/** Offsets in a member record. */
-const MEMBER = {
+const MEMBER_OFFSETS = {
   status: 5,
   port: 6,
   row: 8,
@@ -92,7 +91,7 @@ const MEMBER = {
   flags: 35,
   nameLength: 36,
   metaLength: 38,
-  address: MEMBER_FIXED,
+  address: MEMBER_HEADER_BYTES,
 } as const
 
 /** A member as gossip has it. The writer copies the byte fields. */
@@ -129,8 +128,8 @@ export function writeMemberRecord(
   const lengths = { address: address.length, name: name.length, meta: meta.length }
   const at = writeMemberNumbers(byteBuffer, kind, member, lengths, before)
   const { bytes } = byteBuffer
-  const nameAt = at + MEMBER.address + address.length
-  copy(bytes, at + MEMBER.address, address, 0, address.length)
+  const nameAt = at + MEMBER_OFFSETS.address + address.length
+  copy(bytes, at + MEMBER_OFFSETS.address, address, 0, address.length)
   copy(bytes, nameAt, name, 0, name.length)
   copy(bytes, nameAt + name.length, meta, 0, meta.length)
 }
@@ -139,7 +138,7 @@ export function writeMemberRecord(
 export type MemberNumbers = Omit<MemberFields, 'address' | 'name' | 'meta'>
 
 /**
- * Writes a record without address, name and meta. Their place begins `MEMBER_FIXED` bytes after
+ * Writes a record without address, name and meta. Their place begins `MEMBER_HEADER_BYTES` bytes after
  * the returned offset.
  */
 export function writeMemberNumbers(
@@ -150,25 +149,25 @@ export function writeMemberNumbers(
   before?: Before,
 ): number {
   const { versions } = member
-  const behind = MEMBER_FIXED + lengths.address + lengths.name + lengths.meta
+  const behind = MEMBER_HEADER_BYTES + lengths.address + lengths.name + lengths.meta
   const length =
-    before === undefined ? behind : behind + BEFORE_FIXED + before.address.length + before.meta.length
+    before === undefined ? behind : behind + BEFORE_HEADER_BYTES + before.address.length + before.meta.length
   const at = byteBuffer.reserve(length)
   const { view, bytes } = byteBuffer
   view.setUint32(at, length, true)
-  bytes[at + KIND] = kind
-  bytes[at + MEMBER.status] = member.status
-  view.setUint16(at + MEMBER.port, member.port, true)
-  view.setUint32(at + MEMBER.row, member.row, true)
-  view.setUint32(at + MEMBER.instance, member.instance, true)
-  view.setUint32(at + MEMBER.incarnation, member.incarnation, true)
-  view.setFloat64(at + MEMBER.statusTime, member.statusTime, true)
-  for (let i = 0; i < 6; i++) bytes[at + MEMBER.versions + i] = versions[i]
-  bytes[at + MEMBER.addressLength] = lengths.address
-  view.setUint16(at + MEMBER.nameLength, lengths.name, true)
-  view.setUint16(at + MEMBER.metaLength, lengths.meta, true)
+  bytes[at + KIND_OFFSET] = kind
+  bytes[at + MEMBER_OFFSETS.status] = member.status
+  view.setUint16(at + MEMBER_OFFSETS.port, member.port, true)
+  view.setUint32(at + MEMBER_OFFSETS.row, member.row, true)
+  view.setUint32(at + MEMBER_OFFSETS.instance, member.instance, true)
+  view.setUint32(at + MEMBER_OFFSETS.incarnation, member.incarnation, true)
+  view.setFloat64(at + MEMBER_OFFSETS.statusTime, member.statusTime, true)
+  for (let i = 0; i < 6; i++) bytes[at + MEMBER_OFFSETS.versions + i] = versions[i]
+  bytes[at + MEMBER_OFFSETS.addressLength] = lengths.address
+  view.setUint16(at + MEMBER_OFFSETS.nameLength, lengths.name, true)
+  view.setUint16(at + MEMBER_OFFSETS.metaLength, lengths.meta, true)
   if (before !== undefined) {
-    bytes[at + MEMBER.flags] |= HAS_BEFORE
+    bytes[at + MEMBER_OFFSETS.flags] |= HAS_BEFORE
     writeBefore(byteBuffer, at + behind, before)
   }
   return at
@@ -182,28 +181,28 @@ function writeBefore(
   view.setUint32(at, incarnation, true)
   view.setUint16(at + 4, port, true)
   bytes[at + 6] = address.length
-  copy(bytes, at + BEFORE_FIXED, address, 0, address.length)
-  copy(bytes, at + BEFORE_FIXED + address.length, meta, 0, meta.length)
+  copy(bytes, at + BEFORE_HEADER_BYTES, address, 0, address.length)
+  copy(bytes, at + BEFORE_HEADER_BYTES + address.length, meta, 0, meta.length)
 }
 
 /** A copy of a member record, with another row. */
 export function withRow(record: Uint8Array, row: number): Uint8Array {
   const copied = record.slice()
-  new DataView(copied.buffer).setUint32(MEMBER.row, row, true)
+  new DataView(copied.buffer).setUint32(MEMBER_OFFSETS.row, row, true)
   return copied
 }
 
 /** A copy of a member record for another event. `status` replaces that of the member. */
 export function withEvent(record: Uint8Array, event: number, status?: number): Uint8Array {
   const copied = record.slice()
-  copied[KIND] = event
-  if (status !== undefined) copied[MEMBER.status] = status
+  copied[KIND_OFFSET] = event
+  if (status !== undefined) copied[MEMBER_OFFSETS.status] = status
   return copied
 }
 
 /** Marks that the event of this member record has another member, in the next record. */
 export function continueEvent(record: Uint8Array): void {
-  record[MEMBER.flags] |= IS_CONTINUED
+  record[MEMBER_OFFSETS.flags] |= IS_CONTINUED
 }
 
 /**
@@ -254,20 +253,26 @@ export function writeUserEvent(
   const nameLength = event.nameEnd - nameStart
   const payloadLength = event.payloadEnd - payloadStart
   const senderLength = event.sourceEnd - sourceStart
-  const length = EVENT_FIXED + nameLength + senderLength + payloadLength
+  const length = EVENT_HEADER_BYTES + nameLength + senderLength + payloadLength
   const at = byteBuffer.reserve(length)
   const { view, bytes } = byteBuffer
   view.setUint32(at, length, true)
-  bytes[at + KIND] = EVENT.userEvent
+  bytes[at + KIND_OFFSET] = EVENT.userEvent
   bytes[at + 5] = EVENT_SOURCES[source]
   view.setUint16(at + 6, nameLength, true)
   view.setUint32(at + 8, payloadLength, true)
   view.setFloat64(at + 12, lamportTime, true)
   view.setUint32(at + 20, event.processNumber, true)
   view.setFloat64(at + 24, event.number, true)
-  copy(bytes, at + EVENT_FIXED, event.bytes, nameStart, event.nameEnd)
-  copy(bytes, at + EVENT_FIXED + nameLength, event.bytes, sourceStart, event.sourceEnd)
-  copy(bytes, at + EVENT_FIXED + nameLength + senderLength, event.bytes, payloadStart, event.payloadEnd)
+  copy(bytes, at + EVENT_HEADER_BYTES, event.bytes, nameStart, event.nameEnd)
+  copy(bytes, at + EVENT_HEADER_BYTES + nameLength, event.bytes, sourceStart, event.sourceEnd)
+  copy(
+    bytes,
+    at + EVENT_HEADER_BYTES + nameLength + senderLength,
+    event.bytes,
+    payloadStart,
+    event.payloadEnd,
+  )
 }
 
 /**
@@ -275,17 +280,17 @@ export function writeUserEvent(
  * name.
  */
 export function writeEventsLost(byteBuffer: ByteBuffer, sender: Uint8Array, count: number): void {
-  const length = EVENT_FIXED + sender.length + LOST_BYTES
+  const length = EVENT_HEADER_BYTES + sender.length + LOST_BYTES
   const at = byteBuffer.reserve(length)
   const { view, bytes } = byteBuffer
   view.setUint32(at, length, true)
-  bytes[at + KIND] = EVENT.userEvent
+  bytes[at + KIND_OFFSET] = EVENT.userEvent
   bytes[at + 5] = EVENT_SOURCES.lost
   view.setUint16(at + 6, 0, true)
   view.setUint32(at + 8, LOST_BYTES, true)
   view.setFloat64(at + 12, 0, true)
-  copy(bytes, at + EVENT_FIXED, sender, 0, sender.length)
-  view.setFloat64(at + EVENT_FIXED + sender.length, count, true)
+  copy(bytes, at + EVENT_HEADER_BYTES, sender, 0, sender.length)
+  view.setFloat64(at + EVENT_HEADER_BYTES + sender.length, count, true)
 }
 
 /** Appends a whole record. */
@@ -341,7 +346,7 @@ export class EventReader {
     return bytes.buffer instanceof SharedArrayBuffer ? bytes.subarray(at, end) : bytes.slice(at, end)
   }
   get kind(): number {
-    return this.bytes[this.at + KIND]
+    return this.bytes[this.at + KIND_OFFSET]
   }
   get isMember(): boolean {
     const { kind } = this
@@ -350,60 +355,60 @@ export class EventReader {
 
   // Members
   get status(): number {
-    return this.bytes[this.at + MEMBER.status]
+    return this.bytes[this.at + MEMBER_OFFSETS.status]
   }
   get row(): number {
-    return this.#view.getUint32(this.at + MEMBER.row, true)
+    return this.#view.getUint32(this.at + MEMBER_OFFSETS.row, true)
   }
   get instance(): number {
-    return this.#view.getUint32(this.at + MEMBER.instance, true)
+    return this.#view.getUint32(this.at + MEMBER_OFFSETS.instance, true)
   }
   get incarnation(): number {
-    return this.#view.getUint32(this.at + MEMBER.incarnation, true)
+    return this.#view.getUint32(this.at + MEMBER_OFFSETS.incarnation, true)
   }
   get statusTime(): number {
-    return this.#view.getFloat64(this.at + MEMBER.statusTime, true)
+    return this.#view.getFloat64(this.at + MEMBER_OFFSETS.statusTime, true)
   }
   get port(): number {
-    return this.#view.getUint16(this.at + MEMBER.port, true)
+    return this.#view.getUint16(this.at + MEMBER_OFFSETS.port, true)
   }
   /** Whether the next record belongs to the same event. */
   get isContinued(): boolean {
-    return (this.bytes[this.at + MEMBER.flags] & IS_CONTINUED) > 0
+    return (this.bytes[this.at + MEMBER_OFFSETS.flags] & IS_CONTINUED) > 0
   }
   /** pmin, pmax, pcur, dmin, dmax, dcur. */
   get versions(): Uint8Array {
-    return this.bytes.subarray(this.at + MEMBER.versions, this.at + MEMBER.versions + 6)
+    return this.bytes.subarray(this.at + MEMBER_OFFSETS.versions, this.at + MEMBER_OFFSETS.versions + 6)
   }
   get address(): Uint8Array {
-    const start = this.at + MEMBER.address
-    return this.bytes.subarray(start, start + this.bytes[this.at + MEMBER.addressLength])
+    const start = this.at + MEMBER_OFFSETS.address
+    return this.bytes.subarray(start, start + this.bytes[this.at + MEMBER_OFFSETS.addressLength])
   }
   get name(): Uint8Array {
-    const start = this.at + MEMBER.address + this.bytes[this.at + MEMBER.addressLength]
-    return this.bytes.subarray(start, start + this.#view.getUint16(this.at + MEMBER.nameLength, true))
+    const start = this.at + MEMBER_OFFSETS.address + this.bytes[this.at + MEMBER_OFFSETS.addressLength]
+    return this.bytes.subarray(start, start + this.#view.getUint16(this.at + MEMBER_OFFSETS.nameLength, true))
   }
   get meta(): Uint8Array {
     const end = this.#metaEnd
-    return this.bytes.subarray(end - this.#view.getUint16(this.at + MEMBER.metaLength, true), end)
+    return this.bytes.subarray(end - this.#view.getUint16(this.at + MEMBER_OFFSETS.metaLength, true), end)
   }
   /** The fields that an update has replaced, if they are known. */
   get before(): Before | undefined {
-    if ((this.bytes[this.at + MEMBER.flags] & HAS_BEFORE) === 0) return undefined
+    if ((this.bytes[this.at + MEMBER_OFFSETS.flags] & HAS_BEFORE) === 0) return undefined
     const at = this.#metaEnd
-    const addressEnd = at + BEFORE_FIXED + this.bytes[at + 6]
+    const addressEnd = at + BEFORE_HEADER_BYTES + this.bytes[at + 6]
     return {
       incarnation: this.#view.getUint32(at, true),
       port: this.#view.getUint16(at + 4, true),
-      address: this.bytes.subarray(at + BEFORE_FIXED, addressEnd),
+      address: this.bytes.subarray(at + BEFORE_HEADER_BYTES, addressEnd),
       meta: this.bytes.subarray(addressEnd, this.at + this.length),
     }
   }
   get #metaEnd(): number {
     const { bytes, at } = this
-    const nameAt = at + MEMBER.address + bytes[at + MEMBER.addressLength]
-    const metaAt = nameAt + this.#view.getUint16(at + MEMBER.nameLength, true)
-    return metaAt + this.#view.getUint16(at + MEMBER.metaLength, true)
+    const nameAt = at + MEMBER_OFFSETS.address + bytes[at + MEMBER_OFFSETS.addressLength]
+    const metaAt = nameAt + this.#view.getUint16(at + MEMBER_OFFSETS.nameLength, true)
+    return metaAt + this.#view.getUint16(at + MEMBER_OFFSETS.metaLength, true)
   }
 
   // User events and queries
@@ -429,12 +434,12 @@ export class EventReader {
     return this.#view.getFloat64(this.at + 24, true)
   }
   get eventName(): Uint8Array {
-    const start = this.at + EVENT_FIXED
+    const start = this.at + EVENT_HEADER_BYTES
     return this.bytes.subarray(start, start + this.#view.getUint16(this.at + 6, true))
   }
   /** Name of the member that says it has sent a user event; empty if it is not known. */
   get senderName(): Uint8Array {
-    const start = this.at + EVENT_FIXED + this.#view.getUint16(this.at + 6, true)
+    const start = this.at + EVENT_HEADER_BYTES + this.#view.getUint16(this.at + 6, true)
     return this.bytes.subarray(start, this.at + this.length - this.#view.getUint32(this.at + 8, true))
   }
   get payload(): Uint8Array {

@@ -21,7 +21,7 @@ export interface ProbeTarget {
  */
 export type Phase = 'alive' | 'leaving' | 'left'
 
-const UNKNOWN: Self = { name: '', ip: '', port: 0, bindPort: 0 }
+const UNKNOWN_SELF: Self = { name: '', ip: '', port: 0, bindPort: 0 }
 
 export class LocalNode {
   /** The name in UTF-8, as on the wire. */
@@ -37,7 +37,7 @@ export class LocalNode {
   isMuted = false
   /** Where another member answers to the same name, as `ip:port`; empty for nowhere. */
   contestedBy = ''
-  #place: Self = UNKNOWN
+  #place: Self = UNKNOWN_SELF
 
   constructor(place?: Self) {
     if (place !== undefined) this.place = place
@@ -57,7 +57,7 @@ export class LocalNode {
 
   /** Whether this node has its name and address. */
   get hasBegun(): boolean {
-    return this.#place !== UNKNOWN
+    return this.#place !== UNKNOWN_SELF
   }
 
   /** The advertised address as text. */

@@ -15,10 +15,10 @@ import type { ByteBuffer } from '../util/byte-buffer.ts'
 import { copy, toLatin } from '../util/bytes.ts'
 import type { Checksum } from '../wire/framing/framing.ts'
 
-const LATIN = 128
+const ASCII_RANGE = 128
 
 /** This bit of a length marks a message that came by a fan-out. No message is that long. */
-const FANNED_OUT = 0x4000_0000
+const FANNED_OUT_BIT = 0x4000_0000
 
 /** Adds a message for `messages`. */
 export function addMessage(
@@ -30,23 +30,23 @@ export function addMessage(
 ): void {
   const length = end - start
   const at = byteBuffer.reserve(4 + length)
-  byteBuffer.view.setUint32(at, cameByFanOut ? length + FANNED_OUT : length, true)
+  byteBuffer.view.setUint32(at, cameByFanOut ? length + FANNED_OUT_BIT : length, true)
   copy(byteBuffer.bytes, at + 4, bytes, start, end)
 }
 
 /** Whether the message of `messages` whose type byte is at `start` came by a fan-out. */
 export function isFannedOut(bytes: Uint8Array, start: number): boolean {
-  return ((bytes[start - 1] << 24) & FANNED_OUT) !== 0
+  return ((bytes[start - 1] << 24) & FANNED_OUT_BIT) !== 0
 }
 
 /** This bit of a length marks an address. */
-const SOURCE = 0x8000_0000
+const SOURCE_BIT = 0x8000_0000
 
 /** Adds the source of the messages that follow, for `messages`. */
 export function addSource(byteBuffer: ByteBuffer, ip: string): void {
   const at = byteBuffer.reserve(4 + ip.length)
-  byteBuffer.view.setUint32(at, ip.length + SOURCE, true)
-  for (let i = 0; i < ip.length; i++) byteBuffer.bytes[at + 4 + i] = ip.charCodeAt(i) % LATIN
+  byteBuffer.view.setUint32(at, ip.length + SOURCE_BIT, true)
+  for (let i = 0; i < ip.length; i++) byteBuffer.bytes[at + 4 + i] = ip.charCodeAt(i) % ASCII_RANGE
 }
 
 /**
@@ -61,8 +61,8 @@ export function eachMessage(
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   for (let at = 0; at < bytes.length; ) {
     const length = view.getUint32(at, true)
-    const end = at + 4 + (length % FANNED_OUT)
-    if (length >= SOURCE) from(toLatin(bytes, at + 4, end))
+    const end = at + 4 + (length % FANNED_OUT_BIT)
+    if (length >= SOURCE_BIT) from(toLatin(bytes, at + 4, end))
     else visit(bytes, at + 4, end)
     at = end
   }
@@ -81,7 +81,7 @@ export function addOutgoing(
   byteBuffer.view.setUint16(at + 4, port, true)
   byteBuffer.bytes[at + 6] = crc === 'crc' ? 1 : 0
   byteBuffer.bytes[at + 7] = ip.length
-  for (let i = 0; i < ip.length; i++) byteBuffer.bytes[at + 8 + i] = ip.charCodeAt(i) % LATIN
+  for (let i = 0; i < ip.length; i++) byteBuffer.bytes[at + 8 + i] = ip.charCodeAt(i) % ASCII_RANGE
   byteBuffer.bytes.set(message, at + 8 + ip.length)
 }
 
@@ -131,7 +131,7 @@ export type PeerState = 'alive' | 'suspect' | 'gone' | 'forgotten'
 
 const STATES: readonly PeerState[] = ['alive', 'suspect', 'gone', 'forgotten']
 /** Bytes of a peer without address and name. */
-const FIXED = 19
+const PEER_HEADER_BYTES = 19
 
 /** A change of a peer, for the detector. Row and instance are those of the member table. */
 export interface PeerUpdate {
@@ -162,7 +162,7 @@ export function addPeerNumbers(
   addressLength: number,
   nameLength: number,
 ): number {
-  const at = byteBuffer.reserve(FIXED + addressLength + nameLength)
+  const at = byteBuffer.reserve(PEER_HEADER_BYTES + addressLength + nameLength)
   const { bytes, view } = byteBuffer
   view.setUint32(at, numbers.row, true)
   view.setUint32(at + 4, numbers.instance, true)
@@ -172,7 +172,7 @@ export function addPeerNumbers(
   bytes[at + 15] = numbers.protocolMax
   bytes[at + 16] = addressLength
   view.setUint16(at + 17, nameLength, true)
-  return at + FIXED
+  return at + PEER_HEADER_BYTES
 }
 
 /**
@@ -190,13 +190,13 @@ export function readPeerUpdates(
   for (let left = most; at < bytes.length && left > 0; left--) {
     const update = readPeerUpdate(bytes, view, at)
     visit(update)
-    at += FIXED + update.address.length + update.name.length
+    at += PEER_HEADER_BYTES + update.address.length + update.name.length
   }
   return at
 }
 
 function readPeerUpdate(bytes: Uint8Array, view: DataView, at: number): PeerUpdate {
-  const nameStart = at + FIXED + bytes[at + 16]
+  const nameStart = at + PEER_HEADER_BYTES + bytes[at + 16]
   return {
     row: view.getUint32(at, true),
     instance: view.getUint32(at + 4, true),
@@ -204,7 +204,7 @@ function readPeerUpdate(bytes: Uint8Array, view: DataView, at: number): PeerUpda
     port: view.getUint16(at + 12, true),
     state: STATES[bytes[at + 14]],
     protocolMax: bytes[at + 15],
-    address: bytes.subarray(at + FIXED, nameStart),
+    address: bytes.subarray(at + PEER_HEADER_BYTES, nameStart),
     name: bytes.subarray(nameStart, nameStart + view.getUint16(at + 17, true)),
   }
 }

@@ -9,15 +9,15 @@
 import { copy, isEqualRange } from '../util/bytes.ts'
 import { EventReader, recordLength } from './event-records.ts'
 
-const FIRST_ROWS = 16
+const INITIAL_ROWS = 16
 /**
  * Bytes of a block: as many as are in use, within these limits. So a small cluster takes
  * little memory.
  */
-const SMALLEST_BLOCK = 1024
-const LARGEST_BLOCK = 262_144
+const MIN_BLOCK_BYTES = 1024
+const MAX_BLOCK_BYTES = 262_144
 /** Fewer bytes of garbage are not worth the work. */
-const LEAST_GARBAGE = 4_096
+const MIN_GARBAGE_BYTES = 4_096
 
 /**
  * The part of `PackedMembers` that dispatch needs. Simulated nodes share their records
@@ -31,8 +31,8 @@ export class PackedMembers {
    * The place of each row's record: the index of its buffer plus one, or 0 for none, and the
    * offset in the buffer.
    */
-  #buffer = new Uint32Array(FIRST_ROWS)
-  #offset = new Uint32Array(FIRST_ROWS)
+  #buffer = new Uint32Array(INITIAL_ROWS)
+  #offset = new Uint32Array(INITIAL_ROWS)
   /** The block for the next copies, and the bytes of it that are in use. */
   #block = new Uint8Array(0)
   #used = 0
@@ -113,7 +113,7 @@ export class PackedMembers {
    */
   compact(): void {
     const garbage = this.#held - this.#live
-    if (garbage <= this.#live || garbage < LEAST_GARBAGE) return
+    if (garbage <= this.#live || garbage < MIN_GARBAGE_BYTES) return
     const before = this.#buffers
     this.#buffers = []
     this.#block = new Uint8Array(0)
@@ -149,7 +149,7 @@ export class PackedMembers {
   }
 
   #newBlock(least: number): void {
-    this.#block = new Uint8Array(Math.max(least, SMALLEST_BLOCK, Math.min(this.#live, LARGEST_BLOCK)))
+    this.#block = new Uint8Array(Math.max(least, MIN_BLOCK_BYTES, Math.min(this.#live, MAX_BLOCK_BYTES)))
     this.#used = 0
     this.#buffers.push(this.#block)
   }

@@ -9,14 +9,14 @@
 import type { ByteBuffer } from '../util/byte-buffer.ts'
 import { copy } from '../util/bytes.ts'
 import type { QueryCursor } from '../wire/messages/queries.ts'
-import { EVENT, EVENT_FIXED, type EventReader } from './event-records.ts'
+import { EVENT, EVENT_HEADER_BYTES, type EventReader } from './event-records.ts'
 
-const FIXED = 26
-const NAME_LENGTH = 6
-const PAYLOAD_LENGTH = 8
-const LAMPORT_TIME = 12
+const QUERY_HEADER_BYTES = 26
+const NAME_LENGTH_OFFSET = 6
+const PAYLOAD_LENGTH_OFFSET = 8
+const LAMPORT_TIME_OFFSET = 12
 /** Offsets after the name. */
-const FIELD = {
+const FIELD_OFFSETS = {
   id: 0,
   flags: 4,
   filtersLength: 8,
@@ -31,7 +31,7 @@ const FIELD = {
  * Most bytes of a query's name, and of its origin's name. The lengths in this record
  * cannot be larger.
  */
-export const LONGEST_TEXT = 0xffff
+export const MAX_QUERY_TEXT_BYTES = 0xffff
 
 /** Writes a query. Its names, filters and payload are copied from the bytes of the cursor. */
 export function writeQueryRecord(byteBuffer: ByteBuffer, query: QueryCursor): void {
@@ -41,26 +41,32 @@ export function writeQueryRecord(byteBuffer: ByteBuffer, query: QueryCursor): vo
   const filtersLength = query.filtersEnd - query.filtersStart
   const payloadLength = query.payloadEnd - query.payloadStart
   const length =
-    EVENT_FIXED + nameLength + FIXED + addressLength + sourceLength + filtersLength + payloadLength
+    EVENT_HEADER_BYTES +
+    nameLength +
+    QUERY_HEADER_BYTES +
+    addressLength +
+    sourceLength +
+    filtersLength +
+    payloadLength
   const at = byteBuffer.reserve(length)
   const { view, bytes } = byteBuffer
   view.setUint32(at, length, true)
   bytes[at + 4] = EVENT.query
   bytes[at + 5] = 0
-  view.setUint16(at + NAME_LENGTH, nameLength, true)
-  view.setUint32(at + PAYLOAD_LENGTH, payloadLength, true)
-  view.setFloat64(at + LAMPORT_TIME, query.lamportTime, true)
-  copy(bytes, at + EVENT_FIXED, query.bytes, query.nameStart, query.nameEnd)
-  const fields = at + EVENT_FIXED + nameLength
-  view.setUint32(fields + FIELD.id, query.id, true)
-  view.setUint32(fields + FIELD.flags, query.flags, true)
-  view.setUint32(fields + FIELD.filtersLength, filtersLength, true)
-  view.setFloat64(fields + FIELD.timeout, query.timeout, true)
-  view.setUint16(fields + FIELD.port, query.port, true)
-  view.setUint16(fields + FIELD.sourceLength, sourceLength, true)
-  bytes[fields + FIELD.relayFactor] = query.relayFactor
-  bytes[fields + FIELD.addressLength] = addressLength
-  let to = fields + FIXED
+  view.setUint16(at + NAME_LENGTH_OFFSET, nameLength, true)
+  view.setUint32(at + PAYLOAD_LENGTH_OFFSET, payloadLength, true)
+  view.setFloat64(at + LAMPORT_TIME_OFFSET, query.lamportTime, true)
+  copy(bytes, at + EVENT_HEADER_BYTES, query.bytes, query.nameStart, query.nameEnd)
+  const fields = at + EVENT_HEADER_BYTES + nameLength
+  view.setUint32(fields + FIELD_OFFSETS.id, query.id, true)
+  view.setUint32(fields + FIELD_OFFSETS.flags, query.flags, true)
+  view.setUint32(fields + FIELD_OFFSETS.filtersLength, filtersLength, true)
+  view.setFloat64(fields + FIELD_OFFSETS.timeout, query.timeout, true)
+  view.setUint16(fields + FIELD_OFFSETS.port, query.port, true)
+  view.setUint16(fields + FIELD_OFFSETS.sourceLength, sourceLength, true)
+  bytes[fields + FIELD_OFFSETS.relayFactor] = query.relayFactor
+  bytes[fields + FIELD_OFFSETS.addressLength] = addressLength
+  let to = fields + QUERY_HEADER_BYTES
   copy(bytes, to, query.bytes, query.addressStart, query.addressEnd)
   to += addressLength
   copy(bytes, to, query.bytes, query.sourceStart, query.sourceEnd)
@@ -101,18 +107,18 @@ export interface QueryRecord {
 export function readQueryRecord(reader: EventReader): QueryRecord {
   const { bytes, at, eventName, payload, lamportTime } = reader
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  const fields = at + EVENT_FIXED + eventName.length
-  const address = fields + FIXED
-  const source = address + bytes[fields + FIELD.addressLength]
-  const filters = source + view.getUint16(fields + FIELD.sourceLength, true)
-  const filtersEnd = filters + view.getUint32(fields + FIELD.filtersLength, true)
+  const fields = at + EVENT_HEADER_BYTES + eventName.length
+  const address = fields + QUERY_HEADER_BYTES
+  const source = address + bytes[fields + FIELD_OFFSETS.addressLength]
+  const filters = source + view.getUint16(fields + FIELD_OFFSETS.sourceLength, true)
+  const filtersEnd = filters + view.getUint32(fields + FIELD_OFFSETS.filtersLength, true)
   return {
     lamportTime,
-    id: view.getUint32(fields + FIELD.id, true),
-    flags: view.getUint32(fields + FIELD.flags, true),
-    timeout: view.getFloat64(fields + FIELD.timeout, true),
-    port: view.getUint16(fields + FIELD.port, true),
-    relayFactor: bytes[fields + FIELD.relayFactor],
+    id: view.getUint32(fields + FIELD_OFFSETS.id, true),
+    flags: view.getUint32(fields + FIELD_OFFSETS.flags, true),
+    timeout: view.getFloat64(fields + FIELD_OFFSETS.timeout, true),
+    port: view.getUint16(fields + FIELD_OFFSETS.port, true),
+    relayFactor: bytes[fields + FIELD_OFFSETS.relayFactor],
     address: bytes.slice(address, source),
     source: bytes.slice(source, filters),
     filters: bytes.slice(filters, filtersEnd),

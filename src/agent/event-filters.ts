@@ -89,10 +89,10 @@ export function parseHandler(text: string): HandlerSpec[] {
  * the program and the filter are shown.
  */
 export function shownHandler({ filter, script }: HandlerSpec): string {
-  if (PROGRAM.test(script)) return script
+  if (PROGRAM_PATTERN.test(script)) return script
   const [program = ''] = /^[\w./~+@%-]+(?=[\s;])/.exec(script) ?? []
   return `${program === '' ? '' : `${program} `}... (${filter.kind}${filter.name === '' ? '' : `:${filter.name}`})`
 }
 
 /** The name of a program, without arguments. */
-const PROGRAM = /^[\w./~+@%-]+$/
+const PROGRAM_PATTERN = /^[\w./~+@%-]+$/

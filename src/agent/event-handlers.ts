@@ -17,15 +17,15 @@ import type { Level } from './log.ts'
  * Bytes of events that wait in one queue. Beyond it the oldest are dropped. The log reports the
  * first one, and their number at the end.
  */
-const MOST_WAITING = 16 * 1024 * 1024
+const MAX_QUEUED_BYTES = 16 * 1024 * 1024
 /** Size of an event without its texts. */
-const EVENT_BYTES = 128
+const EVENT_OVERHEAD_BYTES = 128
 /** Milliseconds after which the log warns of a slow script. */
-const SLOW = 1_000
+const SLOW_SCRIPT_MS = 1_000
 /** Milliseconds after which the log names a script that other events wait for. */
-const BLOCKING = 10_000
+const BLOCKING_SCRIPT_MS = 10_000
 /** Bytes of output that are kept for each run: the last ones. */
-export const MOST_OUTPUT = 8_192
+export const MAX_OUTPUT_BYTES = 8_192
 
 /** The result of a script. */
 export interface Run {
@@ -109,7 +109,7 @@ class RunQueue {
     const bytes = sizeOf(event)
     this.#waiting.push({ event, self, handlers, bytes })
     this.#bytes += bytes
-    while (this.#bytes > MOST_WAITING && this.length > 1) this.#drop()
+    while (this.#bytes > MAX_QUEUED_BYTES && this.length > 1) this.#drop()
     this.#next()
     this.#watch()
   }
@@ -177,7 +177,7 @@ class RunQueue {
     if (this.#stopWatching !== undefined) return
     const running = [...this.#runs].filter(({ isReported }) => !isReported)
     if (running.length === 0) return
-    this.#stopWatching = this.#environment.later(BLOCKING, () => {
+    this.#stopWatching = this.#environment.later(BLOCKING_SCRIPT_MS, () => {
       this.#stopWatching = undefined
       const still = running.filter((run) => this.#runs.has(run))
       if (this.length === 0) return
@@ -195,7 +195,7 @@ class RunQueue {
 
   async #run({ handler, name, startedAt }: Running, event: AgentEvent, self: LocalNode): Promise<void> {
     const environment = this.#environment
-    const calm = environment.later(SLOW, () => {
+    const calm = environment.later(SLOW_SCRIPT_MS, () => {
       environment.log('WARN', `agent: Script '${name}' slow, execution exceeding 1s`)
     })
     const { failure, output } = await environment.run(
@@ -268,11 +268,11 @@ export class EventHandlers {
 
 /** The approximate size of an event in bytes. */
 function sizeOf(event: AgentEvent): number {
-  if (!('members' in event)) return EVENT_BYTES + event.name.length + (event.payload?.length ?? 0)
+  if (!('members' in event)) return EVENT_OVERHEAD_BYTES + event.name.length + (event.payload?.length ?? 0)
   return event.members.reduce((sum, { name, tags }) => {
     const texts = Object.entries(tags).reduce((length, [tag, value]) => length + tag.length + value.length, 0)
-    return sum + EVENT_BYTES + name.length + texts
-  }, EVENT_BYTES)
+    return sum + EVENT_OVERHEAD_BYTES + name.length + texts
+  }, EVENT_OVERHEAD_BYTES)
 }
 
 /**

@@ -8,8 +8,7 @@ import { printable } from '../util/printable.ts'
 export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERR'] as const
 export type Level = (typeof LEVELS)[number]
 
-/** Lines that are kept. */
-const REMEMBERED = 512
+const MAX_BUFFERED_LINES = 512
 
 export function levelOf(text: string): Level | undefined {
   return LEVELS.find((level) => level === text.toUpperCase())
@@ -45,7 +44,7 @@ export class AgentLog {
     // The output of a script ends with a line end, which would add an empty line.
     const line = `${stamp(this.#date())} [${level}] ${text.endsWith('\n') ? text.slice(0, -1) : text}`
     this.#lines.push(line)
-    if (this.#lines.length > REMEMBERED) this.#lines.shift()
+    if (this.#lines.length > MAX_BUFFERED_LINES) this.#lines.shift()
     for (const [listener, least] of this.#listeners) if (reaches(line, least)) listener(line)
   }
 

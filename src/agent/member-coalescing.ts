@@ -12,7 +12,7 @@ import type { MemberKind } from './event-filters.ts'
 import type { RpcMember } from './rpc/records.ts'
 
 /** The order of events that are sent together. A member can be in two of them. */
-const ORDER: readonly MemberKind[] = [
+const FLUSH_ORDER: readonly MemberKind[] = [
   'member-join',
   'member-update',
   'member-leave',
@@ -98,7 +98,7 @@ export class AgentCoalescer {
       else this.#known.set(name, held.now)
     }
     this.#held.clear()
-    for (const kind of ORDER) {
+    for (const kind of FLUSH_ORDER) {
       const members = told.filter(({ event }) => event === MEMBER_EVENTS[kind]).map(({ member }) => member)
       if (members.length > 0) this.#tell(kind, members)
     }

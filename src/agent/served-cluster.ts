@@ -4,7 +4,7 @@
  */
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Lagged, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
-import { OPERATOR_BOUNDS, Patterns } from '../dispatch/queries/tag-filters.ts'
+import { LOCAL_PATTERN_LIMITS, Patterns } from '../dispatch/queries/tag-filters.ts'
 import { printable } from '../util/printable.ts'
 import { formatIp } from '../wire/address.ts'
 import { CLOCK_QUERY } from './commands/doctor.ts'
@@ -39,7 +39,7 @@ export abstract class ServedCluster {
   readonly agentLog: AgentLog
   readonly agentMetrics = new AgentMetrics()
   /** For the regular expressions of clients. */
-  readonly patterns = new Patterns(OPERATOR_BOUNDS)
+  readonly patterns = new Patterns(LOCAL_PATTERN_LIMITS)
   readonly #subscribers = new Set<(event: AgentEvent) => void>()
   #onOwnLeave: () => void = () => undefined
   /** Resolves after the event that this member has left. */
@@ -107,7 +107,7 @@ export abstract class ServedCluster {
   /** The log gets member events at once, also if clients get them later. */
   readonly #onMembers = ({ type, members }: MemberEvent): void => {
     const told = members.map(rpcMember)
-    for (const member of told) this.log('INFO', `serf: ${LOGGED[type]}: ${shownMember(type, member)}`)
+    for (const member of told) this.log('INFO', `serf: ${LOG_TEXTS[type]}: ${shownMember(type, member)}`)
     this.tellMembers(type, told)
   }
 
@@ -150,7 +150,7 @@ function orNil(payload: Uint8Array): Uint8Array | null {
 }
 
 const MEMBER_KINDS = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const
-const LOGGED = {
+const LOG_TEXTS = {
   'member-join': 'EventMemberJoin',
   'member-leave': 'EventMemberLeave',
   'member-failed': 'EventMemberFailed',

@@ -10,7 +10,7 @@ import { RPC_VERSION } from '../agent/rpc/records.ts'
 import { formatPlace } from '../wire/address.ts'
 
 /** Milliseconds to connect, and to get the response to the handshake. */
-const TIMEOUT = 10_000
+const CONNECT_TIMEOUT_MS = 10_000
 
 /** Resolves with a client after the handshake and, with a key, after authentication. */
 export async function dialAgent(address: string, authKey: string): Promise<RpcClient> {
@@ -26,7 +26,7 @@ export async function dialAgent(address: string, authKey: string): Promise<RpcCl
   socket.on('error', (error) => client.ended(error))
   socket.on('close', () => client.ended())
   // An agent that accepts the connection may not respond.
-  const timeout = setTimeout(() => client.close(), TIMEOUT)
+  const timeout = setTimeout(() => client.close(), CONNECT_TIMEOUT_MS)
   try {
     await client.call('handshake', RPC_VERSION)
     if (authKey !== '') await client.call('auth', authKey)
@@ -61,7 +61,7 @@ function opened(place: Place): Promise<Socket> {
       socket.destroy()
       reject(new Error(reason))
     }
-    const timeout = setTimeout(() => fail(`dial ${shown}: i/o timeout`), TIMEOUT)
+    const timeout = setTimeout(() => fail(`dial ${shown}: i/o timeout`), CONNECT_TIMEOUT_MS)
     socket.once('connect', () => {
       clearTimeout(timeout)
       socket.removeAllListeners('error')

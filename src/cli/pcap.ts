@@ -27,17 +27,25 @@ export class NotACapture extends Error {
 }
 
 const MAGIC = { micro: 0xa1b2c3d4, nano: 0xa1b23c4d }
-const FILE_HEADER = 24
-const FRAME_HEADER = 16
+const FILE_HEADER_BYTES = 24
+const FRAME_HEADER_BYTES = 16
 /**
  * The length of the header before the IP header, by link type, and the offset of the
  * protocol type in it.
  */
-const LINKS: Readonly<Record<number, number>> = { 0: 4, 1: 14, 101: 0, 113: 16, 228: 0, 229: 0, 276: 20 }
+const LINK_HEADERS: Readonly<Record<number, number>> = {
+  0: 4,
+  1: 14,
+  101: 0,
+  113: 16,
+  228: 0,
+  229: 0,
+  276: 20,
+}
 const UDP = 17
 const TCP = 6
 /** The most bytes that are kept of one direction of a connection. */
-const LONGEST_STREAM = 64 * 1024 * 1024
+const MAX_STREAM_BYTES = 64 * 1024 * 1024
 
 interface Segment {
   sequence: number
@@ -46,22 +54,23 @@ interface Segment {
 }
 
 export function readCapture(file: Uint8Array): Capture {
-  if (file.length < FILE_HEADER) throw new NotACapture('the file is shorter than the header of a capture')
+  if (file.length < FILE_HEADER_BYTES)
+    throw new NotACapture('the file is shorter than the header of a capture')
   const view = new DataView(file.buffer, file.byteOffset, file.length)
   const isLittle = isMagic(view.getUint32(0, true))
   if (!isLittle && !isMagic(view.getUint32(0)))
     throw new NotACapture('this is no pcap file (pcapng: convert it with `tcpdump -r FILE -w NEW`)')
   const unit = view.getUint32(0, isLittle) === MAGIC.nano ? 1e9 : 1e6
-  const linkHeader = LINKS[view.getUint32(20, isLittle) & 0xffff]
+  const linkHeader = LINK_HEADERS[view.getUint32(20, isLittle) & 0xffff]
   if (linkHeader === undefined)
     throw new NotACapture(`frames of link type ${view.getUint32(20, isLittle)} are not understood`)
   const captured: Captured[] = []
   const streams = new Map<string, Segment[]>()
   let skipped = 0
-  for (let at = FILE_HEADER; at + FRAME_HEADER <= file.length; ) {
+  for (let at = FILE_HEADER_BYTES; at + FRAME_HEADER_BYTES <= file.length; ) {
     const length = view.getUint32(at + 8, isLittle)
     const time = view.getUint32(at, isLittle) + view.getUint32(at + 4, isLittle) / unit
-    const start = at + FRAME_HEADER
+    const start = at + FRAME_HEADER_BYTES
     at = start + length
     if (at > file.length) {
       skipped += 1
@@ -148,7 +157,7 @@ function assembled(segments: Segment[]): Uint8Array {
   const first = segments[0].sequence
   const offset = ({ sequence }: Segment) => (sequence - first) >>> 0
   const inOrder = segments
-    .filter((segment) => offset(segment) < LONGEST_STREAM)
+    .filter((segment) => offset(segment) < MAX_STREAM_BYTES)
     .sort((a, b) => offset(a) - offset(b))
   const parts: Uint8Array[] = []
   let end = 0

@@ -9,7 +9,7 @@ import type { CliEnvironment, Command, Commands } from './command.ts'
 import { shown } from './printable.ts'
 
 const PROGRAM = 'folkmoot'
-const UNKNOWN_COMMAND = 127
+const EXIT_UNKNOWN_COMMAND = 127
 
 /** Names of commands in other tools. */
 const SYNONYMS: Readonly<Record<string, string>> = {
@@ -71,7 +71,7 @@ async function refuseUnknown(commands: Commands, name: string, environment: CliE
     environment.err(`Unknown command: ${JSON.stringify(name)}.${guess}\n\n`)
   }
   environment.err(`${await overview(commands)}\n`)
-  return UNKNOWN_COMMAND
+  return EXIT_UNKNOWN_COMMAND
 }
 
 /** `keygen` and `version` accept any arguments. */
@@ -125,7 +125,7 @@ ${lines.join('\n')}
 }
 
 /** The placeholder for the value of a flag in the help. */
-const VALUES: Readonly<Record<FlagSpec['kind'], string>> = {
+const FLAG_PLACEHOLDERS: Readonly<Record<FlagSpec['kind'], string>> = {
   bool: '',
   text: '=<text>',
   texts: '=<text>',
@@ -136,7 +136,7 @@ const VALUES: Readonly<Record<FlagSpec['kind'], string>> = {
 export function helpOf(command: Command): string {
   const options = Object.entries(command.flags)
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, { kind, help }]): [string, string] => [`-${name}${VALUES[kind]}`, help])
+    .map(([name, { kind, help }]): [string, string] => [`-${name}${FLAG_PLACEHOLDERS[kind]}`, help])
   const width = Math.max(0, ...options.map(([flag]) => flag.length)) + 2
   const lines = options.map(([flag, help]) => `  ${flag.padEnd(width)}${help}`)
   const list = lines.length === 0 ? '' : `\nOptions:\n\n${lines.join('\n')}\n`

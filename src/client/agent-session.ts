@@ -21,7 +21,7 @@ import { messageOf } from '../util/error-text.ts'
 
 type KeyOperation = KeysUnconfirmed['operation']
 
-const NANOSECONDS = 1_000_000
+const NS_PER_MS = 1_000_000
 
 /**
  * What an agent tells about itself. Whole numbers are numbers, as in the statistics of a Cluster.
@@ -140,7 +140,7 @@ export class AgentSession {
       ...request,
       filterNodes: nodes.length === 0 ? null : [...nodes],
       filterTags: { ...tags },
-      timeout: Math.round(timeout * NANOSECONDS),
+      timeout: Math.round(timeout * NS_PER_MS),
     })
     const take = ({ type, from, payload }: { type: string; from: string; payload: Uint8Array | null }) => {
       if (type === 'ack') taker.acknowledged(from)

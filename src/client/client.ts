@@ -330,7 +330,7 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   async rtt(one: string, other = this.#feed.ownName): Promise<number | undefined> {
     const [from, to] = await Promise.all([this.coordinate(one), this.coordinate(other)])
     if (from === undefined || to === undefined || !areCompatible(from, to)) return undefined
-    return distance(from, to) / NANOSECONDS
+    return distance(from, to) / NS_PER_MS
   }
 
   /**
@@ -466,15 +466,15 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   }
 }
 
-const NANOSECONDS = 1_000_000
+const NS_PER_MS = 1_000_000
 /**
  * An agent takes no longer payload. One of Folkmoot hangs up on requests of more than a mebibyte.
  */
-const LONGEST_PAYLOAD = 65_536
+const MAX_PAYLOAD_BYTES = 65_536
 
 function refuseLong(call: string, payload: Uint8Array | null): void {
-  if (payload !== null && payload.length > LONGEST_PAYLOAD)
+  if (payload !== null && payload.length > MAX_PAYLOAD_BYTES)
     throw new InvalidArgument(
-      `${call}: the payload has ${payload.length} bytes, and may have ${LONGEST_PAYLOAD}`,
+      `${call}: the payload has ${payload.length} bytes, and may have ${MAX_PAYLOAD_BYTES}`,
     )
 }

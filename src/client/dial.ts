@@ -5,17 +5,13 @@ import type { AgentPlace } from '../agent/service/address.ts'
 import { AgentSession } from './agent-session.ts'
 import type { Hold } from './hold.ts'
 
-/**
- * Milliseconds without traffic after which the system asks the other side whether it is
- * still there.
- */
-const KEEP_ALIVE = 10_000
+const KEEP_ALIVE_MS = 10_000
 
 /**
  * Bytes that are read at a time. They hold up to 150 events, so that a burst of them does not
  * hold up the program.
  */
-const MOST_BYTES = 8_192
+const MAX_READ_BYTES = 8_192
 
 // Fake timers of a test runner replace it.
 export const date = Date.now.bind(Date)
@@ -47,7 +43,7 @@ export async function dial<Value>(
   const open = async () => {
     const secret = await token()
     stop.signal.throwIfAborted()
-    const socket = connect({ ...place, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE })
+    const socket = connect({ ...place, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
     const agent = new AgentSession({
       write: (bytes) => {
         socket.write(bytes)
@@ -56,10 +52,10 @@ export async function dial<Value>(
     })
     hold.add(socket)
     const read = (bytes: Uint8Array) => {
-      agent.data(bytes.subarray(0, MOST_BYTES), date())
-      if (bytes.length <= MOST_BYTES) return socket.resume()
+      agent.data(bytes.subarray(0, MAX_READ_BYTES), date())
+      if (bytes.length <= MAX_READ_BYTES) return socket.resume()
       socket.pause()
-      return setImmediate(() => read(bytes.subarray(MOST_BYTES)))
+      return setImmediate(() => read(bytes.subarray(MAX_READ_BYTES)))
     }
     socket.on('data', read)
     socket.on('error', (error) => agent.ended(error))

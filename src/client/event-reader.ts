@@ -28,7 +28,7 @@ export interface EventsOptions {
   initial?: 'members' | 'none'
 }
 
-const DEFAULT_BUFFER = 4_096
+const DEFAULT_BUFFER_EVENTS = 4_096
 
 const MEMBER_EVENTS: readonly string[] = [
   'member-join',
@@ -82,7 +82,7 @@ export class EventReader implements AsyncIterableIterator<ClientEvent> {
   /** Throws InvalidArgument for wrong options. */
   constructor(options: EventsOptions, context: EventReaderContext) {
     refuseWrong(options)
-    const { types, signal, buffer = DEFAULT_BUFFER } = options
+    const { types, signal, buffer = DEFAULT_BUFFER_EVENTS } = options
     const { initial = types === undefined || types.includes('members') ? 'members' : 'none' } = options
     this.#types = types === undefined ? undefined : new Set(types)
     this.#buffer = buffer
@@ -159,7 +159,7 @@ function isOfMembers({ type }: ClientEvent): boolean {
 
 function refuseWrong(options: EventsOptions): void {
   refuseUnknown('events', options, ['types', 'signal', 'buffer', 'initial'])
-  const { types, signal, buffer = DEFAULT_BUFFER, initial } = options
+  const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
   refuseNoSignal('events', signal)
   if (!Number.isInteger(buffer) || buffer < 1)
     throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)

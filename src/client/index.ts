@@ -71,8 +71,8 @@ export interface ClientOptions {
   logger?: Logger
 }
 
-const OPTIONS = ['token', 'tokenFile', 'connectTimeout', 'timeout', 'logger']
-const LIMITS = [1, 86_400_000] as const
+const OPTION_NAMES = ['token', 'tokenFile', 'connectTimeout', 'timeout', 'logger']
+const TIMEOUT_BOUNDS_MS = [1, 86_400_000] as const
 
 /**
  * Connects with an agent of Folkmoot or Serf: `host[:port]`, the path of a socket, or a named pipe.
@@ -83,7 +83,7 @@ export async function connect(
   address = process.env.SERF_RPC_ADDR || '127.0.0.1:7373',
   options: ClientOptions = {},
 ): Promise<Client> {
-  refuseUnknown('connect', options, OPTIONS)
+  refuseUnknown('connect', options, OPTION_NAMES)
   const { connectTimeout = 10_000, timeout = 30_000, logger } = options
   const hold = new Hold()
   const target = {
@@ -93,8 +93,8 @@ export async function connect(
   }
   return start({
     address,
-    connectTimeout: wholeNumber('connectTimeout', connectTimeout, LIMITS),
-    timeout: wholeNumber('timeout', timeout, LIMITS),
+    connectTimeout: wholeNumber('connectTimeout', connectTimeout, TIMEOUT_BOUNDS_MS),
+    timeout: wholeNumber('timeout', timeout, TIMEOUT_BOUNDS_MS),
     logger,
     hold,
     dial: (within, prepare, ended, over) => dial(target, within, prepare, ended, over),

@@ -3,12 +3,12 @@
  * misspelt seed looks like a cluster of one member. The log lines of the first join are shown as
  * warnings of the process.
  */
-import { UNANSWERED } from '../gossip/join/entry-report.ts'
+import { NO_RESPONSE_MESSAGE } from '../gossip/join/entry-report.ts'
 import type { LogLevel } from '../util/log-limiter.ts'
 import type { MainThread } from './environment.ts'
 
 /** Milliseconds that seeds have to answer, and the program to add its listeners. */
-const PATIENCE = 10_000
+const WARNING_DELAY_MS = 10_000
 
 export interface JoinWarningContext {
   readonly nodeName: string
@@ -29,10 +29,10 @@ export class JoinWarnings {
 
   /** To be called with every line that would go to the log. */
   onLog(level: LogLevel, message: string): void {
-    const isUnanswered = message.startsWith(UNANSWERED)
+    const isUnanswered = message.startsWith(NO_RESPONSE_MESSAGE)
     if (!isUnanswered && !(level === 'warn' && message.startsWith('seeds: '))) return
     const { mainThread, nodeName, isJoined, hearsRefusals } = this.#context
-    this.#patience ??= mainThread.sleep(PATIENCE, this.#closed.signal)
+    this.#patience ??= mainThread.sleep(WARNING_DELAY_MS, this.#closed.signal)
     this.#patience.then(
       () => {
         if (this.#closed.signal.aborted || (isUnanswered ? isJoined() : hearsRefusals())) return

@@ -75,11 +75,11 @@ interface Outcome {
 
 type Operation = KeyChange | 'list'
 
-const GRACE = 10_000
+const DEFAULT_GRACE_MS = 10_000
 /** Queries for one step of a rotation, since answers may get lost. */
-const ATTEMPTS = 4
+const MAX_ATTEMPTS = 4
 /** Queries for the keys that are left. An answer holds about 17 keys. */
-const MOST_LISTS = 32
+const MAX_LIST_QUERIES = 32
 
 export class Keys {
   readonly #context: KeyContext
@@ -132,7 +132,7 @@ export class Keys {
   rotate(newKey?: string | Uint8Array, options: RotationOptions = {}): Promise<Rotated> {
     const key = newKey === undefined ? this.#context.mainThread.randomKey() : checkKey('newKey', newKey)
     return this.#exclusive(async () => {
-      const { grace = GRACE, signal } = options
+      const { grace = DEFAULT_GRACE_MS, signal } = options
       try {
         await this.#confirm('install', key, key, options)
       } catch (error) {
@@ -193,7 +193,7 @@ export class Keys {
     const confirmed = new Set<string>()
     let messages: Readonly<Record<string, string>> = {}
     const missing = () => this.#needed(except).filter((name) => !confirmed.has(name))
-    for (let attempt = 1; attempt <= ATTEMPTS && missing().length > 0; attempt++) {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS && missing().length > 0; attempt++) {
       const nodes = attempt === 1 ? [] : missing()
       // Members that joined after the first step lack the key.
       if (step === 'use' && attempt > 1) await this.#ask('install', key, nodes, { signal })
@@ -209,7 +209,7 @@ export class Keys {
    */
   async #removeUnused(key: Uint8Array): Promise<void> {
     const answered = new Set<string>()
-    for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       const alive = this.#context.members().filter(({ status }) => status === 'alive')
       const missing = alive.map(({ name }) => name).filter((name) => !answered.has(name))
       if (missing.length === 0) return
@@ -224,7 +224,7 @@ export class Keys {
   async #removeOthers(key: Uint8Array, options: RotationOptions): Promise<number> {
     const text = toBase64(key)
     const removed = new Set<string>()
-    for (let round = 0; round < MOST_LISTS; round++) {
+    for (let round = 0; round < MAX_LIST_QUERIES; round++) {
       const { primary, keys } = await this.#listAll(options)
       const behind = this.#needed(options.except ?? []).filter((name) => primary.get(name) !== text)
       if (behind.length > 0) throw this.#stopped('remove', behind, {}, key)
@@ -255,7 +255,7 @@ export class Keys {
   async #listAll({ signal, except = [] }: RotationOptions) {
     const primary = new Map<string, string>()
     const keys: Record<string, number> = {}
-    for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       const missing = this.#needed(except).filter((name) => !primary.has(name))
       if (missing.length === 0) break
       const outcome = await this.#ask('list', undefined, attempt === 1 ? [] : missing, { signal })

@@ -59,15 +59,15 @@ export interface Drained {
   readonly told: number
 }
 
-const DEFAULT_DEADLINE = 20_000
-const LONGEST_DEADLINE = 86_400_000
+const DEFAULT_DEADLINE_MS = 20_000
+const MAX_DEADLINE_MS = 86_400_000
 /** Longest wait for the acknowledgements of the tag. */
-const TAG_TIMEOUT = 1_000
+const TAG_TIMEOUT_MS = 1_000
 /**
  * Wait after the last acknowledgement. The main threads of the peers must get the tag too, and work
  * that they have sent already must arrive.
  */
-const TAG_DELAY = 250
+const TAG_DELAY_MS = 250
 /**
  * Turns of the event loop before `until` is called. A server that closes resets connections that
  * are not accepted yet, and those whose request is not read yet. Node accepts one connection in
@@ -124,10 +124,10 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
 
   async drain(options: DrainOptions): Promise<Drained> {
     refuseUnknown('drain', options, ['until', 'deadline'])
-    const { until, deadline = DEFAULT_DEADLINE } = options
+    const { until, deadline = DEFAULT_DEADLINE_MS } = options
     if (this.#drain !== undefined) return this.#drain
-    if (typeof deadline !== 'number' || !(deadline >= 0 && deadline <= LONGEST_DEADLINE)) {
-      throw new InvalidArgument(`drain: the deadline must be a number from 0 to ${LONGEST_DEADLINE}`)
+    if (typeof deadline !== 'number' || !(deadline >= 0 && deadline <= MAX_DEADLINE_MS)) {
+      throw new InvalidArgument(`drain: the deadline must be a number from 0 to ${MAX_DEADLINE_MS}`)
     }
     const isPromise = typeof until === 'object' && until !== null && 'then' in until
     if (until !== undefined && typeof until !== 'function' && !isPromise)
@@ -265,9 +265,9 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const { actorClient, mainThread } = this.#context
     const acknowledged = actorClient
       .ask('drain', { type: 'tell-tags' })
-      .then(({ told }) => (told > 0 ? mainThread.sleep(TAG_DELAY, signal) : undefined))
+      .then(({ told }) => (told > 0 ? mainThread.sleep(TAG_DELAY_MS, signal) : undefined))
     const unpublished = published.then((isPublished) => (isPublished ? acknowledged : undefined))
-    await Promise.race([acknowledged, unpublished, mainThread.sleep(TAG_TIMEOUT, signal)]).catch(
+    await Promise.race([acknowledged, unpublished, mainThread.sleep(TAG_TIMEOUT_MS, signal)]).catch(
       () => undefined,
     )
   }

@@ -50,7 +50,7 @@ const STATUS_TEXTS: Record<PathReport['heard'], Record<ProbePath, MemberPath['st
 /**
  * Names in one command. The detector needs about a millisecond for them, and delays acks no longer.
  */
-const MOST_NAMES = 1_000
+const MAX_NAMES_PER_COMMAND = 1_000
 
 export interface NetworkContext {
   readonly ask: Ask
@@ -162,7 +162,8 @@ function namesOf(members: readonly Member[]): string[] {
 }
 
 function* slices(names: string[]): Generator<string[]> {
-  for (let from = 0; from < names.length; from += MOST_NAMES) yield names.slice(from, from + MOST_NAMES)
+  for (let from = 0; from < names.length; from += MAX_NAMES_PER_COMMAND)
+    yield names.slice(from, from + MAX_NAMES_PER_COMMAND)
 }
 
 /** A member has acknowledged the ping of a probe, directly and before `probeTimeout`. */

@@ -253,11 +253,11 @@ export class StartedQueries {
 
 export type QueryCommand = Extract<DispatchCommand, { type: 'query' | 'query-close' }>
 
-const MOST_RELAYS = 255
-const LONGEST_TIMEOUT = 86_400_000
+const MAX_RELAY_FACTOR = 255
+const MAX_TIMEOUT_MS = 86_400_000
 const RESERVED_PREFIX = '_serf_'
 const PING = '_serf_ping'
-const OPTIONS = ['nodes', 'tags', 'requestAck', 'relayFactor', 'timeout', 'signal']
+const OPTION_NAMES = ['nodes', 'tags', 'requestAck', 'relayFactor', 'timeout', 'signal']
 
 /** Checks the arguments of `query()`. Throws InvalidArgument. */
 export function queryRequest(
@@ -275,12 +275,12 @@ export function queryRequest(
       `query: names that begin with ${RESERVED_PREFIX} are Serf's own; only ${PING} without a payload may be asked`,
     )
   }
-  refuseUnknown('query', options, OPTIONS)
+  refuseUnknown('query', options, OPTION_NAMES)
   const { nodes = [], tags = {}, requestAck = false, relayFactor = 0, timeout = 0 } = options
   refuseFilters(nodes, tags)
   if (typeof requestAck !== 'boolean') throw new InvalidArgument('query: requestAck must be true or false')
-  refuseNumber('relayFactor', relayFactor, MOST_RELAYS)
-  refuseNumber('timeout', timeout, LONGEST_TIMEOUT)
+  refuseNumber('relayFactor', relayFactor, MAX_RELAY_FACTOR)
+  refuseNumber('timeout', timeout, MAX_TIMEOUT_MS)
   return { name, payload: bytes, nodes: [...nodes], tags: { ...tags }, requestAck, relayFactor, timeout }
 }
 

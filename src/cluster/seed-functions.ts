@@ -20,9 +20,9 @@ export interface SeedFunctionContext {
 }
 
 /** Calls in each interval, of all members together. */
-const CALLERS = 8
+const CALLS_PER_INTERVAL = 8
 /** A function that takes longer has failed. */
-const TIMEOUT = 30_000
+const TIMEOUT_MS = 30_000
 
 export class SeedFunctions {
   readonly #settings: RejoinSettings
@@ -83,8 +83,8 @@ export class SeedFunctions {
 
   async #call(seed: SeedFunction): Promise<readonly string[]> {
     const done = new AbortController()
-    const late = this.#context.mainThread.sleep(TIMEOUT, done.signal).then(() => {
-      throw new Error(`it did not answer within ${TIMEOUT} ms`)
+    const late = this.#context.mainThread.sleep(TIMEOUT_MS, done.signal).then(() => {
+      throw new Error(`it did not answer within ${TIMEOUT_MS} ms`)
     })
     late.catch(() => undefined)
     try {
@@ -103,7 +103,7 @@ export class SeedFunctions {
     while (!this.#isClosed) {
       await this.#findSeeds()
       const isAlone = aliveCount() <= 1
-      const interval = isAlone ? wait : maxInterval * Math.max(1, aliveCount() / CALLERS)
+      const interval = isAlone ? wait : maxInterval * Math.max(1, aliveCount() / CALLS_PER_INTERVAL)
       wait = isAlone ? Math.min(2 * wait, maxInterval) : minInterval
       this.#pause = new AbortController()
       if (this.#isClosed) return

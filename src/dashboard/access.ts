@@ -31,7 +31,7 @@ export interface Secrets {
 const LOOPBACK = /^(::ffff:)?127\.|^::1$/
 const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/i
 /** Proxies add one of these headers, or one that begins with `x-forwarded-`. */
-const OF_PROXIES = ['forwarded', 'via', 'x-real-ip', 'x-client-ip', 'true-client-ip', 'cf-connecting-ip']
+const PROXY_HEADERS = ['forwarded', 'via', 'x-real-ip', 'x-client-ip', 'true-client-ip', 'cf-connecting-ip']
 
 export function accessOf(visit: Visit, { token, open }: AccessRules, secrets: Secrets): Access {
   const { origin } = visit.headers
@@ -66,7 +66,7 @@ export function cookieOf(token: string, secrets: Secrets): { name: string; value
 function isLocal(visit: Visit): boolean {
   const { headers, httpVersion, address = '' } = visit
   const isForwarded = Object.keys(headers).some(
-    (name) => name.startsWith('x-forwarded') || OF_PROXIES.includes(name),
+    (name) => name.startsWith('x-forwarded') || PROXY_HEADERS.includes(name),
   )
   if (isForwarded || httpVersion === '1.0' || !LOOPBACK.test(address)) return false
   const { referer } = headers

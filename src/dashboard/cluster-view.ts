@@ -8,10 +8,9 @@ import type { HistoryEntry } from '../gossip/membership/history.ts'
 import { EventLog } from './event-log.ts'
 import type { EventRecord, MemberRecord, MessageRecord, NoticeRecord, SnapshotRecord } from './records.ts'
 
-/** Events in a snapshot. */
-const EVENTS_SHOWN = 100
+const MAX_SNAPSHOT_EVENTS = 100
 /** Two reports of one history entry differ by at most this many milliseconds. */
-const SAME_MOMENT = 100
+const TIME_TOLERANCE_MS = 100
 
 const SUSPICIONS = ['suspect', 'confirmed', 'refuted'] as const
 
@@ -44,7 +43,7 @@ export class ClusterView {
   }
 
   snapshot(now: number): SnapshotRecord {
-    return { self: this.#self, now, members: this.members(), events: this.log.newest(EVENTS_SHOWN) }
+    return { self: this.#self, now, members: this.members(), events: this.log.newest(MAX_SNAPSHOT_EVENTS) }
   }
 
   /** Applies an event of the cluster. `now` is the wall clock. */
@@ -130,7 +129,7 @@ function isSame(entry: DatedEntry, other: DatedEntry | undefined): boolean {
     entry.accuser === other.accuser &&
     entry.incarnation === other.incarnation &&
     entry.confirmations === other.confirmations &&
-    Math.abs(entry.at - other.at) < SAME_MOMENT
+    Math.abs(entry.at - other.at) < TIME_TOLERANCE_MS
   )
 }
 

@@ -12,11 +12,11 @@ import { pathRecords } from './paths.ts'
 import type { HistoryRecord, PathRecord } from './records.ts'
 
 /** Milliseconds between two checks for new suspicions, while there are readers. */
-const LOOK_EVERY = 1_000
+const POLL_INTERVAL_MS = 1_000
 /** The longest time that an event waits for the name of the member that suspected another one. */
-const ACCUSER_WITHIN = 250
+const ACCUSER_TIMEOUT_MS = 250
 /** Milliseconds for which coordinates and paths are reused. */
-const PATHS_LAST = 3_000
+const PATHS_TTL_MS = 3_000
 
 interface Paths {
   readonly at: number
@@ -45,7 +45,7 @@ export class ClusterWatch {
     const looking = setInterval(() => {
       if (this.#isOver) clearInterval(looking)
       else if (!this.streams.isEmpty) void this.#learn()
-    }, LOOK_EVERY).unref()
+    }, POLL_INTERVAL_MS).unref()
   }
 
   /** The coordinates, round trips and paths of all members. */
@@ -62,7 +62,7 @@ export class ClusterWatch {
 
   #currentPaths(): Paths {
     const now = Date.now()
-    if (this.#paths === undefined || now - this.#paths.at > PATHS_LAST) {
+    if (this.#paths === undefined || now - this.#paths.at > PATHS_TTL_MS) {
       this.#paths = { at: now, records: pathRecords(this.#cluster), text: undefined }
     }
     return this.#paths
@@ -86,7 +86,7 @@ export class ClusterWatch {
     for await (const event of events) {
       const isFirst = event.type === 'members'
       // The history has the member that suspected another one, and changes before the first event.
-      if (event.type === 'member-failed') await Promise.race([this.#learn(), sleep(ACCUSER_WITHIN)])
+      if (event.type === 'member-failed') await Promise.race([this.#learn(), sleep(ACCUSER_TIMEOUT_MS)])
       this.view.apply(event, Date.now())
       if (isFirst) await this.#learn()
       this.streams.changed()
@@ -108,7 +108,7 @@ export class ClusterWatch {
 type ShownType = Exclude<ClusterEventType, 'query' | 'lagged' | 'handler-failed'>
 
 /** The events that the page gets. */
-const SHOWN: Readonly<Record<ShownType, true>> = {
+const SHOWN_EVENTS: Readonly<Record<ShownType, true>> = {
   members: true,
   'member-join': true,
   'member-leave': true,
@@ -129,4 +129,4 @@ const SHOWN: Readonly<Record<ShownType, true>> = {
   'conflict-lost': true,
   'conflict-unresolved': true,
 }
-const EVENTS = Object.keys(SHOWN).filter((type): type is ShownType => type in SHOWN)
+const EVENTS = Object.keys(SHOWN_EVENTS).filter((type): type is ShownType => type in SHOWN_EVENTS)

@@ -7,19 +7,18 @@ import type { ServerResponse } from 'node:http'
 import { isServerClosed } from './closing-server.ts'
 import type { ClusterView } from './cluster-view.ts'
 
-const MOST_READERS = 1_024
-/** Events within this many milliseconds are sent together. */
-const GATHER = 50
-const HEARTBEAT = 15_000
+const MAX_READERS = 1_024
+const BATCH_DELAY_MS = 50
+const HEARTBEAT_INTERVAL_MS = 15_000
 /**
  * Milliseconds between two looks whether the application closes its server, which waits for
  * the end of all streams.
  */
-const LOOK_EVERY = 250
+const CLOSE_POLL_INTERVAL_MS = 250
 /** Milliseconds without progress after which a reader is disconnected. */
-const PATIENCE = 30_000
+const STALL_TIMEOUT_MS = 30_000
 /** Milliseconds for which a snapshot is reused. Later changes follow as events. */
-const SNAPSHOT_LASTS = 1_000
+const SNAPSHOT_TTL_MS = 1_000
 
 interface Reader {
   readonly response: ServerResponse
@@ -42,7 +41,7 @@ export class EventStreams {
   }
 
   get isFull(): boolean {
-    return this.#readers.size >= MOST_READERS
+    return this.#readers.size >= MAX_READERS
   }
 
   get isEmpty(): boolean {
@@ -63,8 +62,8 @@ export class EventStreams {
     })
     response.write('retry: 1000\n\n')
     this.#readers.add(reader)
-    this.#heartbeat ??= setInterval(() => this.#beat(), HEARTBEAT).unref()
-    this.#looking ??= setInterval(() => this.#endOfClosedServers(), LOOK_EVERY).unref()
+    this.#heartbeat ??= setInterval(() => this.#beat(), HEARTBEAT_INTERVAL_MS).unref()
+    this.#looking ??= setInterval(() => this.#endOfClosedServers(), CLOSE_POLL_INTERVAL_MS).unref()
     response.on('drain', () => {
       reader.blockedAt = 0
       this.#write(reader)
@@ -79,7 +78,7 @@ export class EventStreams {
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined
       this.#writeAll()
-    }, GATHER).unref()
+    }, BATCH_DELAY_MS).unref()
   }
 
   close(): void {
@@ -130,7 +129,7 @@ export class EventStreams {
   #writeSnapshot(reader: Reader): void {
     const now = Date.now()
     const { log } = this.#view
-    if (now - this.#snapshot.at > SNAPSHOT_LASTS || log.textAfter(this.#snapshot.number) === undefined) {
+    if (now - this.#snapshot.at > SNAPSHOT_TTL_MS || log.textAfter(this.#snapshot.number) === undefined) {
       const text = log.message(log.last, this.#view.snapshot(now), 'snapshot')
       this.#snapshot = { number: log.last, at: now, bytes: Buffer.from(text) }
     }
@@ -148,7 +147,7 @@ export class EventStreams {
     const now = Date.now()
     for (const reader of this.#readers) {
       if (reader.blockedAt === 0) this.#send(reader, Buffer.from(':\n\n'))
-      else if (now - reader.blockedAt > PATIENCE) reader.response.destroy()
+      else if (now - reader.blockedAt > STALL_TIMEOUT_MS) reader.response.destroy()
     }
   }
 }

@@ -11,7 +11,7 @@ import { sendJson } from './health.ts'
 import { loadPage } from './page.ts'
 
 /** 30 days in seconds. */
-const COOKIE_LASTS = 2_592_000
+const COOKIE_MAX_AGE_SECONDS = 2_592_000
 
 const REFUSALS = {
   token: [401, 'A token is needed: Authorization: Bearer TOKEN'],
@@ -94,7 +94,7 @@ export class HttpInterface {
       const secure = isEncrypted ? '; Secure' : ''
       response.setHeader(
         'set-cookie',
-        `${name}=${value}; HttpOnly; SameSite=Strict; Max-Age=${COOKIE_LASTS}${secure}`,
+        `${name}=${value}; HttpOnly; SameSite=Strict; Max-Age=${COOKIE_MAX_AGE_SECONDS}${secure}`,
       )
     }
     response.writeHead(204).end()

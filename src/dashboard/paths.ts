@@ -11,7 +11,7 @@ export interface Located {
   paths(): Promise<readonly MemberPath[]>
 }
 
-const NANOSECONDS_PER_MS = 1_000_000
+const NS_PER_MS = 1_000_000
 
 export async function pathRecords(cluster: Located): Promise<PathRecord[]> {
   // This rejects if coordinates are switched off.
@@ -24,7 +24,7 @@ export async function pathRecords(cluster: Located): Promise<PathRecord[]> {
     const isKnown = own !== undefined && coordinate !== undefined && name !== self
     return {
       name,
-      rtt: isKnown ? rounded(distance(own, coordinate) / NANOSECONDS_PER_MS, 3) : null,
+      rtt: isKnown ? rounded(distance(own, coordinate) / NS_PER_MS, 3) : null,
       coordinate: coordinate === undefined ? null : placeOf(coordinate),
       path: paths.get(name) ?? null,
     }

@@ -18,7 +18,7 @@ import type { PathStats } from './probe/path-stats.ts'
 
 const UTF8 = new TextEncoder()
 /** Pings of `cluster.ping()` that wait for an ack. More are refused. */
-const MOST_PINGS = 256
+const MAX_PENDING_PINGS = 256
 
 export interface CommandParts {
   awareness: Awareness
@@ -82,8 +82,8 @@ export class DetectorCommands {
   #ping(id: number, { name, ip, port }: { name: string; ip: string; port: number }): void {
     const { pings, clock, settings, environment, self } = this.#context
     if (!self.hasBegun) return
-    if (this.#pings >= MOST_PINGS)
-      return environment.reply(id, noResponse(name, `${MOST_PINGS} pings are under way already`))
+    if (this.#pings >= MAX_PENDING_PINGS)
+      return environment.reply(id, noResponse(name, `${MAX_PENDING_PINGS} pings are under way already`))
     const startedAt = clock.now
     const finish = (reply: Reply<PingReply>) => {
       this.#pings -= 1

@@ -6,7 +6,7 @@ import type { ToDetector } from '../actors/mail.ts'
 import type { DetectorContext } from './context.ts'
 
 /** Pings that wait for an ack. Beyond it the oldest is forgotten. */
-const MOST_PINGS = 256
+const MAX_PENDING_PINGS = 256
 
 export class GossipPings {
   readonly #context: DetectorContext
@@ -34,7 +34,7 @@ export class GossipPings {
       },
     )
     this.#waiting.add(seqNo)
-    if (this.#waiting.size > MOST_PINGS) this.#forgetOldest()
+    if (this.#waiting.size > MAX_PENDING_PINGS) this.#forgetOldest()
   }
 
   /**

@@ -29,25 +29,23 @@ import { RecentBroadcasts } from './recent-broadcasts.ts'
  * Milliseconds for which messages are gathered: enough for hundreds of them, and little beside a
  * gossip interval of 100 ms or more.
  */
-export const GATHER = 5
-/** The same in a long burst. */
-export const LONG_GATHER = 20
-/** The same for duplicates. */
-export const DUPLICATES_GATHER = 250
+export const BATCH_DELAY_MS = 5
+export const BURST_BATCH_DELAY_MS = 20
+export const DUPLICATE_BATCH_DELAY_MS = 250
 /** A burst is long after so many buffers without a pause between them. */
-export const LONG_BURST = 8
+export const LONG_BURST_BATCHES = 8
 /** A pause is longer than so many times the time of a long burst. Timers ring late. */
-const PAUSE = 2
+const BURST_GAP_FACTOR = 2
 /**
  * With so much weight a buffer is sent after the short time even in a long burst. At 100,000
  * messages a second that much comes in 5 ms.
  */
-const HEAVY = 512
+const FLUSH_WEIGHT = 512
 /**
  * From this weight on all messages count as news. So a flood is not hashed, and duplicates cannot
  * fill the shortest queue.
  */
-const FEW = 12
+const MAX_DEDUP_WEIGHT = 12
 /** Messages count once more for each 2 KiB. */
 const WEIGHT_SHIFT = 11
 
@@ -92,7 +90,7 @@ export class HandoffQueue implements TimedPart {
 
   get wakeAt(): number {
     if (this.#weight === 0) return Number.POSITIVE_INFINITY
-    return this.#hasNews ? this.#sentAt + this.#gatherFor : this.#firstAt + DUPLICATES_GATHER
+    return this.#hasNews ? this.#sentAt + this.#gatherFor : this.#firstAt + DUPLICATE_BATCH_DELAY_MS
   }
 
   /**
@@ -113,7 +111,8 @@ export class HandoffQueue implements TimedPart {
     }
     addMessage(gathered.byteBuffer, bytes, start, end, this.cameByFanOut)
     if (this.#weight === 0) this.#firstAt = clock.now
-    if (this.#weight >= FEW || !this.#recent.isDuplicate(bytes, start, end, clock.now)) this.#hasNews = true
+    if (this.#weight >= MAX_DEDUP_WEIGHT || !this.#recent.isDuplicate(bytes, start, end, clock.now))
+      this.#hasNews = true
     gathered.weight += weight
     this.#weight += weight
   }
@@ -126,14 +125,16 @@ export class HandoffQueue implements TimedPart {
     if (now < this.wakeAt) return
     this.#send(this.#lanes.alive)
     this.#send(this.#lanes.others)
-    this.#burst = now <= this.#sentAt + PAUSE * LONG_GATHER ? this.#burst + 1 : 0
+    this.#burst = now <= this.#sentAt + BURST_GAP_FACTOR * BURST_BATCH_DELAY_MS ? this.#burst + 1 : 0
     this.#sentAt = now
     this.#weight = 0
     this.#hasNews = false
   }
 
   get #gatherFor(): number {
-    return this.#burst < LONG_BURST || this.#weight >= HEAVY ? GATHER : LONG_GATHER
+    return this.#burst < LONG_BURST_BATCHES || this.#weight >= FLUSH_WEIGHT
+      ? BATCH_DELAY_MS
+      : BURST_BATCH_DELAY_MS
   }
 
   #send(gathered: GatheredMessages): void {

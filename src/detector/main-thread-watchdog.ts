@@ -22,23 +22,26 @@ export type MainThreadState = 'stalled' | 'recovered'
  * look and each heartbeat wakes a thread. With 20 looks the heartbeats alone took a third of the
  * processor time of an idle member.
  */
-const LOOKS_PER_STALL = 5
-const SHORTEST_LOOK = 10
-const LONGEST_LOOK = 1_000
+const CHECKS_PER_STALL = 5
+const MIN_CHECK_INTERVAL_MS = 10
+const MAX_CHECK_INTERVAL_MS = 1_000
 /**
  * A look is taken early if the thread is awake anyway, and so much of the time between two looks
  * has passed. Otherwise it would be woken for it soon.
  */
-const EARLY = 0.1
+const EARLY_CHECK_FRACTION = 0.1
 /** A main thread has recovered when its heartbeats have come for so long. */
-const STEADY_FOR = 500
+const RECOVERY_MS = 500
 
 /**
  * Milliseconds between two looks at the counter, for stalls of this length. Heartbeats
  * come twice as often.
  */
 export function heartbeatInterval(after: number): number {
-  return Math.min(LONGEST_LOOK, Math.max(SHORTEST_LOOK, Math.floor(after / LOOKS_PER_STALL)))
+  return Math.min(
+    MAX_CHECK_INTERVAL_MS,
+    Math.max(MIN_CHECK_INTERVAL_MS, Math.floor(after / CHECKS_PER_STALL)),
+  )
 }
 
 /**
@@ -93,7 +96,7 @@ export class MainThreadWatchdog {
    * turn. After `recovered`, `reset` must be called.
    */
   look(now: number, heartbeats: number): MainThreadState | undefined {
-    if (now < this.#lookAt && now < this.#lookedAt + EARLY * this.#interval) return undefined
+    if (now < this.#lookAt && now < this.#lookedAt + EARLY_CHECK_FRACTION * this.#interval) return undefined
     const late = Math.max(0, now - this.#lookAt)
     const sinceLastLook = now - this.#lookedAt
     this.#lookedAt = now
@@ -128,7 +131,7 @@ export class MainThreadWatchdog {
     this.#changedAt = now
     if (!this.isStalled) return undefined
     this.#steadySince ??= now
-    return now - this.#steadySince >= Math.min(STEADY_FOR, this.#after) ? 'recovered' : undefined
+    return now - this.#steadySince >= Math.min(RECOVERY_MS, this.#after) ? 'recovered' : undefined
   }
 
   #stall(since: number, now: number): 'stalled' {

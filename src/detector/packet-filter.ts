@@ -12,13 +12,13 @@ import { Networks } from '../wire/networks.ts'
  * Acks to other addresses, at once and per second. Each member pings this node about once per probe
  * interval, however large the cluster is.
  */
-export const MOST_ELSEWHERE = 256
+export const MAX_REDIRECTED_ACKS = 256
 
 export class PacketFilter {
   readonly #clock: Clock
   readonly #networks: Networks | undefined
   readonly #requiresNames: boolean
-  readonly #acksElsewhere = new TokenBucket(MOST_ELSEWHERE, MOST_ELSEWHERE)
+  readonly #acksElsewhere = new TokenBucket(MAX_REDIRECTED_ACKS, MAX_REDIRECTED_ACKS)
   /** The last answer of `acceptsAliveFrom`. The packets of a burst come from few addresses. */
   #ip = ''
   #isAllowed = false

@@ -16,7 +16,7 @@ import type { DetectorEnvironment } from './environment.ts'
  * inside each other take 200 of them at most. Broadcasts that ride on a ping stay within it, so
  * that they are no reason for the loss of the ping.
  */
-export const SAFE_LENGTH = 1_000
+export const SAFE_PACKET_BYTES = 1_000
 
 export interface SenderServices {
   settings: { readonly udpBufferSize: number }
@@ -61,7 +61,7 @@ export class PacketSender {
   sendWithBroadcasts(message: Uint8Array, ip: string, port: number, seqNo = 0): void {
     const packet = this.#piggyback.addTo(
       message,
-      compoundRoom(Math.min(SAFE_LENGTH, this.#limit), this.#framing),
+      compoundRoom(Math.min(SAFE_PACKET_BYTES, this.#limit), this.#framing),
     )
     this.send(packet, ip, port, 'plain', seqNo)
   }

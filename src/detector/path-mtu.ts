@@ -20,21 +20,21 @@ import { type Checksum, COMPOUND, CRC_BYTES, longestMessage } from '../wire/fram
 import { makeCompound, writePacket } from '../wire/framing/packet.ts'
 import { MESSAGE } from '../wire/message-types.ts'
 import type { DetectorContext } from './context.ts'
-import { SAFE_LENGTH } from './packet-sender.ts'
+import { SAFE_PACKET_BYTES } from './packet-sender.ts'
 
 /** Addresses that are remembered. Beyond it the oldest is forgotten, and is asked again. */
-const MOST_PATHS = 16_384
+const MAX_PATHS = 16_384
 /** Full pings that must be lost in a row, so that chance is no reason for a report. */
-const LOST = 3
+const MIN_LOST_PINGS = 3
 /**
  * Milliseconds between questions to two peers, since full pings to all members of a large cluster
  * would be a load of their own. Until it is their turn, the others get divided packets.
  */
-const ASK_EVERY = 200
+const PROBE_SPACING_MS = 200
 /** Milliseconds until a result is checked again, and between two reports. */
-const VALID_FOR = 600_000
+const RESULT_TTL_MS = 600_000
 /** Whoever has the address answers. */
-const ANYBODY = new Uint8Array(0)
+const ANY_NAME = new Uint8Array(0)
 
 interface Path {
   readonly ip: string
@@ -49,7 +49,7 @@ interface Path {
 
 export class PathMtu {
   readonly #context: DetectorContext
-  readonly #paths = new BoundedMap<string, Path>(MOST_PATHS)
+  readonly #paths = new BoundedMap<string, Path>(MAX_PATHS)
   /** From when on another peer may be asked. */
   #nextAskAt = 0
   /** From when on another peer may be reported. */
@@ -63,16 +63,16 @@ export class PathMtu {
   get small(): number {
     const { now } = this.#context.clock
     let count = 0
-    for (const { lost, askAt } of this.#paths.values()) if (lost >= LOST && askAt > now) count += 1
+    for (const { lost, askAt } of this.#paths.values()) if (lost >= MIN_LOST_PINGS && askAt > now) count += 1
     return count
   }
 
   send(message: Uint8Array, ip: string, port: number, checksum: Checksum): void {
     const { packetSender, framing } = this.#context
     const packet = writePacket(message, checksum, framing)
-    const mayGoWhole = packet.length <= SAFE_LENGTH || message[0] !== MESSAGE.compound
+    const mayGoWhole = packet.length <= SAFE_PACKET_BYTES || message[0] !== MESSAGE.compound
     if (mayGoWhole || this.#passes(ip, port)) return packetSender.sendPacket(packet, ip, port)
-    for (const part of divide(message, longestMessage(SAFE_LENGTH, framing)))
+    for (const part of divide(message, longestMessage(SAFE_PACKET_BYTES, framing)))
       packetSender.send(part, ip, port, checksum)
   }
 
@@ -92,7 +92,7 @@ export class PathMtu {
     if (!this.#paths.has(place)) this.#paths.set(place, path)
     const { now } = this.#context.clock
     if (now >= Math.max(path.askAt, this.#nextAskAt)) {
-      this.#nextAskAt = now + ASK_EVERY
+      this.#nextAskAt = now + PROBE_SPACING_MS
       this.#ask(path)
     }
     return path.passes
@@ -118,7 +118,7 @@ export class PathMtu {
         this.#conclude(path, isShortAcked ? 'lost' : 'silent')
       },
     })
-    packetSender.send(self.ping(short, ANYBODY), ip, port, 'plain')
+    packetSender.send(self.ping(short, ANY_NAME), ip, port, 'plain')
     packetSender.send(this.#fullPing(full), ip, port, 'plain')
   }
 
@@ -126,8 +126,8 @@ export class PathMtu {
     const { clock } = this.#context
     path.passes = result === 'passes'
     path.lost = result === 'lost' ? path.lost + 1 : 0
-    if (result === 'lost' && path.lost < LOST) return this.#ask(path)
-    path.askAt = result === 'silent' ? clock.now : clock.now + VALID_FOR
+    if (result === 'lost' && path.lost < MIN_LOST_PINGS) return this.#ask(path)
+    path.askAt = result === 'silent' ? clock.now : clock.now + RESULT_TTL_MS
     if (result === 'lost') this.#report(path)
   }
 
@@ -139,14 +139,14 @@ export class PathMtu {
     const { environment, packetSender, self } = this.#context
     const message = new Uint8Array(packetSender.longestMessage + CRC_BYTES)
     environment.fillRandom(message)
-    message.set(self.ping(seqNo, ANYBODY))
+    message.set(self.ping(seqNo, ANY_NAME))
     return message
   }
 
   #report({ ip, port }: Path): void {
     const { clock, environment, settings } = this.#context
     if (clock.now < this.#nextReportAt) return
-    this.#nextReportAt = clock.now + VALID_FOR
+    this.#nextReportAt = clock.now + RESULT_TTL_MS
     const text = `packets of ${settings.udpBufferSize} bytes do not reach ${formatPlace(ip, port)}, though short ones do`
     environment.log('warn', `${text}: does a VPN or tunnel drop them? It gets shorter ones from now on`)
   }

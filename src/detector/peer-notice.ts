@@ -21,13 +21,11 @@ import { makeCompound } from '../wire/framing/packet.ts'
 import type { DetectorContext } from './context.ts'
 import type { Peer } from './probe/probe-list.ts'
 
-const MOST_PEERS = 1_024
-/** Milliseconds between two ticks, and packets in one. */
-const TICK = 50
+const MAX_PEERS = 1_024
+const TICK_INTERVAL_MS = 50
 const PACKETS_PER_TICK = 64
-/** Packets for one peer, and milliseconds between them. */
-const TRIES = 3
-const RETRY = 400
+const MAX_ATTEMPTS = 3
+const RETRY_INTERVAL_MS = 400
 
 interface Receiver {
   readonly peer: Peer
@@ -74,7 +72,7 @@ export class PeerNotice implements TimedPart {
     const { probeList, clock, pings } = this.#context
     for (const seqNo of this.#seqNos) pings.forget(seqNo)
     this.#seqNos = []
-    const peers = probeList.randomAlive(MOST_PEERS)
+    const peers = probeList.randomAlive(MAX_PEERS)
     this.#message = message
     this.#receivers = peers.map((peer) => ({ peer, tries: 0, hasAcked: false, dueAt: clock.now }))
     this.#waiting = this.#receivers
@@ -89,19 +87,19 @@ export class PeerNotice implements TimedPart {
   #tick(): void {
     const { now } = this.#context.clock
     this.#waiting = this.#waiting.filter(
-      ({ hasAcked, tries, dueAt }) => !hasAcked && (tries < TRIES || dueAt > now),
+      ({ hasAcked, tries, dueAt }) => !hasAcked && (tries < MAX_ATTEMPTS || dueAt > now),
     )
     this.#report()
-    const due = this.#waiting.filter(({ tries, dueAt }) => tries < TRIES && dueAt <= now)
+    const due = this.#waiting.filter(({ tries, dueAt }) => tries < MAX_ATTEMPTS && dueAt <= now)
     for (const receiver of due.slice(0, PACKETS_PER_TICK)) this.#send(receiver)
-    this.wakeAt = this.#waiting.length === 0 ? Number.POSITIVE_INFINITY : now + TICK
+    this.wakeAt = this.#waiting.length === 0 ? Number.POSITIVE_INFINITY : now + TICK_INTERVAL_MS
   }
 
   #send(receiver: Receiver): void {
     const { pings, packetSender, self, clock, counters } = this.#context
     const { name, ip, port, protocolMax } = receiver.peer
     receiver.tries += 1
-    receiver.dueAt = clock.now + RETRY
+    receiver.dueAt = clock.now + RETRY_INTERVAL_MS
     counters.add(`${this.#name}.sent`)
     const seqNo = pings.expectAck({ onAck: () => this.#onAck(receiver) })
     this.#seqNos.push(seqNo)

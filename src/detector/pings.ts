@@ -113,7 +113,7 @@ export class Pings implements TimedPart {
   }
 }
 
-const NUMBERS = 2 ** 32
+const SEQ_RANGE = 2 ** 32
 
 /**
  * Sequence numbers of pings, from 1 to 2^32 - 1. They start at a random number: an ack is matched
@@ -123,7 +123,7 @@ export class SequenceNumbers {
   #last: number
 
   constructor(random: Random) {
-    this.#last = random.below(NUMBERS)
+    this.#last = random.below(SEQ_RANGE)
   }
 
   next(): number {

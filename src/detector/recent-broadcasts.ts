@@ -9,7 +9,7 @@ import { MESSAGE, SERF } from '../wire/message-types.ts'
 /** A newer broadcast takes the slot of an older one. */
 const SLOTS = 64
 /** Milliseconds in which the sends of a broadcast are used. Later the same bytes are said anew. */
-const REMEMBERED = 1_000
+const TTL_MS = 1_000
 
 export class RecentBroadcasts {
   readonly #hashes = new Uint32Array(SLOTS)
@@ -22,7 +22,7 @@ export class RecentBroadcasts {
     const slot = hash % SLOTS
     if (this.#hashes[slot] === hash && now < this.#forgetAt[slot]) return true
     this.#hashes[slot] = hash
-    this.#forgetAt[slot] = now + REMEMBERED
+    this.#forgetAt[slot] = now + TTL_MS
     return false
   }
 }

@@ -11,7 +11,7 @@ import type { Random } from '../util/random.ts'
 import { decodeTags } from '../wire/tags.ts'
 
 /** With up to so many rows all members are looked at when some are chosen. */
-const FEW_ROWS = 256
+const MAX_SCAN_ROWS = 256
 
 export class MemberView {
   readonly #records: MemberRecords
@@ -88,7 +88,7 @@ export class MemberView {
   choose(count: number, random: Random, isEligible: (record: EventReader) => boolean): EventReader[] {
     const { rows } = this.#records
     const chosen = new Map<number, EventReader>()
-    if (rows <= FEW_ROWS) return this.#shuffled(random, isEligible).slice(0, count)
+    if (rows <= MAX_SCAN_ROWS) return this.#shuffled(random, isEligible).slice(0, count)
     for (let draws = 3 * rows; draws > 0 && chosen.size < count; draws--) {
       const record = this.#records.at(random.below(rows))
       if (record !== undefined && isEligible(record)) chosen.set(record.row, record)

@@ -10,10 +10,9 @@ import * as keys from './keys.ts'
 import * as share from './share.ts'
 
 /** The depth of causes and inner errors that are kept, since a chain can be endless. */
-const DEEPEST = 8
+const MAX_CAUSE_DEPTH = 8
 
-/** The classes of JavaScript. */
-const LANGUAGE: Record<string, new (message?: string) => Error> = {
+const BUILTIN_CLASSES: Record<string, new (message?: string) => Error> = {
   Error,
   EvalError,
   RangeError,
@@ -24,9 +23,9 @@ const LANGUAGE: Record<string, new (message?: string) => Error> = {
 }
 
 /** Fields with a place of their own in `SerializedError`. */
-const OWN = new Set(['name', 'message', 'code', 'stack', 'cause', 'errors'])
+const STANDARD_FIELDS = new Set(['name', 'message', 'code', 'stack', 'cause', 'errors'])
 /** Fields that are not shown when an error is printed. */
-const UNPRINTED = new Set(['key', 'result'])
+const HIDDEN_FIELDS = new Set(['key', 'result'])
 
 /** `error` is any thrown value. */
 export function serializeError(error: unknown, depth = 0): SerializedError {
@@ -35,7 +34,7 @@ export function serializeError(error: unknown, depth = 0): SerializedError {
   const code = 'code' in error && typeof error.code === 'string' ? error.code : ''
   const plain: SerializedError = { name, code, message, details: detailsOf(error) }
   if (!isFolkmootError(error) && stack !== undefined) plain.stack = stack
-  if (depth >= DEEPEST) return plain
+  if (depth >= MAX_CAUSE_DEPTH) return plain
   if (error.cause !== undefined) plain.cause = causeToPlain(error.cause, depth)
   if (error instanceof AggregateError)
     plain.errors = [...error.errors].map((one: unknown) => causeToPlain(one, depth))
@@ -64,7 +63,7 @@ function ours({ name, code, message, details }: SerializedError): FolkmootError 
     error.name = name
   }
   for (const [field, value] of Object.entries(details)) {
-    if (UNPRINTED.has(field)) keys.unprinted(error, field, value)
+    if (HIDDEN_FIELDS.has(field)) keys.unprinted(error, field, value)
     else Object.assign(error, { [field]: value })
   }
   return error
@@ -79,7 +78,7 @@ function causeToPlain(cause: unknown, depth: number): CarriedCause {
 /** Rebuilds an error of JavaScript or of another package. */
 function foreign({ name, code, message, details, stack, errors }: SerializedError): Error {
   const inside = errors?.map((one) => ('value' in one ? one.value : deserializeError(one.error)))
-  const Class = LANGUAGE[name] ?? Error
+  const Class = BUILTIN_CLASSES[name] ?? Error
   const error = inside === undefined ? new Class(message) : new AggregateError(inside, message)
   if (error.name !== name) Object.defineProperty(error, 'name', hidden(name))
   if (stack !== undefined) Object.defineProperty(error, 'stack', hidden(stack))
@@ -100,7 +99,7 @@ function detailsOf(error: Error): Record<string, unknown> {
   const fields = isOurs ? Object.getOwnPropertyNames(error) : Object.keys(error)
   return Object.fromEntries(
     fields
-      .filter((field) => !OWN.has(field))
+      .filter((field) => !STANDARD_FIELDS.has(field))
       .map((field): [string, unknown] => [field, Reflect.get(error, field)])
       .filter(([, value]) => isOurs || isSimple(value)),
   )

@@ -12,15 +12,15 @@
  * them while gossip runs.
  */
 import type { Verification } from '../actors/commands.ts'
-import { MOST_KEYS } from '../wire/framing/keyring.ts'
-import { META_LIMIT } from '../wire/tags.ts'
+import { MAX_KEYS } from '../wire/framing/keyring.ts'
+import { MAX_TAGS_BYTES } from '../wire/tags.ts'
 
-const NUMBERS = 4
-const LONGEST_KEY = 32
-const TAGS_AT = NUMBERS * 8
-const KEYS_AT = TAGS_AT + 2 + META_LIMIT
-const VERIFY_AT = KEYS_AT + 2 + MOST_KEYS * (1 + LONGEST_KEY)
-const SIZE = VERIFY_AT + 1
+const CLOCK_SLOTS = 4
+const MAX_KEY_BYTES = 32
+const TAGS_OFFSET = CLOCK_SLOTS * 8
+const KEYS_OFFSET = TAGS_OFFSET + 2 + MAX_TAGS_BYTES
+const VERIFY_OFFSET = KEYS_OFFSET + 2 + MAX_KEYS * (1 + MAX_KEY_BYTES)
+const TOTAL_BYTES = VERIFY_OFFSET + 1
 
 /** The state at the end of gossip's last turn. */
 export interface Recollection {
@@ -39,7 +39,7 @@ export interface Recollection {
 }
 
 export function newCrashMemory(): SharedArrayBuffer {
-  return new SharedArrayBuffer(SIZE)
+  return new SharedArrayBuffer(TOTAL_BYTES)
 }
 
 export class CrashMemory {
@@ -48,7 +48,7 @@ export class CrashMemory {
   readonly #bytes: Uint8Array
 
   constructor(memory: SharedArrayBuffer) {
-    this.#numbers = new Float64Array(memory, 0, NUMBERS)
+    this.#numbers = new Float64Array(memory, 0, CLOCK_SLOTS)
     this.#view = new DataView(memory)
     this.#bytes = new Uint8Array(memory)
   }
@@ -64,40 +64,41 @@ export class CrashMemory {
 
   /** Stores the encoded tags, which must be within their limit. */
   tags(meta: Uint8Array): void {
-    this.#bytes.set(meta, TAGS_AT + 2)
-    this.#view.setUint16(TAGS_AT, meta.length + 1)
+    this.#bytes.set(meta, TAGS_OFFSET + 2)
+    this.#view.setUint16(TAGS_OFFSET, meta.length + 1)
   }
 
   keys(keys: readonly Uint8Array[]): void {
-    let at = KEYS_AT + 2
+    let at = KEYS_OFFSET + 2
     for (const key of keys) {
       this.#bytes[at] = key.length
       this.#bytes.set(key, at + 1)
       at += 1 + key.length
     }
-    this.#view.setUint16(KEYS_AT, keys.length + 1)
+    this.#view.setUint16(KEYS_OFFSET, keys.length + 1)
   }
 
   verification({ verifyIncoming, verifyOutgoing }: Verification): void {
-    this.#bytes[VERIFY_AT] = 4 + (verifyIncoming ? 1 : 0) + (verifyOutgoing ? 2 : 0)
+    this.#bytes[VERIFY_OFFSET] = 4 + (verifyIncoming ? 1 : 0) + (verifyOutgoing ? 2 : 0)
   }
 
   recall(): Recollection {
     const [incarnation, memberTime, eventTime, queryTime] = this.#numbers
-    const metaLength = this.#view.getUint16(TAGS_AT)
-    const meta = metaLength === 0 ? undefined : this.#bytes.slice(TAGS_AT + 2, TAGS_AT + 2 + metaLength - 1)
+    const metaLength = this.#view.getUint16(TAGS_OFFSET)
+    const meta =
+      metaLength === 0 ? undefined : this.#bytes.slice(TAGS_OFFSET + 2, TAGS_OFFSET + 2 + metaLength - 1)
     const keys = this.#recalledKeys()
-    const flags = this.#bytes[VERIFY_AT]
+    const flags = this.#bytes[VERIFY_OFFSET]
     const verify: Verification | undefined =
       flags === 0 ? undefined : { verifyIncoming: (flags & 1) > 0, verifyOutgoing: (flags & 2) > 0 }
     return { incarnation, memberTime, eventTime, queryTime, meta, keys, verify }
   }
 
   #recalledKeys(): Uint8Array[] | undefined {
-    const count = this.#view.getUint16(KEYS_AT)
+    const count = this.#view.getUint16(KEYS_OFFSET)
     if (count === 0) return undefined
     const keys: Uint8Array[] = []
-    let at = KEYS_AT + 2
+    let at = KEYS_OFFSET + 2
     while (keys.length < count - 1) {
       const length = this.#bytes[at]
       keys.push(this.#bytes.slice(at + 1, at + 1 + length))

@@ -5,7 +5,7 @@ import type { RecentIntents } from './membership/intents.ts'
 import type { Membership } from './membership/membership.ts'
 import type { Reaper } from './membership/reaper.ts'
 
-const INTERVAL = 5_000
+const INTERVAL_MS = 5_000
 
 export class Housekeeping {
   readonly #context: GossipContext
@@ -30,13 +30,13 @@ export class Housekeeping {
   }
 
   begin(): void {
-    this.wakeAt = this.#context.clock.now + INTERVAL
+    this.wakeAt = this.#context.clock.now + INTERVAL_MS
   }
 
   wake(): void {
     const { clock, settings, broadcasts } = this.#context
     if (clock.now < this.wakeAt) return
-    this.wakeAt = clock.now + INTERVAL
+    this.wakeAt = clock.now + INTERVAL_MS
     this.#membership.corrections.dropOld()
     this.#reaper.forgetDead()
     this.#watchers.warnOfRewrittenSource()

@@ -34,7 +34,7 @@ export interface MessageHandlers {
   admission: Admission
 }
 
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 export class MessageRouter {
   readonly #context: GossipContext
@@ -67,8 +67,8 @@ export class MessageRouter {
     admission.source = ''
     this.#lamportOrder.release(packed, (start, end) => this.#routeOfBatch(packed, start, end))
     // Without this, the batch would stay in memory until the next one.
-    this.#claim.reset(NOTHING)
-    this.#intent.bytes = NOTHING
+    this.#claim.reset(EMPTY)
+    this.#intent.bytes = EMPTY
   }
 
   /** Suspicions and deaths spread at once in any case, since members answer them with their own. */

@@ -17,7 +17,7 @@ import type {
 } from '../actors/event-records.ts'
 import {
   EVENT,
-  MEMBER_FIXED,
+  MEMBER_HEADER_BYTES,
   STATUS,
   writeEventsLost,
   writeMemberNumbers,
@@ -40,20 +40,19 @@ import type { GossipEnvironment } from './environment.ts'
 import type { MemberTable } from './table/member-table.ts'
 import { NODE_STATE } from './table/protocol-rules.ts'
 
-/** Milliseconds for which events are gathered. */
-const GATHER = 5
+const BATCH_DELAY_MS = 5
 /** A buffer of this length is sent at once. */
-const LONG_ENOUGH = 256 * 1024
+const FLUSH_BYTES = 256 * 1024
 /**
  * Most weight that dispatch may have waiting. Beyond it new user events and queries are dropped and
  * counted. Each 256 bytes weigh 1, so this is 16 MiB. Member events are never dropped.
  */
-const MOST_WAITING = 65_536
+const MAX_QUEUED_WEIGHT = 65_536
 const WEIGHT_SHIFT = 8
 /** From so many member events in one turn on, they go in shared memory. */
-const SHARE_FROM = 512
+const MIN_SHARED_EVENTS = 512
 
-const NO_FACTS = { address: 0, name: 0 }
+const ZERO_LENGTHS = { address: 0, name: 0 }
 
 interface OutboxServices {
   members: MemberTable
@@ -176,7 +175,7 @@ export class Outbox {
 
   /** Whether dispatch can take user events and queries. */
   get hasRoom(): boolean {
-    return this.#dispatch.backlog('others') + this.#weight <= MOST_WAITING
+    return this.#dispatch.backlog('others') + this.#weight <= MAX_QUEUED_WEIGHT
   }
 
   /** A user event for the application. False when dispatch is too far behind to take it. */
@@ -210,7 +209,7 @@ export class Outbox {
    * to take it.
    */
   queryResponse(bytes: Uint8Array, start: number, end: number): boolean {
-    if (this.#dispatch.backlog('others') + this.#responseWeight > MOST_WAITING) return false
+    if (this.#dispatch.backlog('others') + this.#responseWeight > MAX_QUEUED_WEIGHT) return false
     this.#responseWeight += 1 + ((end - start) >> WEIGHT_SHIFT)
     addMessage(this.#responses, bytes, start, end)
     return true
@@ -230,8 +229,9 @@ export class Outbox {
     if (this.#events.isEmpty) return
     // Compared in the form in which `wakeAt` is computed: a difference might be rounded
     // to less than 5.
-    if (this.#clock.now >= this.#sentAt + GATHER || this.#events.length >= LONG_ENOUGH) this.#sendEvents()
-    else this.wakeAt = this.#sentAt + GATHER
+    if (this.#clock.now >= this.#sentAt + BATCH_DELAY_MS || this.#events.length >= FLUSH_BYTES)
+      this.#sendEvents()
+    else this.wakeAt = this.#sentAt + BATCH_DELAY_MS
   }
 
   #writeMember(kind: MemberEventKind, row: number, status: number, before?: Before): void {
@@ -245,7 +245,7 @@ export class Outbox {
       members.factLengths(row),
       before,
     )
-    members.copyFacts(row, this.#events.bytes, at + MEMBER_FIXED)
+    members.copyFacts(row, this.#events.bytes, at + MEMBER_HEADER_BYTES)
   }
 
   #sendPeers(): void {
@@ -259,7 +259,7 @@ export class Outbox {
     this.#isChanged.delete(row)
     const state = peerState(members, row)
     // The table has no address and name any more of a member that it has forgotten.
-    const { address, name } = state === 'forgotten' ? NO_FACTS : members.factLengths(row)
+    const { address, name } = state === 'forgotten' ? ZERO_LENGTHS : members.factLengths(row)
     const numbers = {
       row,
       instance: members.instance.get(row),
@@ -281,7 +281,7 @@ export class Outbox {
   #sendEvents(): void {
     const weight = this.#weight
     // Listeners own the bytes of user events, so these never go in shared memory.
-    const isShared = !this.#hasPayloads && weight >= SHARE_FROM
+    const isShared = !this.#hasPayloads && weight >= MIN_SHARED_EVENTS
     const bytes = isShared ? this.#events.takeShared() : this.#events.take()
     this.#weight = 0
     this.#hasPayloads = false
@@ -310,8 +310,7 @@ function peerState(members: MemberTable, row: number): PeerState {
   return members.state[row] === NODE_STATE.suspect ? 'suspect' : 'gone'
 }
 
-/** Milliseconds between two reports of the member clock. */
-const CLOCK_INTERVAL = 500
+const CLOCK_REPORT_INTERVAL_MS = 500
 
 /**
  * Reports the Lamport time of the member clock to dispatch, which writes it to the
@@ -342,13 +341,13 @@ export class ClockReport {
   }
 
   begin(): void {
-    if (this.#hasSnapshot) this.wakeAt = this.#clock.now + CLOCK_INTERVAL
+    if (this.#hasSnapshot) this.wakeAt = this.#clock.now + CLOCK_REPORT_INTERVAL_MS
   }
 
   wake(): void {
     const { now } = this.#clock
     if (now < this.wakeAt) return
-    this.wakeAt = now + CLOCK_INTERVAL
+    this.wakeAt = now + CLOCK_REPORT_INTERVAL_MS
     const { time } = this.#memberClock
     const { ignoredBefore } = this.#events
     if (time === this.#reported && ignoredBefore === this.#reportedIgnored) return

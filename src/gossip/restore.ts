@@ -23,7 +23,7 @@ import type { AntiEntropy } from './push-pull/anti-entropy.ts'
 import { NODE_STATE } from './table/protocol-rules.ts'
 
 /** From this protocol version on, no tags are encoded as no tags and not as an empty role. */
-const TAGGED = 3
+const MIN_TAGS_PROTOCOL = 3
 
 /** The state in memberlist of a member with a status in Serf. */
 const STATE_OF: Record<number, number> = {
@@ -69,7 +69,7 @@ export class Restore {
     const place = parsePlace(address)
     const ip = place === undefined ? undefined : parseIp(place.ip)
     if (ip === undefined || members.find(bytes, 0, bytes.length) >= 0) return
-    const row = members.add(bytes, 0, bytes.length, ip, encodeTags({}, TAGGED))
+    const row = members.add(bytes, 0, bytes.length, ip, encodeTags({}, MIN_TAGS_PROTOCOL))
     members.port[row] = place?.port ?? 0
     this.#statuses.restore(row, STATUS.failed, 0)
   }

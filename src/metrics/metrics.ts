@@ -64,7 +64,7 @@ export type Metric =
     }
 
 const PUBLIC_PREFIXES = ['memberlist.', 'serf.', 'folkmoot.']
-const DROP = 'drop.'
+const DROP_PREFIX = 'drop.'
 
 /** Metrics that one actor reports for another, with the other actor. */
 const REPORTED_FOR: Readonly<Record<string, ActorName>> = {
@@ -155,8 +155,8 @@ export function joinLabels(given: MetricLabels, own: MetricLabels): MetricLabels
 
 /** The public name and labels of a metric that its actor calls `raw`. */
 function publicName(raw: string, labels: Record<string, string>): { name: string; labels: MetricLabels } {
-  if (raw.startsWith(DROP)) {
-    return { name: 'folkmoot.drop', labels: { ...labels, reason: raw.slice(DROP.length) } }
+  if (raw.startsWith(DROP_PREFIX)) {
+    return { name: 'folkmoot.drop', labels: { ...labels, reason: raw.slice(DROP_PREFIX.length) } }
   }
   const open = raw.indexOf('{')
   const bare = open < 0 ? raw : raw.slice(0, open)

@@ -24,7 +24,7 @@ export interface Family {
  * empty buckets. Prometheus adds up the buckets of many members by their bounds, and the sum is
  * correct only if all members have the same bounds.
  */
-const BOUNDS = Array.from({ length: 31 }, (_, i) => 2 ** (i - 10))
+const BUCKET_BOUNDS = Array.from({ length: 31 }, (_, i) => 2 ** (i - 10))
 
 /** Replaces the characters that Prometheus does not allow in names. */
 export function cleanName(name: string): string {
@@ -53,7 +53,7 @@ function histogramSamples(name: string, { labels: given, buckets, sum, count }: 
   const upTo = (bound: number) =>
     buckets.reduce((total, { atMost, count }) => (atMost <= bound ? total + count : total), 0)
   return [
-    ...BOUNDS.map((bound) => bucket(String(bound), upTo(bound))),
+    ...BUCKET_BOUNDS.map((bound) => bucket(String(bound), upTo(bound))),
     bucket('+Inf', count),
     { name: `${name}_sum`, labels, value: sum },
     { name: `${name}_count`, labels, value: count },

@@ -145,10 +145,10 @@ export interface RejoinOptions {
   keepSeeds?: boolean
 }
 
-const MIN_INTERVAL = 1_000
-const MAX_INTERVAL = 30_000
-const INTERVAL_BOUNDS = [10, 3_600_000] as const
-const MOST_SEEDS = 1_024
+const MIN_INTERVAL_MS = 1_000
+const MAX_INTERVAL_MS = 30_000
+const INTERVAL_BOUNDS_MS = [10, 3_600_000] as const
+const MAX_SEEDS = 1_024
 const REJOIN_OPTIONS = ['seeds', 'minInterval', 'maxInterval', 'keepSeeds']
 
 /** Checks `seeds` and `rejoin`, which depend on each other. */
@@ -167,8 +167,8 @@ export function checkRejoin({
     seeds: listed ?? [],
     reportsFirstJoin: listed !== undefined,
     firstEvents: (ignoreOldEvents ?? listed !== undefined) ? 'ignore' : 'deliver',
-    minInterval: MIN_INTERVAL,
-    maxInterval: MAX_INTERVAL,
+    minInterval: MIN_INTERVAL_MS,
+    maxInterval: MAX_INTERVAL_MS,
   }
   if (typeof rejoin === 'boolean') return base
   if (typeof rejoin !== 'object' || rejoin === null || Array.isArray(rejoin)) {
@@ -185,10 +185,10 @@ export function checkRejoin({
   if (rejoin.seeds !== undefined && listed !== undefined) {
     throw new InvalidOption('rejoin.seeds', rejoin.seeds, 'left out where the option seeds is given')
   }
-  const { keepSeeds = true, minInterval = MIN_INTERVAL, maxInterval = MAX_INTERVAL } = rejoin
+  const { keepSeeds = true, minInterval = MIN_INTERVAL_MS, maxInterval = MAX_INTERVAL_MS } = rejoin
   flag('rejoin.keepSeeds', keepSeeds)
-  wholeNumber('rejoin.minInterval', minInterval, INTERVAL_BOUNDS)
-  wholeNumber('rejoin.maxInterval', maxInterval, INTERVAL_BOUNDS)
+  wholeNumber('rejoin.minInterval', minInterval, INTERVAL_BOUNDS_MS)
+  wholeNumber('rejoin.maxInterval', maxInterval, INTERVAL_BOUNDS_MS)
   if (minInterval > maxInterval) {
     const bound = `at most rejoin.maxInterval, which is ${maxInterval}`
     throw new InvalidOption('rejoin.minInterval', minInterval, bound)
@@ -224,7 +224,7 @@ export function seedsOfJoin(seeds: unknown): Seed[] {
   if (!isList || seeds.length === 0) {
     throw new InvalidArgument('join: seeds must be a list of one or more strings or functions')
   }
-  if (seeds.length > MOST_SEEDS) throw new InvalidArgument(`join: at most ${MOST_SEEDS} seeds`)
+  if (seeds.length > MAX_SEEDS) throw new InvalidArgument(`join: at most ${MAX_SEEDS} seeds`)
   return [...seeds]
 }
 
@@ -233,8 +233,8 @@ export function seedsOfJoin(seeds: unknown): Seed[] {
  * one empty text where the variable is empty.
  */
 function checkSeeds(option: 'seeds' | 'rejoin.seeds', seeds: unknown): string[] {
-  const bound = `a list of at most ${MOST_SEEDS} places, [name/]host[:port] each, or functions that give them`
-  if (!Array.isArray(seeds) || seeds.length > MOST_SEEDS) throw new InvalidOption(option, seeds, bound)
+  const bound = `a list of at most ${MAX_SEEDS} places, [name/]host[:port] each, or functions that give them`
+  if (!Array.isArray(seeds) || seeds.length > MAX_SEEDS) throw new InvalidOption(option, seeds, bound)
   return seeds.flatMap((seed: unknown) => {
     const text = typeof seed === 'string' ? seed.trim() : undefined
     if (text === '' || typeof seed === 'function') return []

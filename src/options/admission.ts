@@ -78,11 +78,11 @@ export function refuseForeignSelf(cidrsAllowed: readonly string[], ip: string): 
   throw new InvalidOption('cidrsAllowed', cidrsAllowed, `a list that covers our own address ${ip}`)
 }
 
-const LONGEST_NAME = 128
+const MAX_NAME_BYTES = 128
 
 /** Serf's rule for names: letters, digits, dash and dot, 1 to 128 bytes. */
 export function isValidName(bytes: Uint8Array, start: number, end: number): boolean {
-  if (end - start < 1 || end - start > LONGEST_NAME) return false
+  if (end - start < 1 || end - start > MAX_NAME_BYTES) return false
   for (let i = start; i < end; i++) {
     const byte = bytes[i]
     const isLetter = (byte >= 0x41 && byte <= 0x5a) || (byte >= 0x61 && byte <= 0x7a)

@@ -278,13 +278,13 @@ export const BOUNDS: Record<keyof Numbers, readonly [least: number, most: number
 }
 
 /** Pairs of which the first must be below the second, and why. */
-export const IN_ORDER: readonly (readonly [keyof Numbers, keyof Numbers, string])[] = [
+export const ORDERED_PAIRS: readonly (readonly [keyof Numbers, keyof Numbers, string])[] = [
   ['probeTimeout', 'probeInterval', 'no time would be left to ask others'],
   ['gossipInterval', 'broadcastTimeout', 'no news of ours would be out in time'],
 ]
 
 /** Pairs of which both must be above 0, or neither. With one alone, no event would be held back. */
-export const TOGETHER: readonly (readonly [keyof Numbers, keyof Numbers])[] = [
+export const COUPLED_PAIRS: readonly (readonly [keyof Numbers, keyof Numbers])[] = [
   ['coalescePeriod', 'quiescentPeriod'],
   ['userCoalescePeriod', 'userQuiescentPeriod'],
 ]

@@ -20,15 +20,15 @@ export interface DiscoveryOption {
 export type DiscoverySettings = Required<DiscoverOptions>
 
 /** A part of a name in DNS has 63 bytes, of which Serf takes six. */
-const LONGEST_NAME = 57
+const MAX_NAME_BYTES = 57
 
 export function checkDiscover(value: unknown): DiscoverySettings | undefined {
   if (value === undefined) return undefined
-  const bound = `the name of a cluster, of 1 to ${LONGEST_NAME} bytes, or an object with name and interface`
+  const bound = `the name of a cluster, of 1 to ${MAX_NAME_BYTES} bytes, or an object with name and interface`
   const wanted = typeof value === 'string' ? { name: value } : value
   if (typeof wanted !== 'object' || wanted === null) throw new InvalidOption('discover', value, bound)
   const { name, interface: place = '', ...others } = { name: undefined, interface: undefined, ...wanted }
-  const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= LONGEST_NAME
+  const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_NAME_BYTES
   if (!isName || typeof place !== 'string' || Object.keys(others).length > 0)
     throw new InvalidOption('discover', value, bound)
   return { name, interface: place }

@@ -4,10 +4,10 @@
  */
 import { InvalidOption } from '../errors/errors.ts'
 import { COMPOUND, CRC_BYTES, type Framing, labelBytes } from '../wire/framing/framing.ts'
-import { type FillRandom, Keyring, MOST_KEYS, SEAL_OVERHEAD } from '../wire/framing/keyring.ts'
+import { type FillRandom, Keyring, MAX_KEYS, SEAL_OVERHEAD } from '../wire/framing/keyring.ts'
 import { writeAlive } from '../wire/messages/claim.ts'
 import { Writer } from '../wire/msgpack/writer.ts'
-import { META_LIMIT } from '../wire/tags.ts'
+import { MAX_TAGS_BYTES } from '../wire/tags.ts'
 import { checkKey, kindOf } from './key.ts'
 
 /** Settings of the framing: label, encryption and compression. */
@@ -21,11 +21,11 @@ export interface FramingSettings {
   skipInboundLabelCheck: boolean
 }
 
-const LONGEST_LABEL = 255
+const MAX_LABEL_BYTES = 255
 /**
  * A packet must hold this many bytes of messages: a probe between members with the longest names.
  */
-const SMALLEST_PACKET = 400
+const MIN_PAYLOAD_BYTES = 400
 
 /**
  * The framing of a member. The detector and the gossip actor each have a keyring, and the
@@ -68,7 +68,7 @@ export function longestDirectMessage({ udpBufferSize, label }: PacketSettings): 
  * alive message would not fit into a packet.
  */
 export function longestTags(settings: PacketSettings): number {
-  return Math.min(META_LIMIT, roomForTags(settings))
+  return Math.min(MAX_TAGS_BYTES, roomForTags(settings))
 }
 
 /**
@@ -76,7 +76,7 @@ export function longestTags(settings: PacketSettings): number {
  * bytes of tags.
  */
 export function checkPacketSize(settings: PacketSettings, tags: number): void {
-  const missing = Math.max(SMALLEST_PACKET - longestDirectMessage(settings), tags - roomForTags(settings))
+  const missing = Math.max(MIN_PAYLOAD_BYTES - longestDirectMessage(settings), tags - roomForTags(settings))
   if (missing <= 0) return
   const { udpBufferSize } = settings
   const bound = `at least ${udpBufferSize + missing}: probes and the news of our name and tags must fit in, label and encryption counted`
@@ -91,10 +91,10 @@ function roomForTags(settings: PacketSettings): number {
     name: new TextEncoder().encode(settings.nodeName),
     address: new Uint8Array(16),
     port: 65_535,
-    meta: new Uint8Array(META_LIMIT),
+    meta: new Uint8Array(MAX_TAGS_BYTES),
     versions: new Uint8Array(6),
   })
-  const alone = writer.view().length - META_LIMIT
+  const alone = writer.view().length - MAX_TAGS_BYTES
   return longestDirectMessage(settings) - COMPOUND.overhead - COMPOUND.perPart - alone
 }
 
@@ -103,8 +103,8 @@ function roomForTags(settings: PacketSettings): number {
  * name in the error.
  */
 export function checkKeys(option: string, keys: unknown): Uint8Array[] {
-  if (!Array.isArray(keys) || keys.length > MOST_KEYS) {
-    throw new InvalidOption(option, kindOf(keys), `a list of at most ${MOST_KEYS} keys`)
+  if (!Array.isArray(keys) || keys.length > MAX_KEYS) {
+    throw new InvalidOption(option, kindOf(keys), `a list of at most ${MAX_KEYS} keys`)
   }
   return keys.map((key, i) => checkKey(`${option}[${i}]`, key))
 }
@@ -116,6 +116,6 @@ export function toBase64(bytes: Uint8Array): string {
 
 export function checkLabel(label: unknown): string {
   const bytes = typeof label === 'string' ? new TextEncoder().encode(label).length : -1
-  if (typeof label === 'string' && bytes <= LONGEST_LABEL) return label
-  throw new InvalidOption('label', label, `a string of at most ${LONGEST_LABEL} bytes`)
+  if (typeof label === 'string' && bytes <= MAX_LABEL_BYTES) return label
+  throw new InvalidOption('label', label, `a string of at most ${MAX_LABEL_BYTES} bytes`)
 }

@@ -3,7 +3,7 @@
  * that the actors get.
  */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
-import { encodeTags, META_LIMIT } from '../wire/tags.ts'
+import { encodeTags, MAX_TAGS_BYTES } from '../wire/tags.ts'
 import {
   checkConfirmedBy,
   checkDnsServers,
@@ -15,7 +15,7 @@ import {
 } from './addresses.ts'
 import { type AdmissionOptions, type AdmissionSettings, checkAdmission } from './admission.ts'
 import { flag, oneOf, texts, wholeNumber } from './checks.ts'
-import { BOUNDS, IN_ORDER, type Numbers, PROFILES, type Profile, TOGETHER } from './defaults.ts'
+import { BOUNDS, COUPLED_PAIRS, type Numbers, ORDERED_PAIRS, PROFILES, type Profile } from './defaults.ts'
 import { checkDiscover, type DiscoveryOption } from './discovery.ts'
 import { checkKeys, checkLabel, checkPacketSize, type FramingSettings } from './encryption.ts'
 import { checkFiles, type FileOptions, type FileSettings } from './files.ts'
@@ -224,8 +224,8 @@ export interface ClusterOptions
 }
 
 const DEFAULT_PORT = 7946
-const LONGEST_NAME = 128
-const MOST_TCP_EXCEPTIONS = 65_536
+const MAX_NAME_BYTES = 128
+const MAX_TCP_EXCEPTIONS = 65_536
 
 /**
  * Checks the options and completes them. `hostName` is the default name of the member. Throws
@@ -240,8 +240,12 @@ export function checkOptions(options: ClusterOptions, hostName: string): Setting
   const { profile, bind, advertise, seeds, discover, logger, ...checked } = checkEach(options, hostName)
   const numbers = checkNumbers(options, PROFILES[profile])
   const { length } = encodeTags(checked.tags, numbers.protocolVersion)
-  if (length > META_LIMIT) {
-    throw new InvalidOption('tags', checked.tags, `at most ${META_LIMIT} bytes when encoded, not ${length}`)
+  if (length > MAX_TAGS_BYTES) {
+    throw new InvalidOption(
+      'tags',
+      checked.tags,
+      `at most ${MAX_TAGS_BYTES} bytes when encoded, not ${length}`,
+    )
   }
   checkPacketSize({ ...checked, udpBufferSize: numbers.udpBufferSize }, length)
   return {
@@ -326,12 +330,12 @@ function checkNumbers(options: ClusterOptions, profile: Numbers): Numbers {
   for (const name of Object.keys(BOUNDS).filter(isNumberName)) {
     if (options[name] !== undefined) numbers[name] = wholeNumber(name, options[name], BOUNDS[name])
   }
-  for (const [smaller, larger, reason] of IN_ORDER) {
+  for (const [smaller, larger, reason] of ORDERED_PAIRS) {
     if (numbers[smaller] < numbers[larger]) continue
     const bound = `below ${larger}, which is ${numbers[larger]}: ${reason}`
     throw new InvalidOption(smaller, numbers[smaller], bound)
   }
-  for (const [one, other] of TOGETHER) {
+  for (const [one, other] of COUPLED_PAIRS) {
     if (numbers[one] > 0 === numbers[other] > 0) continue
     const [off, on] = numbers[one] > 0 ? [other, one] : [one, other]
     throw new InvalidOption(off, numbers[off], `above 0 like ${on}: with one of the two nothing is held back`)
@@ -345,8 +349,8 @@ function isNumberName(name: string): name is keyof Numbers {
 
 function checkName(name: unknown): string {
   const bytes = typeof name === 'string' ? new TextEncoder().encode(name).length : 0
-  if (typeof name === 'string' && bytes >= 1 && bytes <= LONGEST_NAME) return name
-  throw new InvalidOption('nodeName', name, `a string of 1 to ${LONGEST_NAME} bytes`)
+  if (typeof name === 'string' && bytes >= 1 && bytes <= MAX_NAME_BYTES) return name
+  throw new InvalidOption('nodeName', name, `a string of 1 to ${MAX_NAME_BYTES} bytes`)
 }
 
 /** Checks tags given as an option or in a call. */
@@ -367,20 +371,20 @@ export function withFixedTags(
   return { ...tags, ...fixedTags }
 }
 
-const LOGGER_CALLS = ['debug', 'info', 'warn', 'error'] as const
+const LOGGER_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 /** Without this check, a logger without its functions would fail at the first warning only. */
 function checkLogger(logger: unknown): void {
   if (logger === undefined) return
   const isObject = typeof logger === 'object' && logger !== null
-  if (isObject && LOGGER_CALLS.every((call) => typeof Reflect.get(logger, call) === 'function')) return
-  throw new InvalidOption('logger', logger, `an object with the functions ${LOGGER_CALLS.join(', ')}`)
+  if (isObject && LOGGER_METHODS.every((call) => typeof Reflect.get(logger, call) === 'function')) return
+  throw new InvalidOption('logger', logger, `an object with the functions ${LOGGER_METHODS.join(', ')}`)
 }
 
 function checkTcpExceptions(names: unknown): string[] {
   const isList = Array.isArray(names) && names.every((name) => typeof name === 'string')
-  if (isList && names.length <= MOST_TCP_EXCEPTIONS) return [...names]
-  throw new InvalidOption('tcpFallbackExcept', names, `a list of at most ${MOST_TCP_EXCEPTIONS} names`)
+  if (isList && names.length <= MAX_TCP_EXCEPTIONS) return [...names]
+  throw new InvalidOption('tcpFallbackExcept', names, `a list of at most ${MAX_TCP_EXCEPTIONS} names`)
 }
 
 function checkNackAt(part: unknown): number {
@@ -388,17 +392,17 @@ function checkNackAt(part: unknown): number {
   throw new InvalidOption('nackAt', part, 'a number above 0 and at most 1')
 }
 
-const SHORTEST_STALL = 100
-const LONGEST_STALL = 3_600_000
+const MIN_STALL_MS = 100
+const MAX_STALL_MS = 3_600_000
 
 function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['hostStall'] {
   if (typeof hostStall !== 'object' || hostStall === null) {
     throw new InvalidOption('hostStall', hostStall, 'an object with after and action')
   }
   const { after = 5_000, action: given = 'report' } = hostStall
-  const isWithin = after === 0 || (after >= SHORTEST_STALL && after <= LONGEST_STALL)
+  const isWithin = after === 0 || (after >= MIN_STALL_MS && after <= MAX_STALL_MS)
   if (!(Number.isInteger(after) && isWithin)) {
-    const bound = `0, or a whole number from ${SHORTEST_STALL} to ${LONGEST_STALL}`
+    const bound = `0, or a whole number from ${MIN_STALL_MS} to ${MAX_STALL_MS}`
     throw new InvalidOption('hostStall.after', after, bound)
   }
   const action = oneOf('hostStall.action', given, ['report', 'tag', 'fail', 'leave'])

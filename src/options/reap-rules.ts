@@ -15,8 +15,8 @@ export interface ReapRule {
   readonly after: number
 }
 
-const MOST_RULES = 64
-const LONGEST = 365 * 24 * 3_600_000
+const MAX_RULES = 64
+const MAX_REAP_AFTER_MS = 365 * 24 * 3_600_000
 
 /** The time that the first matching rule gives a member; undefined when none matches. */
 export function ruledTimeout(rules: readonly ReapRule[], meta: Uint8Array): number | undefined {
@@ -26,18 +26,19 @@ export function ruledTimeout(rules: readonly ReapRule[], meta: Uint8Array): numb
 }
 
 export function checkReapRules(rules: unknown): ReapRule[] {
-  const bound = `a list of at most ${MOST_RULES} rules`
-  if (!Array.isArray(rules) || rules.length > MOST_RULES) throw new InvalidOption('reapRules', rules, bound)
+  const bound = `a list of at most ${MAX_RULES} rules`
+  if (!Array.isArray(rules) || rules.length > MAX_RULES) throw new InvalidOption('reapRules', rules, bound)
   return rules.map(checkReapRule)
 }
 
 function checkReapRule(rule: unknown, index: number): ReapRule {
   const option = `reapRules[${index}]`
-  const bound = `{ tags: an object of strings, after: a whole number of milliseconds from 0 to ${LONGEST} }`
+  const bound = `{ tags: an object of strings, after: a whole number of milliseconds from 0 to ${MAX_REAP_AFTER_MS} }`
   if (typeof rule !== 'object' || rule === null || !('tags' in rule) || !('after' in rule))
     throw new InvalidOption(option, rule, bound)
   const { tags, after } = rule
-  const isDuration = typeof after === 'number' && Number.isInteger(after) && after >= 0 && after <= LONGEST
+  const isDuration =
+    typeof after === 'number' && Number.isInteger(after) && after >= 0 && after <= MAX_REAP_AFTER_MS
   if (!isDuration || typeof tags !== 'object' || tags === null) throw new InvalidOption(option, rule, bound)
   const checked: Record<string, string> = Object.create(null)
   for (const [tag, value] of Object.entries(tags)) {

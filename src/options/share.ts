@@ -22,11 +22,11 @@ export interface ShareSettings {
   build: string
 }
 
-const NAME = /^[\w-][\w.-]{0,47}$/
-const FOLDER = /^(\/|[a-z]:[\\/])/i
+const NAME_PATTERN = /^[\w-][\w.-]{0,47}$/
+const ABSOLUTE_PATH = /^(\/|[a-z]:[\\/])/i
 
 /** What a shared member cannot have, and why. */
-const EXCLUDED = {
+const UNSUPPORTED_OPTIONS = {
   transport: 'an own transport, which would be that of one process',
   tagsFile: 'a tagsFile, since each process has tags of its own',
 }
@@ -43,7 +43,7 @@ export function checkShare(
   tags: Record<string, string>,
 ): ShareSettings | undefined {
   if (share === undefined) return undefined
-  if (typeof share !== 'string' || !(NAME.test(share) || FOLDER.test(share))) {
+  if (typeof share !== 'string' || !(NAME_PATTERN.test(share) || ABSOLUTE_PATH.test(share))) {
     const bound = 'a name of up to 48 letters, digits, dots and dashes, or the absolute path of a folder'
     throw new InvalidOption('share', share, bound)
   }
@@ -53,7 +53,7 @@ export function checkShare(
   const action = hostStall?.action ?? 'report'
   if (action !== 'report')
     throw wanted(`the hostStall action ${action}: a process that hangs is no reason to take the others out`)
-  for (const [name, reason] of Object.entries(EXCLUDED))
+  for (const [name, reason] of Object.entries(UNSUPPORTED_OPTIONS))
     if (Reflect.get(others, name) !== undefined) throw wanted(reason)
   return { place: share, tags, id: '', build: '' }
 }

@@ -2,7 +2,7 @@
 import { distance } from './checks.ts'
 
 /** Names that other programs and libraries use, in lower case and without separators. */
-const MEANT: Readonly<Record<string, string>> = {
+const ALIASES: Readonly<Record<string, string>> = {
   name: 'nodeName',
   node: 'nodeName',
   id: 'nodeName',
@@ -46,7 +46,7 @@ const MEANT: Readonly<Record<string, string>> = {
 /** Undefined if no option is near. A wrong suggestion costs more time than none. */
 export function optionMeantBy(name: string, known: readonly string[]): string | undefined {
   const wanted = plain(name)
-  if (Object.hasOwn(MEANT, wanted)) return MEANT[wanted]
+  if (Object.hasOwn(ALIASES, wanted)) return ALIASES[wanted]
   const [nearest] = known
     .map((option) => ({ option, letters: distance(wanted, plain(option)) }))
     .toSorted((a, b) => a.letters - b.letters)

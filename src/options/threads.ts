@@ -13,7 +13,7 @@ export type ThreadFiles = { readonly [Name in ThreadName]?: string | URL }
 export type ThreadFileSettings = Record<ThreadName, string>
 
 const THREAD_NAMES: readonly ThreadName[] = ['detector', 'gossip', 'dispatch', 'member']
-const LOCATION = /^(file:|data:|\/|[a-z]:[\\/]|\\\\)/i
+const LOCATION_PATTERN = /^(file:|data:|\/|[a-z]:[\\/]|\\\\)/i
 
 /** Checks the option `workers`. */
 export function checkThreadFiles(workers: unknown): ThreadFileSettings {
@@ -37,7 +37,7 @@ export function checkThreadFiles(workers: unknown): ThreadFileSettings {
 function checkLocation(name: ThreadName, value: unknown): string {
   if (value === undefined) return ''
   const location = value instanceof URL ? value.href : value
-  if (typeof location === 'string' && LOCATION.test(location)) return location
+  if (typeof location === 'string' && LOCATION_PATTERN.test(location)) return location
   throw new InvalidOption(`workers.${name}`, value, 'a file: or data: URL, or an absolute path')
 }
 
@@ -57,7 +57,7 @@ export interface TransportOptions {
   transport?: Transport | TransportModule
 }
 
-const TRANSPORT = 'a Transport with the functions packets and streams, or { module, export? }'
+const EXPECTED_TRANSPORT = 'a Transport with the functions packets and streams, or { module, export? }'
 
 /**
  * Checks the option `transport`. Returns the module to load, or undefined for UDP and TCP and for
@@ -69,11 +69,11 @@ export function checkTransport({
 }: TransportOptions & { threads?: string }): TransportModule | undefined {
   if (transport === undefined) return undefined
   if (typeof transport !== 'object' || transport === null)
-    throw new InvalidOption('transport', transport, TRANSPORT)
+    throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)
   if ('module' in transport) return checkTransportModule(transport)
   const { packets, streams, address } = transport
   if (typeof packets !== 'function' || typeof streams !== 'function')
-    throw new InvalidOption('transport', transport, TRANSPORT)
+    throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)
   if (address !== undefined && (typeof address !== 'string' || parseIp(address) === undefined))
     throw new InvalidOption('transport.address', address, 'an IP address, or left out')
   if (threads === 'none') return undefined

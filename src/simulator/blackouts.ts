@@ -4,7 +4,7 @@
  */
 
 /** The shortest time after which Linux sends unacknowledged data again, in milliseconds. */
-const RETRANSMISSION = 200
+const MIN_RTO_MS = 200
 
 export class Blackouts<Node> {
   readonly #endsAt = new Map<Node, number>()
@@ -23,7 +23,7 @@ export class Blackouts<Node> {
   /** The milliseconds that data of a stream waits. */
   wait(one: Node, other: Node, now: number): number {
     const end = this.#end(one, other)
-    return now < end ? end - now + RETRANSMISSION : 0
+    return now < end ? end - now + MIN_RTO_MS : 0
   }
 
   #end(one: Node, other: Node): number {

@@ -9,7 +9,7 @@
  */
 import type { Counters } from '../util/counters.ts'
 
-const SOCKET_BUFFER = 256
+const SOCKET_BUFFER_DATAGRAMS = 256
 
 interface Waiting {
   outgoing: (() => void)[]
@@ -53,7 +53,7 @@ export class BlockedMembers<Node> {
     const waiting = this.#blocked.get(node)
     if (waiting === undefined) return run()
     if (what === 'datagram') {
-      if (waiting.datagrams >= SOCKET_BUFFER) return this.#counters.add('overflowed')
+      if (waiting.datagrams >= SOCKET_BUFFER_DATAGRAMS) return this.#counters.add('overflowed')
       waiting.datagrams += 1
     }
     waiting.incoming.push(run)

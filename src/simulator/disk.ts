@@ -9,8 +9,8 @@ import type { SeededRandom } from '../util/random.ts'
 import type { Schedule } from './schedule.ts'
 
 /** The longest time of an operation in milliseconds, without `delay`. */
-const LONGEST = 5
-const NOTHING = new Uint8Array(0)
+const MAX_LATENCY_MS = 5
+const EMPTY = new Uint8Array(0)
 
 interface File {
   bytes: Uint8Array
@@ -69,7 +69,7 @@ export class SimulatedDisk {
   run(operation: FileOperation, finished: (number: number, outcome: FileOutcome) => void): void {
     const { path, number } = operation
     const startAt = Math.max(this.#schedule.now, this.#freeAt.get(path) ?? 0)
-    const at = startAt + this.#random.next() * LONGEST + this.delay
+    const at = startAt + this.#random.next() * MAX_LATENCY_MS + this.delay
     this.#freeAt.set(path, at)
     const underWay = { operation, isLost: false }
     this.#underWay.push(underWay)
@@ -130,11 +130,11 @@ export class SimulatedDisk {
     }
     if (type === 'replace') this.write(path, bytes)
     else this.#append(operation, bytes.length)
-    return { ok: true, bytes: NOTHING }
+    return { ok: true, bytes: EMPTY }
   }
 
   #append({ path, bytes, until }: Extract<FileOperation, { type: 'append' }>, count: number): void {
-    const file = this.#files.get(path) ?? { bytes: NOTHING, synced: 0 }
+    const file = this.#files.get(path) ?? { bytes: EMPTY, synced: 0 }
     const longer = new Uint8Array(file.bytes.length + count)
     longer.set(file.bytes)
     longer.set(bytes.subarray(0, count), file.bytes.length)

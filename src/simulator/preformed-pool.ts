@@ -19,13 +19,17 @@ import type { Inside, SimulatedNode } from './node/node.ts'
 const SENDER = { ip: '192.0.2.1', port: 7946 }
 
 /** Ignores the answer to a push/pull. */
-const NO_ANSWER: SimulatedStream = { write: () => undefined, end: () => undefined, destroy: () => undefined }
+const IGNORE_RESPONSE: SimulatedStream = {
+  write: () => undefined,
+  end: () => undefined,
+  destroy: () => undefined,
+}
 
 /** Milliseconds after which all mail between the actors of a node has arrived. */
-export const SETTLING = 50
+export const SETTLE_MS = 50
 
 /**
- * Fills the member tables of new nodes that have no keys. `settle` lets `SETTLING` milliseconds
+ * Fills the member tables of new nodes that have no keys. `settle` lets `SETTLE_MS` milliseconds
  * pass, and returns the time.
  */
 export function fillTables(nodes: readonly SimulatedNode[], settle: () => number): void {
@@ -51,7 +55,7 @@ export function fillTables(nodes: readonly SimulatedNode[], settle: () => number
 
 /** Sends a state to a node in a push/pull. */
 export function sendState(node: SimulatedNode, state: Uint8Array): void {
-  node.accept(NO_ANSWER, SENDER.ip, SENDER.port).data(state)
+  node.accept(IGNORE_RESPONSE, SENDER.ip, SENDER.port).data(state)
 }
 
 /** The state for a push/pull that has these nodes, all alive. */

@@ -10,7 +10,7 @@ import type { Template } from '../util/columns.ts'
 import { grownLength, NumberColumn, partOf } from '../util/columns.ts'
 import { MemberSlab } from '../util/member-slab.ts'
 
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 const NONE = 0
 
 /**
@@ -45,7 +45,7 @@ export class SharedMembers implements MemberRecords {
     if (row >= this.#numbers.length) this.#numbers.lengthen(grownLength(this.#numbers.length, row + 1))
     if (this.#numbers.get(row) === NONE) this.#size += 1
     const record = withRow(bytes.subarray(at, at + length), 0)
-    this.#numbers.set(row, 1 + this.#slab.add(record, 0, length, NOTHING, 0, 0, NOTHING, 0, 0))
+    this.#numbers.set(row, 1 + this.#slab.add(record, 0, length, EMPTY, 0, 0, EMPTY, 0, 0))
   }
 
   drop(row: number): void {
@@ -75,12 +75,12 @@ export class SharedMembers implements MemberRecords {
   }
 }
 
-const FIRST_SLOTS = 1024
+const INITIAL_SLOTS = 1024
 
 /**
  * With units of 32 bytes, three records for each of ten thousand members have numbers of 16 bits.
  */
-const UNIT = 32
+const UNIT_BYTES = 32
 
 /**
  * Stores equal records once. They stay until the simulation ends, since a node that drops a record
@@ -91,21 +91,21 @@ export class SharedSlab extends MemberSlab {
    * A hash table with open addressing. A slot holds the number of a record plus one; 0 is empty. At
    * least half of the slots are empty.
    */
-  #slots = new Uint32Array(FIRST_SLOTS)
+  #slots = new Uint32Array(INITIAL_SLOTS)
   #count = 0
 
   constructor() {
-    super(UNIT)
+    super(UNIT_BYTES)
   }
 
   protected override kept(number: number, length: number): number {
     const { slab } = this
-    const at = number * UNIT
+    const at = number * UNIT_BYTES
     const mask = this.#slots.length - 1
     let slot = hashOf(0, slab, at, at + length) & mask
     for (; this.#slots[slot] !== 0; slot = (slot + 1) & mask) {
       const known = this.#slots[slot] - 1
-      const knownAt = known * UNIT
+      const knownAt = known * UNIT_BYTES
       if (isEqualRange(slab, knownAt, knownAt + this.length(known), slab, at, at + length)) return known
     }
     this.#slots[slot] = number + 1
@@ -124,7 +124,7 @@ export class SharedSlab extends MemberSlab {
     const mask = this.#slots.length - 1
     for (const number of before) {
       if (number === 0) continue
-      const at = (number - 1) * UNIT
+      const at = (number - 1) * UNIT_BYTES
       let slot = hashOf(0, this.slab, at, at + this.length(number - 1)) & mask
       while (this.#slots[slot] !== 0) slot = (slot + 1) & mask
       this.#slots[slot] = number

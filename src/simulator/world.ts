@@ -15,7 +15,7 @@ import type { Handling } from './node/actor-runner.ts'
 import type { ApplicationKind, Transition } from './node/application.ts'
 import type { PendingReply } from './node/node.ts'
 import { SimulatedNode } from './node/node.ts'
-import { fillTables, SETTLING } from './preformed-pool.ts'
+import { fillTables, SETTLE_MS } from './preformed-pool.ts'
 import { Schedule } from './schedule.ts'
 import { SharedSlab } from './shared-members.ts'
 
@@ -170,7 +170,7 @@ export class World {
       // The first nodes would tell the others of each other before the tables are copied.
       const { weather } = this.network
       this.network.weather = { ...weather, loss: 1 }
-      this.run(SETTLING)
+      this.run(SETTLE_MS)
       this.network.weather = weather
       return this.now
     })

@@ -1,5 +1,5 @@
-const SMALLEST = 512
-const LARGEST_FIRST = 262_144
+const MIN_CAPACITY_BYTES = 512
+const MAX_INITIAL_BYTES = 262_144
 
 /** A buffer that grows while it is written. `take` hands the bytes over and starts again. */
 export class ByteBuffer {
@@ -28,7 +28,7 @@ export class ByteBuffer {
   /** Returns the content as a buffer that can be transferred. This buffer is empty afterwards. */
   take(): Uint8Array {
     const taken = this.bytes.subarray(0, this.length)
-    this.#lastLength = Math.min(this.length, LARGEST_FIRST)
+    this.#lastLength = Math.min(this.length, MAX_INITIAL_BYTES)
     this.bytes = new Uint8Array(0)
     this.view = new DataView(this.bytes.buffer)
     this.length = 0
@@ -43,18 +43,20 @@ export class ByteBuffer {
   takeShared(): Uint8Array {
     const taken = new Uint8Array(new SharedArrayBuffer(this.length))
     taken.set(this.bytes.subarray(0, this.length))
-    if (this.length < LARGEST_FIRST / 2) {
+    if (this.length < MAX_INITIAL_BYTES / 2) {
       this.take()
       return taken
     }
     this.bytes.fill(0, 0, this.length)
-    this.#lastLength = Math.min(this.length, LARGEST_FIRST)
+    this.#lastLength = Math.min(this.length, MAX_INITIAL_BYTES)
     this.length = 0
     return taken
   }
 
   #grow(needed: number): void {
-    const grown = new Uint8Array(Math.max(SMALLEST, needed, this.bytes.length * 2, this.#lastLength))
+    const grown = new Uint8Array(
+      Math.max(MIN_CAPACITY_BYTES, needed, this.bytes.length * 2, this.#lastLength),
+    )
     grown.set(this.bytes.subarray(0, this.length))
     this.bytes = grown
     this.view = new DataView(grown.buffer)

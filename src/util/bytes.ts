@@ -7,12 +7,12 @@
 const UTF8 = new TextDecoder()
 
 // Names have no limit in memberlist, but the number of arguments has one.
-const MOST_ARGUMENTS = 4096
+const MAX_ARGUMENTS = 4096
 
 export function toLatin(bytes: Uint8Array, start = 0, end = bytes.length): string {
   if (start === end) return ''
-  if (end - start > MOST_ARGUMENTS) {
-    return toLatin(bytes, start, start + MOST_ARGUMENTS) + toLatin(bytes, start + MOST_ARGUMENTS, end)
+  if (end - start > MAX_ARGUMENTS) {
+    return toLatin(bytes, start, start + MAX_ARGUMENTS) + toLatin(bytes, start + MAX_ARGUMENTS, end)
   }
   // The spread operator would be ten times slower, since it uses an iterator.
   return Reflect.apply(String.fromCharCode, undefined, bytes.subarray(start, end))
@@ -26,10 +26,10 @@ export function fromLatin(text: string): Uint8Array {
 
 // For the few dozen bytes of a usual message, a loop is faster than TypedArray.set, which
 // needs a view.
-const LOOP_BELOW = 96
+const MAX_LOOP_COPY_BYTES = 96
 
 export function copy(to: Uint8Array, at: number, from: Uint8Array, start: number, end: number): void {
-  if (end - start > LOOP_BELOW) to.set(from.subarray(start, end), at)
+  if (end - start > MAX_LOOP_COPY_BYTES) to.set(from.subarray(start, end), at)
   else for (let i = start, j = at; i < end; i++, j++) to[j] = from[i]
 }
 
@@ -72,8 +72,8 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 /** A block is as long as all earlier blocks together, within these bounds. */
-const SMALLEST_BLOCK = 1_024
-const LARGEST_BLOCK = 64 * 1024
+const MIN_BLOCK_BYTES = 1_024
+const MAX_BLOCK_BYTES = 64 * 1024
 
 /**
  * Keeps copies of messages in large blocks, since a buffer for each copy would cost more than the
@@ -88,7 +88,7 @@ export class ByteArena {
   keep(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
     const length = end - start
     if (this.#used + length > this.#block.length) {
-      const next = Math.min(LARGEST_BLOCK, Math.max(SMALLEST_BLOCK, this.#total))
+      const next = Math.min(MAX_BLOCK_BYTES, Math.max(MIN_BLOCK_BYTES, this.#total))
       this.#block = new Uint8Array(Math.max(next, length))
       this.#total += this.#block.length
       this.#used = 0

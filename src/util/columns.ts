@@ -16,8 +16,8 @@ export function longer<Longer extends Column>(from: Column, to: Longer): Longer 
   return to
 }
 
-const MOST_IN_ONE = 0xff
-const MOST_IN_TWO = 0xffff
+const MAX_UINT8 = 0xff
+const MAX_UINT16 = 0xffff
 
 type Width = Uint8Array | Uint16Array | Uint32Array
 
@@ -32,7 +32,7 @@ export class NumberColumn {
    * The largest number that fits. With 4 bytes there is no limit, but larger numbers lose
    * their upper bits.
    */
-  #most = MOST_IN_ONE
+  #most = MAX_UINT8
 
   constructor(rows: number) {
     this.#numbers = new Uint8Array(rows)
@@ -70,13 +70,13 @@ export class NumberColumn {
   }
 
   #widen(number: number): void {
-    this.#most = number > MOST_IN_TWO ? Number.POSITIVE_INFINITY : MOST_IN_TWO
+    this.#most = number > MAX_UINT16 ? Number.POSITIVE_INFINITY : MAX_UINT16
     this.lengthen(this.length)
   }
 
   #zeros(rows: number): Width {
-    if (this.#most === MOST_IN_ONE) return new Uint8Array(rows)
-    return this.#most === MOST_IN_TWO ? new Uint16Array(rows) : new Uint32Array(rows)
+    if (this.#most === MAX_UINT8) return new Uint8Array(rows)
+    return this.#most === MAX_UINT16 ? new Uint16Array(rows) : new Uint32Array(rows)
   }
 
   // Simulator
@@ -93,7 +93,7 @@ export class NumberColumn {
 
 /** A column for numbers below `end`, with 2 bytes a row if that is enough, else 4. */
 export function columnBelow(end: number, rows: number): Uint16Array | Uint32Array {
-  return end <= MOST_IN_TWO + 1 ? new Uint16Array(rows) : new Uint32Array(rows)
+  return end <= MAX_UINT16 + 1 ? new Uint16Array(rows) : new Uint32Array(rows)
 }
 
 // Simulator

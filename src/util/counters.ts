@@ -87,8 +87,8 @@ export function flatten({ counters, gauges, histograms }: Report): Record<string
 }
 
 /** Names that have a counter of their own. */
-export const MOST_NAMES = 100
-const LONGEST_NAME = 64
+export const MAX_COUNTED_NAMES = 100
+const MAX_NAME_BYTES = 64
 
 /**
  * Counts user events or queries by name. The first hundred names have a counter each, and all
@@ -110,7 +110,7 @@ export class CappedNames {
 
   /** Counts the name in `bytes`. */
   count(bytes: Uint8Array, start: number, end: number): void {
-    const until = Math.min(end, start + LONGEST_NAME)
+    const until = Math.min(end, start + MAX_NAME_BYTES)
     // Most events of a flood have the same name. Then no text is created.
     if (this.#lastKey === undefined || !this.#isLast(bytes, start, until)) {
       this.#last = bytes.slice(start, until)
@@ -129,7 +129,7 @@ export class CappedNames {
   #key(name: string): MetricName {
     const known = this.#keys.get(name)
     if (known !== undefined) return known
-    if (this.#keys.size >= MOST_NAMES) return `${this.#prefix}{name=other}`
+    if (this.#keys.size >= MAX_COUNTED_NAMES) return `${this.#prefix}{name=other}`
     const key: MetricName = `${this.#prefix}{name=${printable(name)}}`
     this.#keys.set(name, key)
     return key

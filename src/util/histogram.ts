@@ -8,11 +8,11 @@
  *     holds    <= 2^-10    <= 2^((bucket - 40)/4)   <= 2^20      the rest
  */
 
-const PER_OCTAVE = 4
-const LOWEST_OCTAVE = -10
-const HIGHEST_OCTAVE = 20
-const OFFSET = -LOWEST_OCTAVE * PER_OCTAVE
-const REST = (HIGHEST_OCTAVE - LOWEST_OCTAVE) * PER_OCTAVE + 1
+const BUCKETS_PER_OCTAVE = 4
+const MIN_OCTAVE = -10
+const MAX_OCTAVE = 20
+const OFFSET = -MIN_OCTAVE * BUCKETS_PER_OCTAVE
+const OVERFLOW_BUCKET = (MAX_OCTAVE - MIN_OCTAVE) * BUCKETS_PER_OCTAVE + 1
 
 /** The state of a histogram at one time. Survives structured clone. */
 export interface HistogramState {
@@ -27,11 +27,11 @@ export interface HistogramState {
 
 /** The largest value of a bucket. The last bucket has no limit. */
 export function bucketBound(bucket: number): number {
-  return bucket >= REST ? Number.POSITIVE_INFINITY : 2 ** ((bucket - OFFSET) / PER_OCTAVE)
+  return bucket >= OVERFLOW_BUCKET ? Number.POSITIVE_INFINITY : 2 ** ((bucket - OFFSET) / BUCKETS_PER_OCTAVE)
 }
 
 export class Histogram {
-  readonly #counts = new Uint32Array(REST + 1)
+  readonly #counts = new Uint32Array(OVERFLOW_BUCKET + 1)
   #count = 0
   #sum = 0
   #min = 0
@@ -48,8 +48,8 @@ export class Histogram {
     this.#max = Math.max(this.#max, kept)
     this.#count += 1
     this.#sum += kept
-    const bucket = kept === 0 ? 0 : Math.ceil(Math.log2(kept) * PER_OCTAVE) + OFFSET
-    this.#counts[Math.min(REST, Math.max(0, bucket))] += 1
+    const bucket = kept === 0 ? 0 : Math.ceil(Math.log2(kept) * BUCKETS_PER_OCTAVE) + OFFSET
+    this.#counts[Math.min(OVERFLOW_BUCKET, Math.max(0, bucket))] += 1
   }
 
   reset(): void {

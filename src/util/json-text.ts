@@ -87,7 +87,7 @@ interface Fault {
  */
 type Expected = 'value' | 'first-item' | 'item' | 'first-name' | 'name' | 'colon' | 'comma' | 'end'
 
-const COMMA_TOO_MANY = 'a comma too many'
+const TRAILING_COMMA = 'a comma too many'
 const STRUCTURE = ',:{}[]'
 const LITERALS = ['true', 'false', 'null']
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/
@@ -124,7 +124,7 @@ class FaultFinder {
   #structure(letter: string): Fault | undefined {
     const why = structureFault(letter, this.#expected, this.#open.at(-1))
     if (why !== '') {
-      const isBeforeBracket = why === COMMA_TOO_MANY && letter !== ','
+      const isBeforeBracket = why === TRAILING_COMMA && letter !== ','
       return { at: isBeforeBracket ? this.#lastComma : this.#at, why }
     }
     if (letter === '{' || letter === '[') {
@@ -180,7 +180,7 @@ function structureFault(letter: string, expected: Expected, open: '{' | '[' | un
   switch (letter) {
     case ',':
       if (expected === 'comma') return ''
-      return isAfterComma || expected.startsWith('first') ? COMMA_TOO_MANY : unexpected(expected)
+      return isAfterComma || expected.startsWith('first') ? TRAILING_COMMA : unexpected(expected)
     case ':':
       return expected === 'colon' ? '' : 'a colon in the wrong place'
     case '{':
@@ -189,7 +189,7 @@ function structureFault(letter: string, expected: Expected, open: '{' | '[' | un
       return unexpected(expected)
     default:
       if (open !== (letter === '}' ? '{' : '[')) return 'a closing bracket without its opening one'
-      if (isAfterComma) return COMMA_TOO_MANY
+      if (isAfterComma) return TRAILING_COMMA
       return expected === 'comma' || expected.startsWith('first') ? '' : unexpected(expected)
   }
 }

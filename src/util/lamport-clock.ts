@@ -14,7 +14,7 @@ export const LAMPORT_LIMIT = Number.MAX_SAFE_INTEGER - 2 ** 20
  * A time that is further ahead of the clock is refused. Even at a thousand messages a second, a
  * cluster needs thirty years to count this far.
  */
-const LONGEST_JUMP = 2 ** 40
+const MAX_JUMP = 2 ** 40
 
 export class LamportClock {
   #time: number
@@ -30,7 +30,7 @@ export class LamportClock {
 
   /** Whether `witness` may be called with a time from a message. */
   admits(time: number): boolean {
-    return time <= LAMPORT_LIMIT && time - this.#time <= LONGEST_JUMP
+    return time <= LAMPORT_LIMIT && time - this.#time <= MAX_JUMP
   }
 
   /** Adds 1, and returns the new time. */

@@ -9,9 +9,9 @@ import type { Counters } from './counters.ts'
 import { Throttle } from './rate-limits.ts'
 
 /** Milliseconds between two warnings about one subject. */
-export const WARN_EVERY = 600_000
-const MOST_LINES = 20
-const MOST_SUBJECTS = 1_024
+export const WARN_INTERVAL_MS = 600_000
+const MAX_LINES = 20
+const MAX_SUBJECTS = 1_024
 
 export class LimitedLog {
   readonly #log: Log
@@ -29,7 +29,7 @@ export class LimitedLog {
   /** `subject` identifies the problem, for example a kind of error and the peer that causes it. */
   warn(subject: string, text: string, now: number): void {
     this.#lapse(now)
-    const isFull = this.#lines.length >= MOST_LINES || this.#lastAt.size >= MOST_SUBJECTS
+    const isFull = this.#lines.length >= MAX_LINES || this.#lastAt.size >= MAX_SUBJECTS
     if (this.#lastAt.has(subject) || isFull) return this.#counters.add('warnings.withheld')
     this.#lastAt.set(subject, now)
     this.#lines.push(now)
@@ -38,10 +38,10 @@ export class LimitedLog {
 
   #lapse(now: number): void {
     for (const [subject, at] of this.#lastAt) {
-      if (now - at < WARN_EVERY) break
+      if (now - at < WARN_INTERVAL_MS) break
       this.#lastAt.delete(subject)
     }
-    this.#lines = this.#lines.filter((at) => now - at < WARN_EVERY)
+    this.#lines = this.#lines.filter((at) => now - at < WARN_INTERVAL_MS)
   }
 }
 
@@ -50,8 +50,8 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 /** Writes a message for the operator. It returns at once. It is not called for each packet. */
 export type Log = (level: LogLevel, message: string) => void
 
-const MOST_NAMED = 256
-const FORGET_AFTER = 3_600_000
+const MAX_NAMED_PEERS = 256
+const NAMED_PEERS_TTL_MS = 3_600_000
 
 /**
  * Warnings about messages with another label, or encrypted with another key. Usually the
@@ -66,7 +66,7 @@ export class FramingWarnings {
   readonly #keyringFile: string
   readonly #named = new Set<string>()
   #namedSince = Number.NEGATIVE_INFINITY
-  #keyWarnings = new Throttle<'keys'>(WARN_EVERY, 1)
+  #keyWarnings = new Throttle<'keys'>(WARN_INTERVAL_MS, 1)
 
   /** `keyringFile` is empty if the keys come from the options. */
   constructor(log: Log, label: Uint8Array, keyringFile: string) {
@@ -77,11 +77,11 @@ export class FramingWarnings {
 
   /** A message from `peer` has another label. The label is undefined if it is not known. */
   onOtherLabel(what: 'packets' | 'streams', peer: string, label: Uint8Array | undefined, now: number): void {
-    if (now - this.#namedSince > FORGET_AFTER) {
+    if (now - this.#namedSince > NAMED_PEERS_TTL_MS) {
       this.#named.clear()
       this.#namedSince = now
     }
-    if (this.#named.size === MOST_NAMED || this.#named.has(peer)) return
+    if (this.#named.size === MAX_NAMED_PEERS || this.#named.has(peer)) return
     this.#named.add(peer)
     const theirs = label === undefined ? 'another label' : labelText(label)
     this.#log('warn', `${what} from ${peer} come with ${theirs} and are dropped: ours is ${this.#label}`)

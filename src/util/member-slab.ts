@@ -16,10 +16,10 @@ import { copy, hashOf, isEqualRange } from './bytes.ts'
 import type { NumberColumn } from './columns.ts'
 import { grownLength } from './columns.ts'
 
-const FIRST_SLAB = 256
-const FIXED = 5
+const INITIAL_SLAB_BYTES = 256
+const HEADER_BYTES = 5
 /** With less garbage than this, compaction is not worth the work. */
-const LEAST_GARBAGE = 1024
+const MIN_GARBAGE_BYTES = 1024
 
 /**
  * Where address, name and metadata of a record lie in `bytes`, one after the other. Valid
@@ -39,7 +39,7 @@ export class MemberSlab {
    * bytes between records.
    */
   readonly #unit: number
-  #slab = new Uint8Array(FIRST_SLAB)
+  #slab = new Uint8Array(INITIAL_SLAB_BYTES)
   #used = 0
   #garbage = 0
 
@@ -57,7 +57,7 @@ export class MemberSlab {
    * this many bytes.
    */
   reserve(members: number, bytes: number): void {
-    this.#room(members * (FIXED + this.#unit - 1) + bytes)
+    this.#room(members * (HEADER_BYTES + this.#unit - 1) + bytes)
   }
 
   /** Adds a record and returns its number, which is valid until `compact` changes it. */
@@ -75,7 +75,7 @@ export class MemberSlab {
     const nameLength = nameEnd - nameStart
     const addressLength = addressEnd - addressStart
     const metaLength = metaEnd - metaStart
-    const length = FIXED + nameLength + addressLength + metaLength
+    const length = HEADER_BYTES + nameLength + addressLength + metaLength
     this.#room(length)
     const at = this.#used
     const slab = this.#slab
@@ -84,8 +84,8 @@ export class MemberSlab {
     slab[at + 2] = addressLength
     slab[at + 3] = metaLength & 255
     slab[at + 4] = metaLength >> 8
-    copy(slab, at + FIXED, address, addressStart, addressEnd)
-    copy(slab, at + FIXED + addressLength, name, nameStart, nameEnd)
+    copy(slab, at + HEADER_BYTES, address, addressStart, addressEnd)
+    copy(slab, at + HEADER_BYTES + addressLength, name, nameStart, nameEnd)
     copy(slab, at + length - metaLength, meta, metaStart, metaEnd)
     return this.kept(at / this.#unit, length)
   }
@@ -106,9 +106,9 @@ export class MemberSlab {
    * indexes where `isUsed` is not 0. Numbers change.
    */
   compact(records: NumberColumn, isUsed: Uint8Array, places: number): void {
-    if (this.#garbage <= LEAST_GARBAGE || this.#garbage * 2 <= this.#used) return
+    if (this.#garbage <= MIN_GARBAGE_BYTES || this.#garbage * 2 <= this.#used) return
     const old = this.#slab
-    const slab = new Uint8Array(Math.max(FIRST_SLAB, grownLength(this.#used - this.#garbage, 0)))
+    const slab = new Uint8Array(Math.max(INITIAL_SLAB_BYTES, grownLength(this.#used - this.#garbage, 0)))
     let used = 0
     for (let place = 0; place < places; place++) {
       if (isUsed[place] === 0) continue
@@ -131,7 +131,7 @@ export class MemberSlab {
   }
 
   address(number: number): Uint8Array {
-    const start = number * this.#unit + FIXED
+    const start = number * this.#unit + HEADER_BYTES
     return this.#slab.subarray(start, start + this.addressLength(number))
   }
 
@@ -142,7 +142,7 @@ export class MemberSlab {
 
   /** The same three without views. */
   place(number: number): FactsPlace {
-    const address = number * this.#unit + FIXED
+    const address = number * this.#unit + HEADER_BYTES
     const name = address + this.addressLength(number)
     const meta = name + this.nameLength(number)
     return { bytes: this.#slab, address, name, meta, end: meta + this.metaLength(number) }
@@ -164,7 +164,7 @@ export class MemberSlab {
 
   /** Bytes of a record. */
   length(number: number): number {
-    return FIXED + this.nameLength(number) + this.addressLength(number) + this.metaLength(number)
+    return HEADER_BYTES + this.nameLength(number) + this.addressLength(number) + this.metaLength(number)
   }
 
   hasName(number: number, bytes: Uint8Array, start: number, end: number): boolean {
@@ -173,7 +173,7 @@ export class MemberSlab {
   }
 
   hasAddress(number: number, bytes: Uint8Array, start: number, end: number): boolean {
-    const from = number * this.#unit + FIXED
+    const from = number * this.#unit + HEADER_BYTES
     return isEqualRange(this.#slab, from, from + this.addressLength(number), bytes, start, end)
   }
 
@@ -184,12 +184,18 @@ export class MemberSlab {
 
   /** Copies address, name and metadata to `to`, in the order of an event record. */
   copyFacts(number: number, to: Uint8Array, toAt: number): void {
-    copy(to, toAt, this.#slab, number * this.#unit + FIXED, this.#end(number))
+    copy(to, toAt, this.#slab, number * this.#unit + HEADER_BYTES, this.#end(number))
   }
 
   /** Copies only address and name. */
   copyPlace(number: number, to: Uint8Array, toAt: number): void {
-    copy(to, toAt, this.#slab, number * this.#unit + FIXED, this.#end(number) - this.metaLength(number))
+    copy(
+      to,
+      toAt,
+      this.#slab,
+      number * this.#unit + HEADER_BYTES,
+      this.#end(number) - this.metaLength(number),
+    )
   }
 
   hash(number: number, seed: number): number {
@@ -212,7 +218,7 @@ export class MemberSlab {
   }
 
   #nameStart(number: number): number {
-    return number * this.#unit + FIXED + this.addressLength(number)
+    return number * this.#unit + HEADER_BYTES + this.addressLength(number)
   }
 
   #end(number: number): number {

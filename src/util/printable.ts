@@ -10,7 +10,7 @@
 export const UNPRINTABLE =
   /[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]|\p{Surrogate}/gu
 
-const SHORT: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
+const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
 /**
  * Replaces control characters by escapes such as `\x1b`, `\n` and `\u202e`. Characters in
@@ -22,7 +22,7 @@ export function printable(text: string, kept = ''): string {
 
 function escaped(character: string): string {
   const code = character.charCodeAt(0)
-  return SHORT[character] ?? (code < 0x100 ? `\\x${hex(code, 2)}` : `\\u${hex(code, 4)}`)
+  return SHORT_ESCAPES[character] ?? (code < 0x100 ? `\\x${hex(code, 2)}` : `\\u${hex(code, 4)}`)
 }
 
 export function hex(code: number, digits: number): string {

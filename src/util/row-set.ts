@@ -3,10 +3,10 @@
  * `Set` would leave megabytes of garbage while it grows.
  */
 
-const FIRST_ROWS = 16
+const INITIAL_ROWS = 16
 
 export class RowSet {
-  #isIn = new Uint8Array(FIRST_ROWS)
+  #isIn = new Uint8Array(INITIAL_ROWS)
   #size = 0
   /** All rows of the set are below this. */
   #end = 0

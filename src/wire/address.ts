@@ -1,10 +1,10 @@
 /** IP addresses as bytes and text, and the parser of all addresses that users write. */
 
-const MAPPED = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255]
+const MAPPED_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255]
 
 /** Whether the 16 bytes from `start` on are an IPv4 address in IPv6 form. */
 export function isMapped(bytes: Uint8Array, start = 0): boolean {
-  return MAPPED.every((byte, i) => bytes[start + i] === byte)
+  return MAPPED_PREFIX.every((byte, i) => bytes[start + i] === byte)
 }
 
 /**
@@ -155,16 +155,16 @@ export function formatPlace(ip: string, port: number): string {
   return ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`
 }
 
-const LONGEST_HOST = 253
-const LONGEST_LABEL = 63
-const LABEL_LETTERS = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_@'
+const MAX_HOST_CHARS = 253
+const MAX_LABEL_CHARS = 63
+const LABEL_CHARS = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_@'
 
 function isHostName(host: string): boolean {
   const labels = (host.endsWith('.') ? host.slice(0, -1) : host).split('.')
   // Only a host that begins with a digit can be read as an address by the system. eth0.100 is the
   // interface of a VLAN.
   const isNumeric = isDigits(host[0] ?? '') && isDigits(labels[labels.length - 1])
-  return host.length <= LONGEST_HOST && labels.every(isLabel) && !isNumeric
+  return host.length <= MAX_HOST_CHARS && labels.every(isLabel) && !isNumeric
 }
 
 /**
@@ -174,8 +174,8 @@ function isHostName(host: string): boolean {
 function isLabel(label: string): boolean {
   return (
     label.length >= 1 &&
-    label.length <= LONGEST_LABEL &&
-    [...label].every((letter) => letter > '\u{9f}' || LABEL_LETTERS.includes(letter))
+    label.length <= MAX_LABEL_CHARS &&
+    [...label].every((letter) => letter > '\u{9f}' || LABEL_CHARS.includes(letter))
   )
 }
 

@@ -4,7 +4,7 @@
  */
 import { isMapped, parseIp } from './address.ts'
 
-const MAPPED_PREFIX = 12
+const MAPPED_PREFIX_BYTES = 12
 
 /** The option `cidrsAllowed`. */
 export class Networks {
@@ -26,7 +26,7 @@ export class Networks {
   allows(bytes: Uint8Array, start = 0, end = bytes.length): boolean {
     if (this.isEmpty) return true
     const isV4Inside = end - start === 16 && isMapped(bytes, start)
-    return isCovered(this.#networks, bytes, isV4Inside ? start + MAPPED_PREFIX : start, end)
+    return isCovered(this.#networks, bytes, isV4Inside ? start + MAPPED_PREFIX_BYTES : start, end)
   }
 }
 

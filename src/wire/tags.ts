@@ -4,11 +4,11 @@ import { Malformed, Reader } from './msgpack/reader.ts'
 import { Writer } from './msgpack/writer.ts'
 
 /** First byte of encoded tags. Meta without it is the value of `role` alone. */
-const TABLE = 255
+const TAGS_MAGIC_BYTE = 255
 /** Most bytes of encoded tags (`MetaMaxSize`). */
-export const META_LIMIT = 512
+export const MAX_TAGS_BYTES = 512
 /** Before this version of Serf's protocol members have only the tag `role`. */
-export const FULL_TAGS = 3
+export const MIN_TAGS_PROTOCOL = 3
 /** Joins the values that the processes of a shared member have for one tag. */
 export const TAG_SEPARATOR = ','
 
@@ -34,10 +34,10 @@ function delimited(value: string): string {
 
 /** Encodes tags in the order of the object. */
 export function encodeTags(tags: Record<string, string>, protocolVersion: number): Uint8Array {
-  if (protocolVersion < FULL_TAGS) return new TextEncoder().encode(tags.role ?? '')
+  if (protocolVersion < MIN_TAGS_PROTOCOL) return new TextEncoder().encode(tags.role ?? '')
   const writer = new Writer()
   const entries = Object.entries(tags)
-  writer.byte(TABLE)
+  writer.byte(TAGS_MAGIC_BYTE)
   writer.map(entries.length)
   for (const [name, value] of entries) {
     writer.text(name)
@@ -53,7 +53,7 @@ export function encodeTags(tags: Record<string, string>, protocolVersion: number
 export function decodeTags(meta: Uint8Array): Record<string, string> {
   const tags: Record<string, string> = Object.create(null)
   const decoder = new TextDecoder()
-  if (meta[0] !== TABLE) {
+  if (meta[0] !== TAGS_MAGIC_BYTE) {
     tags.role = decoder.decode(meta)
     return tags
   }

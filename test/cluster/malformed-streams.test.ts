@@ -8,7 +8,7 @@ import { connect, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { encodeTree } from 'folkmoot/wire'
-import { MOST_INBOUND } from '../../src/gossip/streams/stream-limits.ts'
+import { MAX_INBOUND_STREAMS } from '../../src/gossip/streams/stream-limits.ts'
 import { compress } from '../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../src/wire/framing/packet.ts'
 import { ask, assertAnswersPing, type Place, until } from '../helpers/malformed-input.ts'
@@ -129,7 +129,7 @@ test(`accepts a join beside ${WAVES * 200} silent connections`, async (t) => {
     if (wave === WAVES - 10) await other.join([`${place.address}:${place.port}`])
   }
   await until(() => cluster.memberCount === 2, 'the join')
-  assert.ok(most <= MOST_INBOUND + 2, `${most} streams were open`)
+  assert.ok(most <= MAX_INBOUND_STREAMS + 2, `${most} streams were open`)
   const stats = (await cluster.stats()).gossip
   assert.ok(stats['drop.stream-source-full'] > 0)
   assert.ok(stats['memberlist.tcp.accept'] > WAVES * 100, `${stats['memberlist.tcp.accept']} came through`)
@@ -159,5 +159,5 @@ test('keeps probing beside 1,000 idle connections from many addresses', async (t
   assert.deepEqual(failed, [])
   assert.equal(one.member('beta')?.status, 'alive')
   assert.equal(two.member('alpha')?.status, 'alive')
-  assert.ok((await one.stats()).gossip.streams <= MOST_INBOUND + 2)
+  assert.ok((await one.stats()).gossip.streams <= MAX_INBOUND_STREAMS + 2)
 })

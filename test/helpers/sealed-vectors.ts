@@ -4,7 +4,7 @@ import type { Framing } from '../../src/wire/framing/framing.ts'
 import {
   type FillRandom,
   Keyring,
-  SEAL_HEAD,
+  SEAL_HEADER_BYTES,
   type SealVersion,
   sealedLength,
 } from '../../src/wire/framing/keyring.ts'
@@ -56,7 +56,7 @@ export function unsealed(vector: MemberlistVector): Unsealed {
   const again = (inside: Uint8Array) => {
     const sealed = new Uint8Array(head + sealedLength(inside.length, version))
     sealed.set(bytes.subarray(0, head))
-    sealed.set(inside, head + SEAL_HEAD)
+    sealed.set(inside, head + SEAL_HEADER_BYTES)
     keyring.seal(sealed, head, inside.length, version, extra)
     return sealed
   }

@@ -158,7 +158,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a leader relies on a session that Consul ends early': {
     source: 'src/stores/consul/consul-lock.ts',
-    changes: [['Math.min(options.ttl, MOST_DELAY)', 'options.ttl']],
+    changes: [['Math.min(options.ttl, MAX_LOCK_DELAY_MS)', 'options.ttl']],
     trial: 'leaders',
   },
   'any answer with status 200 counts': {
@@ -168,7 +168,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a term lasts longer than its session': {
     source: 'src/stores/lead/term.ts',
-    changes: [['const OWN_SHARE = 0.9', 'const OWN_SHARE = 1.6']],
+    changes: [['const TERM_TTL_FRACTION = 0.9', 'const TERM_TTL_FRACTION = 1.6']],
     trial: 'leaders',
   },
 }

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
-import { SETTLING, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
+import { SETTLE_MS, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
 
 const MEMBERS = 512
 const FEW = 128
@@ -39,7 +39,7 @@ test('gives a preformed member the state of a push/pull', () => {
   const state = stateOf(told.start(MEMBERS))
   for (const place of [2, 300, MEMBERS - 1]) {
     sendState(told.nodes[place], state)
-    told.run(SETTLING)
+    told.run(SETTLE_MS)
     const [one, other] = [copied.nodes[place], told.nodes[place]].map(known)
     for (const [what, value] of Object.entries(one))
       assert.deepEqual(value, other[what], `${what} of ${place}`)

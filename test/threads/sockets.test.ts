@@ -5,7 +5,7 @@ import { connect } from 'node:net'
 import { test } from 'node:test'
 import { TcpConnections } from '../../workers/network/tcp-connections.ts'
 import { TcpPings } from '../../workers/network/tcp-pings.ts'
-import { MOST_ACCEPTED, TcpServer } from '../../workers/network/tcp-server.ts'
+import { MAX_INBOUND_CONNECTIONS, TcpServer } from '../../workers/network/tcp-server.ts'
 import { Udp } from '../../workers/network/udp.ts'
 import { eventually } from '../helpers/eventually.ts'
 
@@ -106,7 +106,7 @@ test('closes connections beyond the limit at once', async (t) => {
   const port = await tcp.listen('127.0.0.1', 0)
   t.after(() => tcp.close())
   let dropped = 0
-  for (let opened = 0; opened < MOST_ACCEPTED + 60; opened += 1) {
+  for (let opened = 0; opened < MAX_INBOUND_CONNECTIONS + 60; opened += 1) {
     const socket = connect({ host: '127.0.0.1', port })
     t.after(() => socket.destroy())
     socket.on('error', () => undefined)
@@ -118,8 +118,8 @@ test('closes connections beyond the limit at once', async (t) => {
     // A few at a time, since the system's queue for a listener holds only some hundred connections.
     if (opened % 50 === 49) await until(() => accepted + dropped > opened - 50)
   }
-  await until(() => accepted === MOST_ACCEPTED && dropped === 60)
-  assert.deepEqual({ accepted, dropped }, { accepted: MOST_ACCEPTED, dropped: 60 })
+  await until(() => accepted === MAX_INBOUND_CONNECTIONS && dropped === 60)
+  assert.deepEqual({ accepted, dropped }, { accepted: MAX_INBOUND_CONNECTIONS, dropped: 60 })
 })
 
 test('collects the answer to a ping over TCP until it is closed', async (t) => {

@@ -22,8 +22,8 @@ import type { Shared } from './placements.ts'
  * Attempts to bind the old port, and the milliseconds between them. The system may hold the port
  * for a moment after the crash.
  */
-const MOST_BINDS = 100
-const BIND_INTERVAL = 10
+const MAX_BIND_ATTEMPTS = 100
+const BIND_INTERVAL_MS = 10
 
 /** What the new actors need besides the memory that outlives a crash. */
 export interface Before {
@@ -93,9 +93,9 @@ async function bind(actorSet: ActorSet, port: number): Promise<void> {
       await actorSet.bind(port)
       return
     } catch (error) {
-      if (!(error instanceof BindFailed) || tries === MOST_BINDS) throw error
+      if (!(error instanceof BindFailed) || tries === MAX_BIND_ATTEMPTS) throw error
       await actorSet.actors.unlisten()
-      await sleep(BIND_INTERVAL)
+      await sleep(BIND_INTERVAL_MS)
     }
   }
 }

@@ -7,8 +7,7 @@ import type { DiscoverySettings } from '../../src/options/discovery.ts'
 import type { MdnsService } from '../network/mdns.ts'
 import { sleep } from '../runtime/timers.ts'
 
-/** Milliseconds for the answers to a query. */
-const ANSWERS_WITHIN = 500
+const QUERY_TIMEOUT_MS = 500
 
 export class LocalDiscovery implements Discovery {
   readonly #settings: DiscoverySettings
@@ -34,7 +33,7 @@ export class LocalDiscovery implements Discovery {
     service.ask((error) => {
       failure = error
     })
-    await sleep(ANSWERS_WITHIN)
+    await sleep(QUERY_TIMEOUT_MS)
     if (failure !== undefined && this.#found.size === 0) throw failure
     return [...this.#found]
   }

@@ -15,8 +15,7 @@ import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 import { nodeOptions } from './node-options.ts'
 
-/** Time after which an idle thread ends, in milliseconds. */
-const IDLE_TIMEOUT = 10_000
+const IDLE_TIMEOUT_MS = 10_000
 
 interface PiscinaModule {
   Piscina: typeof Piscina
@@ -51,7 +50,7 @@ export function startHandlerThreads(
     ...nodeOptions(true),
     minThreads: 0,
     maxThreads: threads,
-    idleTimeout: IDLE_TIMEOUT,
+    idleTimeout: IDLE_TIMEOUT_MS,
     // With atomics an idle thread is blocked, and so are promises that a handler did not wait for.
     atomics: 'disabled',
     recordTiming: false,

@@ -7,9 +7,9 @@
 /**
  * Options that a thread needs to load a module of the application, such as a loader for TypeScript.
  */
-const FOR_LOADING =
+const LOADER_OPTIONS =
   /^(-r|-C|--(require|import|(experimental-)?loader|conditions|preserve-symlinks(-main)?|(no-)?(experimental-)?(strip|transform)-types))(=|$)/
-const WITH_VALUE = /^(-r|-C|--(require|import|(experimental-)?loader|conditions))$/
+const OPTIONS_WITH_VALUE = /^(-r|-C|--(require|import|(experimental-)?loader|conditions))$/
 /** The files with which packages are found in a project with Yarn's Plug'n'Play. */
 const PLUG_AND_PLAY = /(^|[/\\=])\.pnp\.(c?js|loader\.mjs)$/
 
@@ -17,9 +17,9 @@ const PLUG_AND_PLAY = /(^|[/\\=])\.pnp\.(c?js|loader\.mjs)$/
 export function keptOptions(given: readonly string[], loadsModules: boolean): string[] {
   const kept: string[] = []
   for (let i = 0; i < given.length; i++) {
-    const option = WITH_VALUE.test(given[i]) ? given.slice(i, i + 2) : [given[i]]
+    const option = OPTIONS_WITH_VALUE.test(given[i]) ? given.slice(i, i + 2) : [given[i]]
     i += option.length - 1
-    const isKept = loadsModules ? FOR_LOADING.test(option[0]) : PLUG_AND_PLAY.test(option.join('='))
+    const isKept = loadsModules ? LOADER_OPTIONS.test(option[0]) : PLUG_AND_PLAY.test(option.join('='))
     if (isKept) kept.push(...option)
   }
   return kept

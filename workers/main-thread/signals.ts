@@ -52,11 +52,10 @@ const WINDOWS_SIGNALS = ['SIGBREAK', 'SIGHUP'] as const
 /** Windows kills a process 5 s after its console was closed, and the leave takes about 2 s. */
 const CLOSED_CONSOLE_DRAIN_MS = 2_500
 
-/** Errors of a channel whose other end is closed. */
-const CHANNEL_GONE = ['EPIPE', 'ECONNRESET', 'ERR_IPC_CHANNEL_CLOSED']
+const CHANNEL_CLOSED_CODES = ['EPIPE', 'ECONNRESET', 'ERR_IPC_CHANNEL_CLOSED']
 
 /** nodemon restarts an application with this signal, which otherwise kills it. */
-const RESTART = 'SIGUSR2'
+const RESTART_SIGNAL = 'SIGUSR2'
 /** The listeners of that signal that belong to members of this process. */
 const restartListeners = new WeakSet<object>()
 
@@ -103,7 +102,7 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   }
   const onRestart = () => {
     // Applications also use this signal to write a report, or to reopen their log files.
-    const isRestart = process.listeners(RESTART).every((listener) => restartListeners.has(listener))
+    const isRestart = process.listeners(RESTART_SIGNAL).every((listener) => restartListeners.has(listener))
     if (isRestart || lastSignalAt !== undefined) lastSignalAt = performance.now()
     if (isRestart) void close()
   }
@@ -117,16 +116,16 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   // A worker answers its primary process, which may have ended a moment ago. Without a listener that
   // would be an uncaught exception. It stays after the end, since connections are given back then.
   const onChannelError = (error: Error) => {
-    if (!('code' in error) || !CHANNEL_GONE.includes(String(error.code))) throw error
+    if (!('code' in error) || !CHANNEL_CLOSED_CODES.includes(String(error.code))) throw error
   }
   const remove = () => {
     for (const signal of signals) process.off(signal, onSignal)
-    process.off(RESTART, onRestart)
+    process.off(RESTART_SIGNAL, onRestart)
     process.off('disconnect', onDisconnect)
   }
   for (const signal of signals) process.on(signal, onSignal)
   restartListeners.add(onRestart)
-  if (options.signals === undefined) process.prependListener(RESTART, onRestart)
+  if (options.signals === undefined) process.prependListener(RESTART_SIGNAL, onRestart)
   // In another process this listener would keep the channel to its parent open.
   if (nodeCluster.isWorker) process.prependListener('disconnect', onDisconnect)
   nodeCluster.worker?.on('error', onChannelError)

@@ -13,12 +13,11 @@ import type { Settings } from '../../src/options/options.ts'
 import { isLoopback } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
-import { KEEP_ALIVE } from '../network/tcp-server.ts'
+import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
 import { clearTimeout, performance, setTimeout } from '../runtime/timers.ts'
 
-/** Stands for all addresses of this machine. */
-const ANY = '0.0.0.0'
+const WILDCARD_ADDRESS = '0.0.0.0'
 
 export class Watching {
   /** Undefined with a transport that only the threads of the actors load. */
@@ -109,7 +108,7 @@ class HeldSockets implements HeldStreams {
   }
 
   dial(stream: number, ip: string, port: number, from: string): void {
-    const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE }
+    const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
     this.#connections.dial(stream, ip, port, { ...options, ...localAddress(from, ip) }).unref()
   }
 
@@ -130,7 +129,7 @@ class HeldSockets implements HeldStreams {
  * Binds to the advertised address, if this machine has it. The watcher compares the source with it.
  */
 function localAddress(ip: string, to: string): { localAddress?: string } {
-  const isOwn = isLoopback(ip) || boundIps(ANY).includes(ip)
+  const isOwn = isLoopback(ip) || boundIps(WILDCARD_ADDRESS).includes(ip)
   return isOwn && isIP(ip) === isIP(to) ? { localAddress: ip } : {}
 }
 

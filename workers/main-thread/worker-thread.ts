@@ -13,10 +13,10 @@ import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from 
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 
 /** Time for a thread to end by itself, in milliseconds. After it the thread is terminated. */
-const CLOSE_TIMEOUT = 1_000
+const CLOSE_TIMEOUT_MS = 1_000
 
 /** A hint for errors of threads that end before they have replied. */
-const PRELOADED =
+const PRELOAD_HINT =
   'the thread loads a module of yours, and before it the files of --require and --import, as the main thread does'
 
 /** Both ends of the port for commands. */
@@ -108,7 +108,7 @@ export class Thread {
       await this.#exit
       return
     }
-    const timer = setTimeout(() => this.worker.terminate(), CLOSE_TIMEOUT)
+    const timer = setTimeout(() => this.worker.terminate(), CLOSE_TIMEOUT_MS)
     await Promise.race([this.api.close(), this.#exit])
     await this.#exit
     clearTimeout(timer)
@@ -119,7 +119,7 @@ export class Thread {
   #die(cause: unknown, died: (error: ActorExited) => void): void {
     if (this.#death !== undefined) return
     const crash = crashOf(cause, this.#actor)
-    const hint = this.#preloads && !this.#hasReplied ? PRELOADED : undefined
+    const hint = this.#preloads && !this.#hasReplied ? PRELOAD_HINT : undefined
     const death = new ActorExited(crash.actor, crash.cause, hint)
     this.#death = death
     this.#rejectAll(death)

@@ -61,7 +61,7 @@ export interface Wanted {
 }
 
 export const LOOPBACK = '127.0.0.1'
-const NONE = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 export function unzoned(ip: string): string {
   return ip.split('%')[0]
@@ -92,7 +92,7 @@ export function addressFor(
   // has a lasting one.
   const isOwn = source === unzoned(peer) && name !== undefined
   const ip = isOwn ? mainAddress(family, machine.interfaces[name]) : source
-  const isOfUse = ['private', 'public'].includes(scopeOf(ip)) && allowed.allows(parseIp(ip) ?? NONE)
+  const isOfUse = ['private', 'public'].includes(scopeOf(ip)) && allowed.allows(parseIp(ip) ?? EMPTY)
   return isOfUse ? (machine.lasting?.(ip) ?? ip) : undefined
 }
 
@@ -142,7 +142,7 @@ function addressWithoutPeer({ families, allowed }: Wanted, machine: Machine): Ch
       .map(({ address }) => ({ ip: lasting(unzoned(address)), name, isRouted: false })),
   )
   const candidates: Candidate[] = [...routed, ...others].filter(({ ip }) =>
-    allowed.allows(parseIp(ip) ?? NONE),
+    allowed.allows(parseIp(ip) ?? EMPTY),
   )
   for (const scope of SCOPES) {
     for (const isRouted of [true, false]) {

@@ -32,11 +32,11 @@ import {
   wantedBy,
 } from './addresses.ts'
 
-const CHECK_INTERVAL = 1_000
+const CHECK_INTERVAL_MS = 1_000
 /** Every this many checks, a better address is looked for. */
-const BETTER_EVERY = 5
+const CHECKS_PER_RESELECTION = 5
 /** Time for the restart of an interface, in milliseconds. */
-const INTERFACE_RESTART = 4_000
+const INTERFACE_RESTART_MS = 4_000
 
 export type WatchSettings = Pick<
   Settings,
@@ -98,7 +98,7 @@ export class AddressWatch {
     if (this.#isFixed && !isUnspecified(bindIp) && bindName === undefined) return
     this.setCurrent(ip)
     this.#boundIps = boundIps(bindIp)
-    this.#timer = setInterval(() => void this.check(), CHECK_INTERVAL).unref()
+    this.#timer = setInterval(() => void this.check(), CHECK_INTERVAL_MS).unref()
   }
 
   /** Peers know this address now. */
@@ -171,7 +171,7 @@ export class AddressWatch {
     this.#checks += 1
     const isGone =
       name === undefined && this.#interfaceName !== undefined && !(await this.#machine.canBind(current))
-    const isTimeForBetter = this.#checks % BETTER_EVERY === 0 && this.#isAutomatic
+    const isTimeForBetter = this.#checks % CHECKS_PER_RESELECTION === 0 && this.#isAutomatic
     if (!isGone && !this.#isProvisional && !isTimeForBetter) return
     const found = await addressToAdvertise(this.#settings, machine, current, this.#peer)
     if (this.#current !== current) return
@@ -180,7 +180,7 @@ export class AddressWatch {
     const goneFor = Math.max(0, now - this.#seenAt)
     const isElsewhere =
       interfaceOf(found.ip, machine.interfaces) !== this.#interfaceName || scopeOf(found.ip) === 'link'
-    if (isGone && isElsewhere && goneFor < INTERFACE_RESTART) return
+    if (isGone && isElsewhere && goneFor < INTERFACE_RESTART_MS) return
     refuseForeignSelf(this.#settings.cidrsAllowed, found.ip)
     const otherIp = await otherFamily(this.#settings, found.ip, machine)
     await this.#report({
@@ -221,11 +221,11 @@ export class AddressWatch {
 }
 
 /** Addresses that no machine has. */
-const UNUSED = { IPv4: '192.0.2.1', IPv6: '2001:db8::1' }
+const UNUSED_ADDRESSES = { IPv4: '192.0.2.1', IPv6: '2001:db8::1' }
 
 async function canBind(ip: string): Promise<boolean> {
   // With `ip_nonlocal_bind` a machine can bind any address. Then the result proves nothing.
-  return (await binds(ip)) && !(await binds(isIPv6(ip) ? UNUSED.IPv6 : UNUSED.IPv4))
+  return (await binds(ip)) && !(await binds(isIPv6(ip) ? UNUSED_ADDRESSES.IPv6 : UNUSED_ADDRESSES.IPv4))
 }
 
 async function binds(ip: string): Promise<boolean> {

@@ -44,7 +44,7 @@ export function thisMachine(dnsServers: readonly string[] = [], bindIp = '::'): 
     get unlisted() {
       return whyUnlisted()
     },
-    routed: (family, peer = INTERNET[family]) => sourceFor(peer),
+    routed: (family, peer = INTERNET_ADDRESSES[family]) => sourceFor(peer),
     resolve: async (host) => (await dns.find(host)).map(({ ip }) => ip),
     isInternal: isInternalBridge,
     isInterface,
@@ -202,12 +202,12 @@ async function addressesOf(name: string, { resolve }: Machine): Promise<string[]
     return await resolve(name)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-    return UNANSWERED.includes(code) ? 'unanswered' : []
+    return TRANSIENT_DNS_CODES.includes(code) ? 'unanswered' : []
   }
 }
 
 /** Errors of look-ups without an answer. The name may exist. */
-const UNANSWERED = ['EAI_AGAIN', 'ETIMEOUT', 'ECONNREFUSED', 'ESERVFAIL', 'ECANCELLED']
+const TRANSIENT_DNS_CODES = ['EAI_AGAIN', 'ETIMEOUT', 'ECONNREFUSED', 'ESERVFAIL', 'ECANCELLED']
 
 /** The address to bind after a crash. The name in the options may have another address by now. */
 export async function bindAddressAfterCrash({ bindIp, bindName, dnsServers }: Settings): Promise<string> {
@@ -250,7 +250,7 @@ export function boundIps(bindIp: string, interfaces: Interfaces = interfacesWith
 }
 
 /** Addresses on the internet, from networks for documentation. No packet is sent to them. */
-const INTERNET: Record<Family, string> = { IPv4: '192.0.2.1', IPv6: '2001:db8::1' }
+const INTERNET_ADDRESSES: Record<Family, string> = { IPv4: '192.0.2.1', IPv6: '2001:db8::1' }
 
 /** Tries to bind an IPv6 socket, since the system may have IPv6 switched off. */
 async function hasIpv6(): Promise<boolean> {

@@ -8,16 +8,16 @@ import type { ResolvedAddress } from '../../src/actors/mail.ts'
 import { sleep } from '../runtime/timers.ts'
 
 /** Targets of one SRV name that are resolved. More are ignored. */
-const MOST_TARGETS = 64
+const MAX_SRV_TARGETS = 64
 /** Addresses of one name. More are ignored. */
-const MOST_ADDRESSES = 256
+const MAX_ADDRESSES = 256
 /** Time for each answer of a name server in milliseconds, and number of attempts. */
 const RESOLVER_OPTIONS = { timeout: 2_000, tries: 2 }
 /** Milliseconds for the addresses of the other family, once those of one are known. */
-const SECOND_FAMILY = 1_000
+const SECOND_FAMILY_TIMEOUT_MS = 1_000
 
 type Family = 4 | 6
-const BOTH: readonly Family[] = [4, 6]
+const ALL_FAMILIES: readonly Family[] = [4, 6]
 
 export class Dns {
   readonly #servers: readonly string[]
@@ -28,7 +28,7 @@ export class Dns {
    * addresses of `families` are asked for: some name servers answer questions for IPv4 and never
    * those for IPv6, and the system waits ten seconds for both.
    */
-  constructor(servers: readonly string[], families = BOTH) {
+  constructor(servers: readonly string[], families = ALL_FAMILIES) {
     this.#servers = servers
     this.#families = families
   }
@@ -39,13 +39,15 @@ export class Dns {
    */
   async find(host: string): Promise<ResolvedAddress[]> {
     const places = host.startsWith('_') ? await this.#services(host) : await this.#hosts(host, 0)
-    return places.slice(0, MOST_ADDRESSES)
+    return places.slice(0, MAX_ADDRESSES)
   }
 
   /** The addresses of all targets of an SRV name, in the order of their priority. */
   async #services(host: string): Promise<ResolvedAddress[]> {
     const records = await this.#resolver().resolveSrv(host)
-    const best = records.sort((a, b) => a.priority - b.priority || b.weight - a.weight).slice(0, MOST_TARGETS)
+    const best = records
+      .sort((a, b) => a.priority - b.priority || b.weight - a.weight)
+      .slice(0, MAX_SRV_TARGETS)
     const found = await Promise.allSettled(best.map(({ name, port }) => this.#hosts(name, port)))
     const places = found.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []))
     const failure = found.find((outcome) => outcome.status === 'rejected')
@@ -56,7 +58,7 @@ export class Dns {
   async #hosts(host: string, port: number): Promise<ResolvedAddress[]> {
     const ips = await this.#ips(host, this.#families).catch((error: unknown) => {
       // Addresses of the other family alone tell the caller why the name is of no use.
-      const others = BOTH.filter((family) => !this.#families.includes(family))
+      const others = ALL_FAMILIES.filter((family) => !this.#families.includes(family))
       if (others.length === 0 || !isMissing(error)) throw error
       return this.#ips(host, others).catch(() => Promise.reject(error))
     })
@@ -68,7 +70,7 @@ export class Dns {
     const found = new Map<Family, string[]>()
     const questions = families.map(async (family) => found.set(family, await this.#ask(host, family)))
     await Promise.any(questions).catch(() => questions[0])
-    await Promise.race([Promise.allSettled(questions), sleep(SECOND_FAMILY, { ref: false })])
+    await Promise.race([Promise.allSettled(questions), sleep(SECOND_FAMILY_TIMEOUT_MS, { ref: false })])
     return families.flatMap((family) => found.get(family) ?? [])
   }
 
@@ -93,6 +95,6 @@ function isMissing(error: unknown): boolean {
 
 /** The families of the addresses that sockets bound to `ip` can reach. */
 export function familiesOf(ip: string): readonly Family[] {
-  if (ip === '::') return BOTH
+  if (ip === '::') return ALL_FAMILIES
   return [ip.includes(':') ? 6 : 4]
 }

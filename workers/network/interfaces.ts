@@ -10,7 +10,7 @@ import { formatIp, parseIp } from '../../src/wire/address.ts'
 export type Interfaces = ReturnType<typeof networkInterfaces>
 
 /** The folder in which Linux describes its interfaces. */
-const SYSTEM_FOLDER = '/sys/class/net'
+const SYSFS_NET_DIRECTORY = '/sys/class/net'
 
 /** Interfaces that are up and have addresses. Empty if the system does not list them. */
 export function interfacesWithAddresses(): Interfaces {
@@ -27,18 +27,18 @@ export function whyUnlisted(): string | undefined {
     networkInterfaces()
     return undefined
   } catch {
-    return UNLISTED
+    return UNLISTED_MESSAGE
   }
 }
 
-const UNLISTED =
+const UNLISTED_MESSAGE =
   'the system does not let this process list its interfaces. In a unit of systemd, RestrictAddressFamilies needs AF_NETLINK for that'
 
 /**
  * Whether an interface of this name exists, also without an address. Systems other than Linux list
  * only interfaces with an address.
  */
-export function isInterface(name: string, folder = SYSTEM_FOLDER): boolean {
+export function isInterface(name: string, folder = SYSFS_NET_DIRECTORY): boolean {
   return (
     isPlainName(name) && (interfacesWithAddresses()[name] !== undefined || existsSync(join(folder, name)))
   )
@@ -56,7 +56,7 @@ const INTERNAL_NAMES =
  * and virtual machines are connected. Other machines cannot reach its address, and often have a
  * bridge with the same one.
  */
-export function isInternalBridge(name: string, folder = SYSTEM_FOLDER): boolean {
+export function isInternalBridge(name: string, folder = SYSFS_NET_DIRECTORY): boolean {
   if (!isPlainName(name) || !existsSync(join(folder, name))) return INTERNAL_NAMES.test(name)
   if (!existsSync(join(folder, name, 'bridge'))) return /^(vboxnet|vmnet)\d+$/.test(name)
   return !entries(join(folder, name, 'brif')).some((port) => reachesOut(port, folder))
@@ -89,9 +89,9 @@ function isPlainName(name: string): boolean {
  * hexadecimal, and the interface.
  */
 const IPV6_FILE = '/proc/net/if_inet6'
-const TEMPORARY = 0x01
+const TEMPORARY_FLAG = 0x01
 /** Temporary, failed the check for duplicates, deprecated, or still being checked. */
-const NOT_LASTING = TEMPORARY | 0x08 | 0x20 | 0x40
+const UNSTABLE_FLAGS = TEMPORARY_FLAG | 0x08 | 0x20 | 0x40
 /** Hexadecimal digits of the network in an address. */
 const NETWORK_DIGITS = 16
 
@@ -107,11 +107,11 @@ export function lastingAddress(ip: string, file = IPV6_FILE): string {
   const rows = linesOf(file).map((line) => line.trim().split(/ +/))
   const has = (flags: string, flag: number) => (Number.parseInt(flags, 16) & flag) !== 0
   const own = rows.find(([address]) => address === wanted)
-  if (own === undefined || !has(own[4], TEMPORARY)) return ip
+  if (own === undefined || !has(own[4], TEMPORARY_FLAG)) return ip
   const network = wanted.slice(0, NETWORK_DIGITS)
   const lasting = rows.find(
     ([address, , , , flags, name]) =>
-      name === own[5] && address.startsWith(network) && !has(flags, NOT_LASTING),
+      name === own[5] && address.startsWith(network) && !has(flags, UNSTABLE_FLAGS),
   )
   return lasting === undefined ? ip : formatIp(Buffer.from(lasting[0], 'hex'))
 }

@@ -7,7 +7,7 @@
 
 const LINK_LOCAL = 'fe80:'
 /** Addresses whose zones are kept. Beyond it the oldest is forgotten. */
-const MOST_ADDRESSES = 1_024
+const MAX_ADDRESSES = 1_024
 
 export class Ipv6Zones {
   #bound = ''
@@ -47,7 +47,7 @@ export class Ipv6Zones {
     this.#seen.delete(bare)
     this.#seen.set(bare, zone)
     for (const oldest of this.#seen.keys()) {
-      if (this.#seen.size <= MOST_ADDRESSES) break
+      if (this.#seen.size <= MAX_ADDRESSES) break
       this.#seen.delete(oldest)
     }
   }

@@ -8,12 +8,12 @@ import makeMdns, { type MulticastDNS } from 'multicast-dns'
 import { performance } from '../runtime/timers.ts'
 import { interfacesWithAddresses, whyUnlisted } from './interfaces.ts'
 
-const TTL = 120
+const TTL_SECONDS = 120
 const GROUP_IPV6 = 'ff02::fb'
 /** The name that the package `multicast-dns` has for class IN with the bit for unicast answers. */
 const UNICAST_IN = 'UNKNOWN_32769'
 /** Answers in one second. More queries than this are a flood. Floods of 6,000 a second do occur. */
-const MOST_ANSWERS = 50
+const MAX_ANSWERS_PER_SECOND = 50
 
 export interface MdnsOptions {
   /** The name of the cluster. */
@@ -103,7 +103,7 @@ export class MdnsService {
     if (!isOurs || !this.#mayAnswer()) return
     const { address, port } = member
     const isIPv6 = address.includes(':')
-    const named = { ttl: TTL, class: 'IN' as const, flush: false }
+    const named = { ttl: TTL_SECONDS, class: 'IN' as const, flush: false }
     const services = questions.some(({ name }) => name.startsWith('_services.'))
     responder.respond(
       {
@@ -135,7 +135,7 @@ export class MdnsService {
       this.#answered = 0
     }
     this.#answered += 1
-    return this.#answered <= MOST_ANSWERS
+    return this.#answered <= MAX_ANSWERS_PER_SECOND
   }
 
   #onRecords(records: readonly { name: string; type: string; data?: unknown }[]): void {

@@ -20,8 +20,8 @@ export interface MemoryNetworkOptions {
 }
 
 /** Largest packet, as with UDP over IPv4. */
-const LARGEST = 65_507
-const MOST_UNDER_WAY = 1_024
+const MAX_PACKET_BYTES = 65_507
+const MAX_IN_FLIGHT = 1_024
 
 /** A network. Members in different networks cannot reach each other. */
 export class MemoryNetwork {
@@ -71,7 +71,7 @@ class MemoryPackets implements Packets {
   }
 
   send(packet: Uint8Array, to: string, port: number, seqNo: number): void {
-    if (packet.length > LARGEST) {
+    if (packet.length > MAX_PACKET_BYTES) {
       setImmediate(() => this.#events.unsent(seqNo, new Error(`a packet of ${packet.length} bytes`)))
       return
     }
@@ -87,7 +87,7 @@ class MemoryPackets implements Packets {
   }
 
   #receive(packet: Uint8Array, ip: string, port: number, wait: number): void {
-    if (this.#underWay >= MOST_UNDER_WAY) return
+    if (this.#underWay >= MAX_IN_FLIGHT) return
     this.#underWay += 1
     after(wait, () => {
       this.#underWay -= 1
@@ -113,7 +113,7 @@ export interface Crossing {
 export type Fate = number | 'lost'
 
 const FIRST_FREE_PORT = 49_152
-const LAST_PORT = 65_535
+const MAX_PORT = 65_535
 
 /** Runs a function in a later turn. */
 function after(wait: number, run: () => void): void {
@@ -139,7 +139,7 @@ function bindTo<Socket>(
     throw Object.assign(new Error(message), { code: 'EADDRNOTAVAIL' })
   }
   let free = port === 0 ? FIRST_FREE_PORT : port
-  while (port === 0 && free < LAST_PORT && sockets.has(addressKey(own, free))) free += 1
+  while (port === 0 && free < MAX_PORT && sockets.has(addressKey(own, free))) free += 1
   if (sockets.has(addressKey(own, free)))
     throw Object.assign(new Error(`${own}:${free} is taken`), { code: 'EADDRINUSE' })
   sockets.set(addressKey(own, free), socket)
@@ -149,7 +149,7 @@ function bindTo<Socket>(
 /** The sender's port of all streams. */
 const EPHEMERAL_PORT = 65_535
 /** Milliseconds after which lost dials and lost bytes of a stream are sent again. */
-const RETRANSMIT_AFTER = 200
+const RETRANSMIT_DELAY_MS = 200
 
 /** One end of a stream. Each direction has a queue, so that bytes arrive in order. */
 class StreamEnd {
@@ -189,7 +189,7 @@ class StreamEnd {
     if (!this.isSending || item === undefined || other === undefined) return
     const bytes = typeof item === 'string' ? 0 : item.length
     const wait = this.streams.fate(other.streams.ip, 'stream', bytes)
-    if (wait === 'lost') return after(RETRANSMIT_AFTER, () => this.#send())
+    if (wait === 'lost') return after(RETRANSMIT_DELAY_MS, () => this.#send())
     after(wait, () => {
       // The queue is cleared when this end is destroyed.
       if (this.queue[0] === item) {
@@ -269,7 +269,7 @@ class MemoryStreams implements Streams {
   #request(near: StreamEnd, ip: string, port: number): void {
     if (near.isDestroyed) return
     const wait = this.fate(ip, 'dial', 0)
-    if (wait === 'lost') return after(RETRANSMIT_AFTER, () => this.#request(near, ip, port))
+    if (wait === 'lost') return after(RETRANSMIT_DELAY_MS, () => this.#request(near, ip, port))
     after(wait, () => {
       if (near.isDestroyed) return
       const listener = this.#listeners.get(addressKey(ip, port))

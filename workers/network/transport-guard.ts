@@ -7,13 +7,12 @@ import { isIP } from 'node:net'
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
 import { clearTimeout, setImmediate, setTimeout } from '../runtime/timers.ts'
 
-/** Time for the transport to bind and to close, in milliseconds. */
-const PATIENCE = { bind: 10_000, close: 1_000 }
+const TIMEOUTS_MS = { bind: 10_000, close: 1_000 }
 /**
  * Events that may wait for the end of a turn. Of further ones, packets are lost, and
  * streams are closed.
  */
-const MOST_WAITING = 65_536
+const MAX_QUEUED_EVENTS = 65_536
 
 /** Gets each fault of the transport, with the name of the function or event. */
 export type ReportFault = (where: string, error: unknown) => void
@@ -24,11 +23,11 @@ export type ReportFault = (where: string, error: unknown) => void
  */
 class CallGuard {
   readonly report: ReportFault
-  readonly #patience: typeof PATIENCE
+  readonly #patience: typeof TIMEOUTS_MS
   #calls = 0
   readonly #waiting: (() => void)[] = []
 
-  constructor(report: ReportFault, patience: typeof PATIENCE) {
+  constructor(report: ReportFault, patience: typeof TIMEOUTS_MS) {
     this.report = report
     this.#patience = patience
   }
@@ -60,7 +59,7 @@ class CallGuard {
   }
 
   later(event: () => void): boolean {
-    if (this.#waiting.length >= MOST_WAITING) return false
+    if (this.#waiting.length >= MAX_QUEUED_EVENTS) return false
     this.#waiting.push(event)
     if (this.#waiting.length === 1) setImmediate(() => this.#emitWaiting())
     return true
@@ -78,7 +77,7 @@ class CallGuard {
   }
 
   /** Rejects if the transport takes too long. */
-  async inTime<Value>(where: keyof typeof PATIENCE, run: () => Promise<Value>): Promise<Value> {
+  async inTime<Value>(where: keyof typeof TIMEOUTS_MS, run: () => Promise<Value>): Promise<Value> {
     const patience = this.#patience[where]
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
@@ -98,7 +97,7 @@ class CallGuard {
 }
 
 /** The transport with all checks. */
-export function guardTransport(transport: Transport, report: ReportFault, patience = PATIENCE): Transport {
+export function guardTransport(transport: Transport, report: ReportFault, patience = TIMEOUTS_MS): Transport {
   const guard = new CallGuard(report, patience)
   return {
     packets: (events) => new GuardedPackets(transport, guard, events),

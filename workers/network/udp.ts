@@ -15,8 +15,8 @@ export interface UdpBuffers {
   send: number
 }
 
-const MAPPED = '::ffff:'
-const SMALLEST_BUFFER = 64 * 1024
+const MAPPED_PREFIX = '::ffff:'
+const MIN_BUFFER_BYTES = 64 * 1024
 
 export class Udp implements Packets {
   readonly #events: PacketEvents
@@ -65,7 +65,7 @@ export class Udp implements Packets {
   }
 
   send(packet: Uint8Array, to: string, port: number, seqNo: number): void {
-    const ip = this.#isForBoth && !to.includes(':') ? MAPPED + to : this.#zones.add(to)
+    const ip = this.#isForBoth && !to.includes(':') ? MAPPED_PREFIX + to : this.#zones.add(to)
     if (seqNo === 0) this.#socket?.send(packet, port, ip, this.#onSent)
     else {
       this.#socket?.send(packet, port, ip, (error) => {
@@ -88,7 +88,7 @@ export class Udp implements Packets {
 
 /** The address of a peer. IPv4 addresses from a socket for both families lose their IPv6 form. */
 export function plainIp(address: string): string {
-  return address.startsWith(MAPPED) ? address.slice(MAPPED.length) : address
+  return address.startsWith(MAPPED_PREFIX) ? address.slice(MAPPED_PREFIX.length) : address
 }
 
 /**
@@ -96,7 +96,7 @@ export function plainIp(address: string): string {
  * refuses, but may set less.
  */
 function enlarge(wanted: number, set: (size: number) => void): void {
-  for (let size = wanted; size >= SMALLEST_BUFFER; size = Math.floor(size / 2)) {
+  for (let size = wanted; size >= MIN_BUFFER_BYTES; size = Math.floor(size / 2)) {
     try {
       set(size)
       return

@@ -15,9 +15,9 @@ import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } f
  * many from now. To wake a thread for nothing costs more than a new timer. In a flood of messages,
  * whose deadlines are near, each turn would need a new timer.
  */
-const FAR = 50
+const TIMER_SLACK_MS = 50
 /** Longest delay of a timer in Node, in milliseconds. */
-const LONGEST_TIMER = 0x7fff_ffff
+const MAX_TIMER_MS = 0x7fff_ffff
 
 export class ActorLoop<Mail extends Cause> {
   readonly #actor: Actor<Mail>
@@ -84,7 +84,11 @@ export class ActorLoop<Mail extends Cause> {
     if (this.#immediate !== undefined) return
     const now = performance.now()
     // A timer that fires early does no harm, since the loop looks again.
-    if (wakeAt >= this.#timerAt && !(wakeAt > this.#timerAt + FAR && this.#timerAt > now + FAR)) return
+    if (
+      wakeAt >= this.#timerAt &&
+      !(wakeAt > this.#timerAt + TIMER_SLACK_MS && this.#timerAt > now + TIMER_SLACK_MS)
+    )
+      return
     const wait = wakeAt - now
     if (wait <= 0) {
       this.#immediate = setImmediate(() => {
@@ -95,7 +99,7 @@ export class ActorLoop<Mail extends Cause> {
     }
     clearTimeout(this.#timer)
     this.#timerAt = wakeAt
-    this.#timer = setTimeout(() => this.#onTimer(), Math.min(Math.ceil(wait), LONGEST_TIMER))
+    this.#timer = setTimeout(() => this.#onTimer(), Math.min(Math.ceil(wait), MAX_TIMER_MS))
   }
 
   #onTimer(): void {

@@ -107,15 +107,14 @@ export async function bound(bind: () => Promise<number>): Promise<Bound> {
   }
 }
 
-/** Seeds have 48 bits. */
-const SEEDS = 2 ** 48
+const SEED_RANGE = 2 ** 48
 
 /**
  * Random numbers for one actor. The seed comes from V8, since `node:crypto` would cost each
  * thread 4 ms and 1 MiB.
  */
 export function newRandom(): SeededRandom {
-  return new SeededRandom(Math.floor(Math.random() * SEEDS))
+  return new SeededRandom(Math.floor(Math.random() * SEED_RANGE))
 }
 
 /**

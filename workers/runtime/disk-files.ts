@@ -22,18 +22,18 @@ import { messageOf } from '../../src/util/error-text.ts'
 import { sleep } from './timers.ts'
 
 /** Longer files were not written by a member, and are not read. */
-const LONGEST_FILE = 256 * 1024 * 1024
+const MAX_FILE_BYTES = 256 * 1024 * 1024
 /**
  * Waits before another attempt to rename, in milliseconds. On Windows a virus scanner or an indexer
  * may hold the file for a moment.
  */
-const RENAME_WAITS = [10, 50, 200, 500]
-const HELD_BY_OTHERS = ['EPERM', 'EACCES', 'EBUSY']
-const NOTHING = new Uint8Array(0)
+const RENAME_RETRY_DELAYS_MS = [10, 50, 200, 500]
+const FILE_LOCKED_CODES = ['EPERM', 'EACCES', 'EBUSY']
+const EMPTY = new Uint8Array(0)
 /** The file is a mount point, or belongs to another file system than its folder. */
-const CANNOT_BE_REPLACED = ['EBUSY', 'EXDEV']
+const CANNOT_REPLACE_CODES = ['EBUSY', 'EXDEV']
 /** The process may not create files in the folder. */
-const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS']
+const CANNOT_CREATE_CODES = ['EACCES', 'EPERM', 'EROFS']
 const LINE_FEED = 10
 
 export class DiskFiles {
@@ -81,7 +81,7 @@ export class DiskFiles {
       await this.#closeFile(path)
       throw error
     }
-    return NOTHING
+    return EMPTY
   }
 
   async #replace({ path, bytes, mode }: Extract<FileOperation, { type: 'replace' }>): Promise<Uint8Array> {
@@ -95,16 +95,16 @@ export class DiskFiles {
       await renameWithRetries(temporary, target)
     } catch (error) {
       const code = codeOf(error)
-      if (CANNOT_BE_REPLACED.includes(code)) {
+      if (CANNOT_REPLACE_CODES.includes(code)) {
         await changeInPlace(target, temporary, bytes).finally(() => unlink(temporary).catch(() => undefined))
       } else {
         await unlink(temporary).catch(() => undefined)
-        if (!CANNOT_CREATE.includes(code) || !(await isThere(target))) throw error
+        if (!CANNOT_CREATE_CODES.includes(code) || !(await isThere(target))) throw error
         await writeInPlace(target, bytes)
       }
     }
     await syncFolder(dirname(target))
-    return NOTHING
+    return EMPTY
   }
 
   async #closeFile(path: string): Promise<void> {
@@ -141,8 +141,8 @@ export async function readKept(path: string): Promise<Uint8Array> {
   const handle = await openToRead(path)
   try {
     const { size } = await handle.stat()
-    if (size > LONGEST_FILE) {
-      throw Object.assign(new Error(`${path} has ${size} bytes, more than ${LONGEST_FILE}`), {
+    if (size > MAX_FILE_BYTES) {
+      throw Object.assign(new Error(`${path} has ${size} bytes, more than ${MAX_FILE_BYTES}`), {
         code: 'EFBIG',
       })
     }
@@ -225,10 +225,10 @@ async function writeInPlace(path: string, bytes: Uint8Array): Promise<void> {
 }
 
 async function renameWithRetries(from: string, to: string): Promise<void> {
-  for (const wait of process.platform === 'win32' ? RENAME_WAITS : []) {
-    const outcome = await outcomeOf(() => rename(from, to).then(() => NOTHING))
+  for (const wait of process.platform === 'win32' ? RENAME_RETRY_DELAYS_MS : []) {
+    const outcome = await outcomeOf(() => rename(from, to).then(() => EMPTY))
     if (outcome.ok) return
-    if (!HELD_BY_OTHERS.includes(outcome.code)) break
+    if (!FILE_LOCKED_CODES.includes(outcome.code)) break
     await sleep(wait)
   }
   await rename(from, to)

@@ -12,7 +12,7 @@ import { sleep } from './timers.ts'
  * Time for dispatch to write its files when it ends, in milliseconds. After it the thread
  * ends in any case.
  */
-const LAST_WRITES = 800
+const FLUSH_TIMEOUT_MS = 800
 
 export class DispatchRuntime extends ActorRuntime<ToDispatch, DispatchCommand> {
   readonly #files: DiskFiles
@@ -39,7 +39,7 @@ export class DispatchRuntime extends ActorRuntime<ToDispatch, DispatchCommand> {
     // An actor that has crashed writes nothing more.
     const synced = this.isStopped ? Promise.resolve() : this.command({ type: 'sync' })
     const written = synced.then(() => this.#files.close())
-    await Promise.race([written, sleep(LAST_WRITES, { ref: false })])
+    await Promise.race([written, sleep(FLUSH_TIMEOUT_MS, { ref: false })])
     this.stop()
   }
 }

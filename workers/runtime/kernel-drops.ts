@@ -11,7 +11,7 @@ import { isIPv6 } from 'node:net'
 import { endianness } from 'node:os'
 import { parseIp } from '../../src/wire/address.ts'
 
-const WORD = 4
+const WORD_BYTES = 4
 
 /**
  * Number of packets dropped so far for the socket that is bound to this IP address; undefined if
@@ -42,7 +42,8 @@ export function dropsIn(table: string, ip: string, port: number): number | undef
 function hexOf(ip: string): string {
   const bytes = Buffer.from(parseIp(ip.split('%')[0]) ?? [])
   if (endianness() === 'LE') {
-    for (let word = 0; word < bytes.length; word += WORD) bytes.subarray(word, word + WORD).reverse()
+    for (let word = 0; word < bytes.length; word += WORD_BYTES)
+      bytes.subarray(word, word + WORD_BYTES).reverse()
   }
   return bytes.toString('hex').toUpperCase()
 }

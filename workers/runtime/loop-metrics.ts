@@ -18,11 +18,11 @@ import { clearInterval, performance, setInterval } from './timers.ts'
  * Interval of a timer that measures lateness in an idle thread. It is long, since each wake-up
  * costs a tenth of a millisecond or more.
  */
-const TIMER_INTERVAL = 5_000
+const TIMER_INTERVAL_MS = 5_000
 /** Length of each of the two periods that the gauges cover. */
-const PERIOD = 60_000
+const PERIOD_MS = 60_000
 /** A turn of this length delays acks. It causes a warning. */
-export const SLOW_TURN = 50
+export const SLOW_TURN_MS = 50
 
 /** The mail that a turn was for. */
 export interface Cause {
@@ -52,14 +52,14 @@ export class LoopMetrics {
     this.#mailboxes = mailboxes
     this.#gauges = gauges
     this.#limitedLog = new LimitedLog(log, this.#counters)
-    this.#timer = setInterval(() => this.#onTimer(performance.now()), TIMER_INTERVAL).unref()
+    this.#timer = setInterval(() => this.#onTimer(performance.now()), TIMER_INTERVAL_MS).unref()
   }
 
   /** A turn has ended. */
   turn(startedAt: number, endedAt: number, cause: Cause = WAKE): void {
     const length = endedAt - startedAt
     this.#counters.observe('turn.ms', length)
-    if (length < SLOW_TURN) return
+    if (length < SLOW_TURN_MS) return
     this.#counters.add('turn.slow')
     const size = cause.bytes === undefined ? '' : ` of ${cause.bytes.length} bytes`
     const text = `a turn took ${Math.round(length)} ms, for ${cause.type}${size}; meanwhile nothing else was answered`
@@ -106,9 +106,9 @@ export class LoopMetrics {
   }
 
   #onTimer(now: number): void {
-    const late = now - this.#timerAt - TIMER_INTERVAL
+    const late = now - this.#timerAt - TIMER_INTERVAL_MS
     this.#timerAt = now
-    if (now - this.#periodAt >= PERIOD) this.#nextPeriod(now)
+    if (now - this.#periodAt >= PERIOD_MS) this.#nextPeriod(now)
     this.timerFired(late)
   }
 

@@ -71,8 +71,8 @@ export function readPort<Sent extends Mail>(
 }
 
 /** Limits of one turn: number of mails, and milliseconds. Then sockets and timers are served. */
-const MOST_MAILS = 256
-const LONGEST_TURN = 10
+const MAX_MAILS_PER_TURN = 256
+const MAX_TURN_MS = 10
 
 /**
  * A mailbox in the same thread. Mail waits in a queue, so that no turn of an actor runs
@@ -122,8 +122,8 @@ export class LocalMailbox<Sent extends Mail> implements Mailbox<Sent> {
     let delivered = 0
     while (
       delivered < this.#queue.length &&
-      delivered < MOST_MAILS &&
-      performance.now() - startedAt < LONGEST_TURN
+      delivered < MAX_MAILS_PER_TURN &&
+      performance.now() - startedAt < MAX_TURN_MS
     ) {
       const mail = this.#queue[delivered]
       delivered += 1

@@ -37,7 +37,7 @@ export interface ThreadData {
 }
 
 /** Log lines per second at most. Without a limit, a flood of warnings would be a flood of mail. */
-const MOST_LINES = 50
+const MAX_LINES_PER_SECOND = 50
 
 function sendToFacade(mail: ToFacade): void {
   parentPort?.postMessage(mail, mail.type === 'events' || mail.type === 'mirror' ? transfersOf(mail) : [])
@@ -59,7 +59,7 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
         lines = 0
       }
       lines += 1
-      if (lines <= MOST_LINES) sendToFacade({ type: 'log', actor, level, message })
+      if (lines <= MAX_LINES_PER_SECOND) sendToFacade({ type: 'log', actor, level, message })
     },
     mailboxes: () => {
       const backlogs = Object.entries(data.neighbours).map(([sender, { inward }]) => [

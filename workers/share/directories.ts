@@ -14,7 +14,7 @@ import { messageOf } from '../../src/util/error-text.ts'
 
 /** Not `os.tmpdir()`: the processes of one user can have different values of TMPDIR. */
 const TMP = '/tmp'
-const GROUP_AND_OTHERS = 0o077
+const GROUP_AND_OTHERS_MASK = 0o077
 const ADVICE = 'Set `share` to the absolute path of a directory that this user can write to'
 
 /** In a container, `userInfo()` throws for a user without a name. */
@@ -71,7 +71,7 @@ function ownParent(): string {
 function secure(directory: string): boolean {
   const found = statsOf(directory)
   if (!found?.isDirectory() || found.uid !== uid()) return false
-  if ((found.mode & GROUP_AND_OTHERS) === 0) return true
+  if ((found.mode & GROUP_AND_OTHERS_MASK) === 0) return true
   chmodSync(directory, 0o700)
   for (const name of namesIn(directory)) {
     const path = join(directory, name)

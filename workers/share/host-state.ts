@@ -23,9 +23,9 @@ import { Processes, type Tags } from './processes.ts'
 import { Succession } from './succession.ts'
 
 /** The ID of the host process itself. Other IDs are positive, and are never reused. */
-export const OWN = 0
+export const HOST_ID = 0
 /** Each process numbers its queries, joins and ping readers. These get one range per process. */
-const RANGE = 2 ** 24
+const ID_RANGE = 2 ** 24
 /** The time for the processes of the previous host process to attach again. */
 const RETURN_TIMEOUT_MS = 5_000
 /** The time that a hand-over waits for in-flight queries, and for gossip to accept events. */
@@ -91,7 +91,7 @@ export class HostState {
     this.#settings = settings
     this.#environment = environment
     this.#self = self
-    this.#processes.add(OWN, shared?.tags ?? settings.share?.tags ?? {})
+    this.#processes.add(HOST_ID, shared?.tags ?? settings.share?.tags ?? {})
     this.#processes.overrides = shared?.overrides ?? {}
     this.#tags = new MemberTags(this.#processes, tags, (all, done) => {
       environment.ask({ type: 'set-tags', tags: all }, done)
@@ -186,7 +186,7 @@ export class HostState {
   }
 
   /** Forwards a message of the actors. Returns false if it is for the host process itself. */
-  route(mail: ToMainThread, facade = OWN): boolean {
+  route(mail: ToMainThread, facade = HOST_ID): boolean {
     if (mail.type === 'watchers') {
       this.#seeds = mail.wanted.map(({ ip, port }) =>
         ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`,
@@ -194,11 +194,11 @@ export class HostState {
       return false
     }
     const isQuery = mail.type === 'query-answers' || mail.type === 'query-ended'
-    const id = isQuery ? Math.floor(mail.query / RANGE) : facade
-    if (id === OWN) return false
+    const id = isQuery ? Math.floor(mail.query / ID_RANGE) : facade
+    if (id === HOST_ID) return false
     if (mail.type === 'query-ended') this.#attached.get(id)?.queries.delete(mail.query)
     const { send, memory } = this.#environment
-    const own = isQuery ? { ...mail, query: mail.query % RANGE } : mail
+    const own = isQuery ? { ...mail, query: mail.query % ID_RANGE } : mail
     send(id, { type: 'mail', mail: own, clocks: memory.slice(0, CLOCKS_BYTES) })
     return true
   }
@@ -208,7 +208,7 @@ export class HostState {
     const { send, now } = this.#environment
     const succession = new Succession((id, type) => send(id, { type }), now())
     this.#handOver = { succession, done, phase: 'choosing', successor: 'nobody', graceEndsAt: 0 }
-    this.#processes.leave(OWN)
+    this.#processes.leave(HOST_ID)
     this.#review()
   }
 
@@ -241,7 +241,7 @@ export class HostState {
 
   /** The processes besides this one that have not left, waiting ones included. */
   get #others(): number[] {
-    return this.#processes.staying.filter((id) => id !== OWN)
+    return this.#processes.staying.filter((id) => id !== HOST_ID)
   }
 
   get #successor(): number | undefined {
@@ -299,7 +299,7 @@ export class HostState {
 
   #leaveProcess(id: number, done: Done): void {
     this.#processes.leave(id)
-    this.#ownHasLeft ||= id === OWN
+    this.#ownHasLeft ||= id === HOST_ID
     if (this.#processes.staying.length > 0) done(NOBODY_TOLD)
     // The member may close before the process has its last events, so the reply waits for none.
     else this.#leaveMember((reply) => done(reply.ok ? { ...reply, after: 0 } : reply))
@@ -371,7 +371,7 @@ export class HostState {
   #renumbered(id: number, command: Command): Command {
     const { queries, readers } = this.#attached.get(id) ?? {}
     const moved = (number: number, open?: Set<number>) => {
-      const own = id * RANGE + (number % RANGE)
+      const own = id * ID_RANGE + (number % ID_RANGE)
       if (command.type === 'query' || command.type === 'next-pings') open?.add(own)
       else open?.delete(own)
       return own

@@ -14,7 +14,7 @@ import type { Placement } from '../runtime/placement.ts'
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
 import { BUILD, type Hello, isHello } from './handshake.ts'
-import { type HostStart, HostState, OWN } from './host-state.ts'
+import { HOST_ID, type HostStart, HostState } from './host-state.ts'
 import { LocalServer } from './local-server.ts'
 import type { ToAttached, ToHost } from './mail.ts'
 import { memberPath } from './place.ts'
@@ -36,7 +36,7 @@ export class Host {
   readonly #connections = new Map<number, Frames<ToAttached, ToHost | Hello>>()
   /** Undefined until the member has begun. */
   #state: HostState | undefined
-  #lastId = OWN
+  #lastId = HOST_ID
   #timer: NodeJS.Timeout | undefined
 
   constructor(settings: Settings, share: ShareSettings, memory: SharedArrayBuffer) {
@@ -64,7 +64,7 @@ export class Host {
       ask: (command) => {
         const state = this.#state
         if (state === undefined) return member.ask(command)
-        return new Promise((resolve) => state.command(OWN, command, resolve))
+        return new Promise((resolve) => state.command(HOST_ID, command, resolve))
       },
       begin: async (actor, self, restored) => {
         if (actor === 'gossip') {

@@ -1,7 +1,7 @@
 /** Converts between the crash memory, whose layout can change, and the stable `MemberState`. */
 import type { Self } from '../../src/actors/mail.ts'
 import { CrashMemory, newCrashMemory } from '../../src/gossip/crash-memory.ts'
-import { decodeTags, encodeTags, FULL_TAGS } from '../../src/wire/tags.ts'
+import { decodeTags, encodeTags, MIN_TAGS_PROTOCOL } from '../../src/wire/tags.ts'
 import type { MemberState } from './handshake.ts'
 import type { Replica } from './mail.ts'
 
@@ -30,7 +30,7 @@ export function memberStateOf(replica: Replica, self: Self, seeds: string[]): Me
 export function replicaOf(state: MemberState): Replica {
   const { memory, buffer } = crashMemoryOf(new Uint8Array(0))
   memory.note(state.incarnation, state.memberTime, state.eventTime, state.queryTime)
-  memory.tags(encodeTags(state.tags, FULL_TAGS))
+  memory.tags(encodeTags(state.tags, MIN_TAGS_PROTOCOL))
   if (state.keys !== undefined) memory.keys(state.keys.map((key) => Uint8Array.from(key)))
   if (state.verify !== undefined) memory.verification(state.verify)
   return { memory: buffer.slice(), overrides: state.overrides, processes: state.processes }

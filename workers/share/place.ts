@@ -28,9 +28,9 @@ export const BEAT_INTERVAL_MS = 250
 const SERVED_INTERVAL_MS = 20
 /** Listing /tmp can be slow, so a process without a claim does it only this often. */
 const SCAN_INTERVAL_MS = 1_000
-const CLAIM = '.claim'
-const PORT = '.port'
-const MEMBER = '.member'
+const CLAIM_SUFFIX = '.claim'
+const PORT_SUFFIX = '.port'
+const MEMBER_SUFFIX = '.member'
 const IS_WINDOWS = process.platform === 'win32'
 const PIPE_ID = '0-0'
 
@@ -43,14 +43,14 @@ export interface Claimant extends Rival {
 
 /** The path at which the process with this ID serves the member. Throws ShareFailed. */
 export function memberPath(share: string, id: string): string {
-  return pathOf(share, id, MEMBER)
+  return pathOf(share, id, MEMBER_SUFFIX)
 }
 
 export class Place {
   readonly id = IS_WINDOWS ? PIPE_ID : newId()
   readonly #share: string
   readonly #claim = new LocalServer(
-    () => pathOf(this.#share, this.id, CLAIM),
+    () => pathOf(this.#share, this.id, CLAIM_SUFFIX),
     (socket) => socket.destroy(),
   )
   #portFile: string | undefined
@@ -77,7 +77,7 @@ export class Place {
 
   /** Whether a member's socket file exists. If nothing listens there, its process has crashed. */
   get hasMemberFile(): boolean {
-    return this.#paths().some((path) => path.endsWith(MEMBER))
+    return this.#paths().some((path) => path.endsWith(MEMBER_SUFFIX))
   }
 
   /** The other processes with an open claim or a running member. */
@@ -97,7 +97,7 @@ export class Place {
   async claim(port: number | undefined): Promise<void> {
     this.release()
     if (port !== undefined && !IS_WINDOWS) {
-      const file = pathOf(this.#share, this.id, PORT)
+      const file = pathOf(this.#share, this.id, PORT_SUFFIX)
       writeFileSync(file, String(port))
       this.#portFile = file
       this.#beats = setInterval(() => touch(file), BEAT_INTERVAL_MS).unref()
@@ -141,7 +141,7 @@ export class Place {
   #claimants(paths: readonly string[]): Promise<Claimant | undefined>[] {
     const ids = [...new Set(paths.map(idOf))].filter((id) => id !== this.id).sort()
     return ids.map(async (id) => {
-      const [claim, port, socket] = [CLAIM, PORT, MEMBER].map((kind) =>
+      const [claim, port, socket] = [CLAIM_SUFFIX, PORT_SUFFIX, MEMBER_SUFFIX].map((kind) =>
         paths.find((path) => basename(path) === id + kind),
       )
       const pid = Number(id.split('-')[1])
@@ -155,7 +155,7 @@ export class Place {
   async #onWindows(): Promise<Claimant | undefined> {
     const socket = memberPath(this.#share, this.id)
     const isServing = await isOpen(socket)
-    if (!isServing && (this.hasClaim || !(await isOpen(pathOf(this.#share, this.id, CLAIM)))))
+    if (!isServing && (this.hasClaim || !(await isOpen(pathOf(this.#share, this.id, CLAIM_SUFFIX)))))
       return undefined
     return { id: this.id, pid: 0, socket, isServing, port: undefined, beat: 0 }
   }

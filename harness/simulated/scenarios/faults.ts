@@ -19,17 +19,16 @@ import type { Fault, Scenario, What } from './scenario.ts'
 const KEYS = [1, 2, 3].map((number) => new Uint8Array(32).fill(number))
 /** A key that only some members have at the start. */
 export const EXTRA_KEY = KEYS[2]
-const HOUR = 3_600_000
+const HOUR_MS = 3_600_000
 /** Milliseconds between the leave of an application and the end of its process. */
-const LEAVING = 6_000
+const LEAVE_DURATION_MS = 6_000
 /** Faults never stop more processes than this. */
-const LEAST_UP = 2
+const MIN_RUNNING = 2
 /** In a vote about a name, this many members can have a majority besides the two with the name. */
-const LEAST_VOTERS = 5
+const MIN_VOTERS = 5
 const MAX_BURST_EVENTS = 24
-const LONGEST_DISPUTE = 120_000
-/** The shortest and the longest blackout in milliseconds. */
-const BLACKOUT = { least: 50, most: 500 }
+const MAX_CONFLICT_MS = 120_000
+const BLACKOUT_MS = { least: 50, most: 500 }
 
 /** The options of all members of a scenario. */
 export function optionsOf({ profile, features, isLean, traffic }: Scenario): ClusterOptions {
@@ -116,7 +115,7 @@ export class Faults {
       this.#repairDisk(node)
     }
     // Members that are leaving need time for it.
-    this.#world.run(LEAVING)
+    this.#world.run(LEAVE_DURATION_MS)
     this.#awaitVotes()
     for (const impostor of this.#impostors) this.#kill(impostor)
     this.#endVoteLosers()
@@ -196,7 +195,7 @@ export class Faults {
    * time of the fault.
    */
   #blackOut(node: SimulatedNode, other: SimulatedNode, at: number): boolean {
-    const { least, most } = BLACKOUT
+    const { least, most } = BLACKOUT_MS
     this.#world.network.blackout(node === other ? undefined : node, least + (at % (most - least + 1)))
     return true
   }
@@ -215,7 +214,7 @@ export class Faults {
       node.thaw()
       this.#frozen.delete(node)
     } else if (what === 'slow') node.slow((number % 4) * 15)
-    else node.clockError += (number - this.#nodes.length / 2) * HOUR
+    else node.clockError += (number - this.#nodes.length / 2) * HOUR_MS
     return true
   }
 
@@ -272,7 +271,7 @@ export class Faults {
   }
 
   #canLoseOne(): boolean {
-    return this.#nodes.filter(({ isUp }) => isUp).length > LEAST_UP
+    return this.#nodes.filter(({ isUp }) => isUp).length > MIN_RUNNING
   }
 
   #killOne(node: SimulatedNode, number: number): boolean {
@@ -337,12 +336,12 @@ export class Faults {
           impostor.inStatus('alive').length > 1 &&
           this.#nodes.some(({ isUp, name }) => isUp && name === impostor.name),
       )
-    if (voters < LEAST_VOTERS || rivals().length === 0) return
+    if (voters < MIN_VOTERS || rivals().length === 0) return
     const isSettled = () => {
       this.#endVoteLosers()
       return rivals().length === 0
     }
-    if (this.#world.runUntil(isSettled, LONGEST_DISPUTE) < Number.POSITIVE_INFINITY) {
+    if (this.#world.runUntil(isSettled, MAX_CONFLICT_MS) < Number.POSITIVE_INFINITY) {
       this.fired.impostor = (this.fired.impostor ?? 0) + 1
       return
     }
@@ -362,7 +361,7 @@ export class Faults {
     const { inside } = node
     node.command({ type: 'leave' })
     const { schedule } = this.#world
-    schedule.at(schedule.now + LEAVING, () => {
+    schedule.at(schedule.now + LEAVE_DURATION_MS, () => {
       if (node.inside === inside) this.#kill(node)
     })
     return true

@@ -79,12 +79,12 @@ export function play(scenario: Scenario, options: ChaosOptions = {}): ChaosRepor
   }
 }
 
-const FORMING = 10_000
+const FORMATION_MS = 10_000
 /** Time for gossip and for turns of actors, besides the long timers. */
-const MARGIN = 10_000
-const RECONNECT = 30_000
+const MARGIN_MS = 10_000
+const RECONNECT_MS = 30_000
 /** Milliseconds without any change in calm. */
-const QUIET = 20_000
+const QUIET_MS = 20_000
 const REST_CHECK_MS = 500
 const EVENT_CHECK_MS = 2_000
 const MAX_SHOWN_VIOLATIONS = 4
@@ -130,7 +130,7 @@ class Run {
   play(): ChaosReport {
     const world = this.#world
     const { weather, faults, chaos } = this.#scenario
-    world.run(FORMING)
+    world.run(FORMATION_MS)
     world.network.weather = weather
     const from = world.now
     for (const fault of faults) {
@@ -187,7 +187,7 @@ class Run {
     const { pushPullInterval, suspicionMult, suspicionMaxTimeoutMult, probeInterval } = nodes[0].settings
     const suspicion = suspicionMult > 0 ? suspicionMin(suspicionMult, nodes.length, probeInterval) : 0
     const exchange = pushPullPeriod(pushPullInterval, nodes.length)
-    return 2 * suspicionMaxTimeoutMult * suspicion + 3 * exchange + 2 * RECONNECT + MARGIN
+    return 2 * suspicionMaxTimeoutMult * suspicion + 3 * exchange + 2 * RECONNECT_MS + MARGIN_MS
   }
 
   /** The running members, without impostors. */
@@ -234,7 +234,7 @@ class Run {
   #checkAtRest(): void {
     const world = this.#world
     const orders = this.#orders()
-    world.run(QUIET)
+    world.run(QUIET_MS)
     if (!this.#isOneView) throw new InvariantBroken('the view that had healed stays', 'it fell apart')
     this.#awaitRest()
     this.#checkShuffled(orders)
@@ -289,7 +289,7 @@ class Run {
       const deaf = up.filter(({ name }) => !heard().has(name)).map(({ name }) => name)
       throw new InvariantBroken('a user event in calm reaches everybody', deaf.join())
     }
-    world.runUntil(() => query.ended !== undefined, MARGIN * 6)
+    world.runUntil(() => query.ended !== undefined, MARGIN_MS * 6)
     const answerers = query.answers.map(({ from: name }) => name)
     if (new Set(answerers).size < answerers.length)
       throw new InvariantBroken('nobody answers a query twice', answerers.join())

@@ -105,16 +105,16 @@ export interface Scenario {
   traffic?: Traffic
 }
 
-const FAULT_EVERY = 3_000
-const LATER = FAULTS.indexOf('reject')
-const LATER_EVERY = 6_000
-const LATER_END = FAULTS.indexOf('burst')
-const BURST_EVERY_MS = 20_000
+const FAULT_INTERVAL_MS = 3_000
+const EXTRA_FAULTS_START = FAULTS.indexOf('reject')
+const EXTRA_FAULT_INTERVAL_MS = 6_000
+const EXTRA_FAULTS_END = FAULTS.indexOf('burst')
+const BURST_INTERVAL_MS = 20_000
 /**
  * At least half of the clusters are at most this large, since a single member matters
  * most in small ones.
  */
-const SMALL = 10
+const SMALL_CLUSTER_NODES = 10
 
 /** A flood costs as much as several scenarios, so only some episodes of small clusters have one. */
 const FLOOD_SHARE = 0.02
@@ -137,7 +137,7 @@ export interface Bounds {
 export function scenarioOf(seed: number, { least, most, large = 0.5 }: Bounds): Scenario {
   // The simulation uses the seed itself. This generator must be a different one.
   const random = new SeededRandom(seed ^ 0x5ce4a210)
-  const widest = random.next() < 1 - large ? Math.min(most, SMALL) : most
+  const widest = random.next() < 1 - large ? Math.min(most, SMALL_CLUSTER_NODES) : most
   const nodes = least + random.below(widest - least + 1)
   const features = FEATURES.filter(() => random.next() < 0.4)
   const chaos = 30_000 + random.below(60_000)
@@ -152,21 +152,21 @@ export function scenarioOf(seed: number, { least, most, large = 0.5 }: Bounds): 
     late: random.next() < 0.5 ? random.next() * 0.05 : 0,
   }
   const faults: Fault[] = []
-  for (let at = 0; at < chaos; at += random.next() * 2 * FAULT_EVERY) {
-    const what = FAULTS[random.below(LATER)]
+  for (let at = 0; at < chaos; at += random.next() * 2 * FAULT_INTERVAL_MS) {
+    const what = FAULTS[random.below(EXTRA_FAULTS_START)]
     faults.push({ at: Math.round(at), what, node: random.below(nodes), other: random.below(nodes) })
   }
   const profile = random.next() < 0.7 ? 'local' : 'lan'
   // Drawn last, so that the faults of older seeds did not change.
   weather.delays = DELAYS[random.below(DELAYS.length)]
-  for (let at = 0; at < chaos; at += random.next() * 2 * LATER_EVERY) {
-    const what = FAULTS[LATER + random.below(LATER_END - LATER)]
+  for (let at = 0; at < chaos; at += random.next() * 2 * EXTRA_FAULT_INTERVAL_MS) {
+    const what = FAULTS[EXTRA_FAULTS_START + random.below(EXTRA_FAULTS_END - EXTRA_FAULTS_START)]
     faults.push({ at: Math.round(at), what, node: random.below(nodes), other: random.below(nodes) })
   }
   // Traffic has its own generator, so that it can change while the other faults of a seed stay.
   const trafficRandom = new SeededRandom(seed ^ 0x7e4f1c35)
   const traffic = trafficOf(trafficRandom, nodes)
-  for (let at = 0; at < chaos; at += trafficRandom.next() * 2 * BURST_EVERY_MS)
+  for (let at = 0; at < chaos; at += trafficRandom.next() * 2 * BURST_INTERVAL_MS)
     faults.push({
       at: Math.round(at),
       what: 'burst',
@@ -180,17 +180,20 @@ export function scenarioOf(seed: number, { least, most, large = 0.5 }: Bounds): 
 function trafficOf(random: SeededRandom, nodes: number): Traffic {
   const habits = HABITS.filter(() => random.next() < 0.5)
   const eventBuffer = random.next() < 0.1 && nodes <= MAX_FLOODED_NODES ? 512 : 16
-  const episodes = Array.from({ length: nodes <= SMALL ? 1 + random.below(2) : 1 }, (): Episode => {
-    const isFlood = random.next() < FLOOD_SHARE && nodes <= MAX_FLOODED_NODES
-    return {
-      what: isFlood ? 'flood' : EPISODES[random.below(EPISODES.indexOf('flood'))],
-      node: random.below(nodes),
-      other: random.below(60),
-      partition: isFlood || random.next() < 0.6 ? 1_000 + random.below(MAX_PARTITION_MS) : 0,
-      isStormy: random.next() < 0.4,
-      isForgetful: random.next() < 0.3,
-    }
-  })
+  const episodes = Array.from(
+    { length: nodes <= SMALL_CLUSTER_NODES ? 1 + random.below(2) : 1 },
+    (): Episode => {
+      const isFlood = random.next() < FLOOD_SHARE && nodes <= MAX_FLOODED_NODES
+      return {
+        what: isFlood ? 'flood' : EPISODES[random.below(EPISODES.indexOf('flood'))],
+        node: random.below(nodes),
+        other: random.below(60),
+        partition: isFlood || random.next() < 0.6 ? 1_000 + random.below(MAX_PARTITION_MS) : 0,
+        isStormy: random.next() < 0.4,
+        isForgetful: random.next() < 0.3,
+      }
+    },
+  )
   return { habits, eventBuffer, episodes }
 }
 

@@ -5,14 +5,14 @@
 import type { Episode, Fault, Scenario, Traffic } from './scenario.ts'
 
 /** The most scenarios that are played for this. */
-const MOST_TRIALS = 400
+const MAX_TRIALS = 400
 
 /** `fails` plays a scenario, and returns whether it still fails in the same way. */
 export function shrink(scenario: Scenario, fails: (scenario: Scenario) => boolean): Scenario {
   let least = scenario
   let trials = 0
   const accepts = (candidate: Scenario): boolean => {
-    if (trials >= MOST_TRIALS) return false
+    if (trials >= MAX_TRIALS) return false
     trials += 1
     if (!fails(candidate)) return false
     least = candidate

@@ -19,9 +19,9 @@ export interface Link {
 }
 
 /** Records that wait for a slow client. Serf has the same limit. */
-const MOST_QUEUED = 512
+const MAX_QUEUED_RECORDS = 512
 /** With more unsent bytes than this, nothing is written. */
-export const MOST_UNREAD = 256 * 1024
+export const MAX_UNREAD_BYTES = 256 * 1024
 
 export class PushQueue<Item> {
   readonly #link: Link
@@ -49,7 +49,7 @@ export class PushQueue<Item> {
 
   push(item: Item): void {
     this.#items.push(item)
-    if (this.#items.length > MOST_QUEUED) {
+    if (this.#items.length > MAX_QUEUED_RECORDS) {
       this.#items.shift()
       this.#dropped += 1
       if (this.#dropped === 1) this.#onDrop()
@@ -59,7 +59,7 @@ export class PushQueue<Item> {
 
   /** Writes as many records as the client has room for. */
   drain(): void {
-    while (this.#items.length > 0 && this.#link.waiting() < MOST_UNREAD) {
+    while (this.#items.length > 0 && this.#link.waiting() < MAX_UNREAD_BYTES) {
       if (this.#dropped > 0) this.#link.write(this.#lost(this.#dropped))
       this.#dropped = 0
       const item = this.#items.shift()

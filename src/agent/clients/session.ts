@@ -20,21 +20,21 @@ import {
 } from '../rpc/records.ts'
 import { RpcWriter } from '../rpc/writer.ts'
 import type { ServedCluster } from '../served-cluster.ts'
-import { type Link, MOST_UNREAD } from './push-queue.ts'
+import { type Link, MAX_UNREAD_BYTES } from './push-queue.ts'
 import { Subscriptions, type WriteBody } from './subscriptions.ts'
 
 /** The longest value before and after authentication. No request comes near the second limit. */
-const LARGEST_BEFORE_AUTH = 512
-const LARGEST = 1024 * 1024
+const MAX_PRE_AUTH_BYTES = 512
+const MAX_REQUEST_BYTES = 1024 * 1024
 /** Milliseconds before the response to a wrong token. This slows down guessing. */
-const WRONG_TOKEN_DELAY = 250
+const WRONG_TOKEN_DELAY_MS = 250
 
 export class Session implements Caller {
   readonly agent: ServedCluster
   readonly commands = commands
   readonly subscriptions: Subscriptions
   readonly #link: Link
-  readonly #reader = new RpcReader(LARGEST_BEFORE_AUTH)
+  readonly #reader = new RpcReader(MAX_PRE_AUTH_BYTES)
   readonly #writer = new RpcWriter()
   #header: RequestHeader = { command: '', seq: 0 }
   /** The command whose body comes next. */
@@ -50,7 +50,7 @@ export class Session implements Caller {
     this.agent = agent
     this.#link = link
     this.subscriptions = new Subscriptions(agent, link, (seq, write) => this.#message(seq, '', write))
-    if (!this.#needsAuth) this.#reader.limit = LARGEST
+    if (!this.#needsAuth) this.#reader.limit = MAX_REQUEST_BYTES
     agent.log('INFO', `agent.ipc: Accepted client: ${link.peer}`)
     agent.agentMetrics.count('agent.ipc.accept')
   }
@@ -107,7 +107,7 @@ export class Session implements Caller {
     try {
       while (!this.#isBusy && !this.#isOver) {
         // The responses for a client that does not read would fill the memory.
-        if (this.#link.waiting() > MOST_UNREAD) {
+        if (this.#link.waiting() > MAX_UNREAD_BYTES) {
           this.#isHeldUp = true
           return this.#link.pause()
         }
@@ -200,11 +200,13 @@ export class Session implements Caller {
   auth(token: string): void | Promise<void> {
     if (this.agent.environment.isSame(token, this.agent.config.rpcAuth)) {
       this.#isAuthenticated = true
-      this.#reader.limit = LARGEST
+      this.#reader.limit = MAX_REQUEST_BYTES
       return
     }
     return new Promise((_resolve, reject) => {
-      this.agent.environment.later(WRONG_TOKEN_DELAY, () => reject(new Error('Invalid authentication token')))
+      this.agent.environment.later(WRONG_TOKEN_DELAY_MS, () =>
+        reject(new Error('Invalid authentication token')),
+      )
     })
   }
 

@@ -12,8 +12,8 @@ import { LEVELS, type Level, levelOf } from '../log.ts'
 import { ConfigError, durationOf, Layer, readLayer } from './config-files.ts'
 import { isSetting, SETTINGS, type SettingName } from './settings.ts'
 
-const MS = 1_000_000n
-const LEAST_INTERVAL = 1_000_000_000n
+const NS_PER_MS = 1_000_000n
+const MIN_INTERVAL_NS = 1_000_000_000n
 const DEFAULT_PORT = 7946
 /** The gossip port of Consul's agents, and their Serf protocol. */
 const CONSUL_PORT = 8301
@@ -88,7 +88,9 @@ export function configure(flags: Flags, files: ConfigFiles, hostName: string): A
   const layer = layersOf(flags, files)
   const notices: string[] = []
   const tags = ownTags(layer, notices)
-  const retryInterval = Number(atLeast(layer, 'retry_interval', 30_000n * MS, 'RetryInterval', notices) / MS)
+  const retryInterval = Number(
+    atLeast(layer, 'retry_interval', 30_000n * NS_PER_MS, 'RetryInterval', notices) / NS_PER_MS,
+  )
   const level = levelOf(layer.text('log_level') || 'INFO')
   const handlers = layer.list('event_handlers').flatMap(parseHandler)
   for (const { filter, script } of handlers) {
@@ -214,9 +216,9 @@ function atLeast(
   notices: string[],
 ): bigint {
   const given = layer.duration(name) || fallback
-  if (given >= LEAST_INTERVAL) return given
+  if (given >= MIN_INTERVAL_NS) return given
   notices.push(`Warning: '${shown}' is too low. Setting to 1s`)
-  return LEAST_INTERVAL
+  return MIN_INTERVAL_NS
 }
 
 interface Parts {
@@ -242,7 +244,7 @@ function clusterOptions(layer: Layer, { nodeName, tags, bind, compression, notic
     // Serf stores it in a byte, so higher numbers wrap around.
     protocolVersion: layer.int('protocol') > 0 ? layer.int('protocol') % 256 : defaultProtocol(layer),
     broadcastTimeout: Number(
-      atLeast(layer, 'broadcast_timeout', 5_000n * MS, 'BroadcastTimeout', notices) / MS,
+      atLeast(layer, 'broadcast_timeout', 5_000n * NS_PER_MS, 'BroadcastTimeout', notices) / NS_PER_MS,
     ),
     ...COALESCE,
   }
@@ -281,7 +283,8 @@ function clusterOptions(layer: Layer, { nodeName, tags, bind, compression, notic
     ['tombstone_timeout', 'tombstoneTimeout'],
   ]
   for (const [name, option] of times) {
-    if (layer.duration(name) > 0n) Object.assign(options, { [option]: Number(layer.duration(name) / MS) })
+    if (layer.duration(name) > 0n)
+      Object.assign(options, { [option]: Number(layer.duration(name) / NS_PER_MS) })
   }
   return options
 }
@@ -308,7 +311,7 @@ function mdnsOf(layer: Layer): AgentConfig['mdns'] {
 function handlerTimeout(layer: Layer, flags: Flags): number {
   const isGiven = flags.has('handler-timeout') && flags.text('handler-timeout') !== ''
   if (isGiven && layer.duration('handler_timeout') === 0n) return Number.POSITIVE_INFINITY
-  return Number((layer.duration('handler_timeout') || 3_600_000n * MS) / MS)
+  return Number((layer.duration('handler_timeout') || 3_600_000n * NS_PER_MS) / NS_PER_MS)
 }
 
 /** Clients send the token in a header, which carries no other characters. */

@@ -1,6 +1,6 @@
 /** System errors in the words of Go, since scripts compare whole lines of Serf's output. */
 
-const WORDS: Readonly<Record<string, string>> = {
+const GO_MESSAGES: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EADDRINUSE: 'address already in use',
   EADDRNOTAVAIL: 'cannot assign requested address',
@@ -18,7 +18,7 @@ const WORDS: Readonly<Record<string, string>> = {
   ETIMEDOUT: 'i/o timeout',
 }
 /** Errors that Go reports without the name of a system call. */
-const OF_GO = new Set(['ETIMEDOUT', 'ENOTFOUND'])
+const CODES_WITHOUT_SYSCALL = new Set(['ETIMEDOUT', 'ENOTFOUND'])
 
 /**
  * The reason of an error in Go's words, such as `connection refused`, or
@@ -28,8 +28,8 @@ const OF_GO = new Set(['ETIMEDOUT', 'ENOTFOUND'])
 export function goReason(error: unknown, call = ''): string {
   const text = error instanceof Error ? error.message : String(error)
   const code = error instanceof Error && 'code' in error ? String(error.code) : codeIn(text)
-  if (!Object.hasOwn(WORDS, code)) return text
-  return call === '' || OF_GO.has(code) ? WORDS[code] : `${call}: ${WORDS[code]}`
+  if (!Object.hasOwn(GO_MESSAGES, code)) return text
+  return call === '' || CODES_WITHOUT_SYSCALL.has(code) ? GO_MESSAGES[code] : `${call}: ${GO_MESSAGES[code]}`
 }
 
 function codeIn(text: string): string {

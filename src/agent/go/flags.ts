@@ -50,7 +50,7 @@ export class Flags {
 
   isSet(name: string, fallback = false): boolean {
     const value = this.#values.get(name)?.at(-1)
-    return value === undefined ? fallback : TRUE.has(value)
+    return value === undefined ? fallback : TRUE_VALUES.has(value)
   }
 
   /** A whole number. Numbers beyond 2^53 lose exactness, but no flag needs them. */
@@ -66,8 +66,8 @@ export class Flags {
   }
 }
 
-const TRUE = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
-const FALSE = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
+const TRUE_VALUES = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
+const FALSE_VALUES = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 
 /** Throws FlagError. The caller looks for `-h` and `-help`. */
 export function parseFlags(specs: Readonly<Record<string, FlagSpec>>, args: readonly string[]): Flags {
@@ -106,7 +106,7 @@ function splitFlag(arg: string): { name: string; value: string | undefined } {
 }
 
 function refuseWrong(name: string, spec: FlagSpec, value: string): void {
-  if (spec.kind === 'bool' && !TRUE.has(value) && !FALSE.has(value)) {
+  if (spec.kind === 'bool' && !TRUE_VALUES.has(value) && !FALSE_VALUES.has(value)) {
     throw new FlagError(`invalid boolean value ${JSON.stringify(value)} for -${name}: parse error`)
   }
   try {

@@ -57,7 +57,7 @@ export function sortedByKey<Value>(entries: Iterable<readonly [string, Value]>):
   return [...entries].map(([key, value]): [string, Value] => [key, value]).sort(([a], [b]) => byBytes(a, b))
 }
 
-const QUOTED: Readonly<Record<string, string>> = {
+const QUOTE_ESCAPES: Readonly<Record<string, string>> = {
   '\u0007': '\\a',
   '\b': '\\b',
   '\f': '\\f',
@@ -71,7 +71,7 @@ const QUOTED: Readonly<Record<string, string>> = {
 
 /** A string as Go's `%q` writes it. */
 export function goQuoted(text: string): string {
-  const shown = [...text].map((character) => QUOTED[character] ?? unprintable(character) ?? character)
+  const shown = [...text].map((character) => QUOTE_ESCAPES[character] ?? unprintable(character) ?? character)
   return `"${shown.join('')}"`
 }
 

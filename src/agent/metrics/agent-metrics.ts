@@ -3,7 +3,7 @@ import type { HistogramValue, Metric } from '../../metrics/metrics.ts'
 import { type HandlerSpec, shownHandler } from '../event-filters.ts'
 
 /** Scripts with metrics of their own. Reloads could add new ones without end. */
-const MOST_SCRIPTS = 1_024
+const MAX_SCRIPTS = 1_024
 
 interface Runs {
   readonly handler: HandlerSpec
@@ -28,7 +28,7 @@ export class AgentMetrics {
   ran(handler: HandlerSpec, ms: number): void {
     const key = `${shownHandler(handler)}\0${handler.script}`
     const runs = this.#runs.get(key) ?? { handler, count: 0, sum: 0, min: ms, max: ms, buckets: new Map() }
-    if (!this.#runs.has(key) && this.#runs.size >= MOST_SCRIPTS) return
+    if (!this.#runs.has(key) && this.#runs.size >= MAX_SCRIPTS) return
     this.#runs.set(key, runs)
     runs.count += 1
     runs.sum += ms

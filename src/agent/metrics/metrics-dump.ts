@@ -11,9 +11,9 @@
  */
 import type { Reading, Samples } from './sink-metrics.ts'
 
-export const INTERVAL = 10_000
+export const DUMP_INTERVAL_MS = 10_000
 /** Complete intervals that are kept. */
-const KEPT = 5
+const RETAINED_INTERVALS = 5
 
 /**
  * An interval by the wall clock. `since` is the time from the start of the process to its end in
@@ -35,7 +35,7 @@ export class Intervals {
     const kinds = ['gauge', 'counter', 'samples'] as const
     const lines = kinds.flatMap((kind) => readings.filter((reading) => reading.kind === kind).map(shown))
     this.#kept.push(lines.map((line) => `${head}${line.replace(TAIL, tail)}\n`).join(''))
-    if (this.#kept.length > KEPT) this.#kept.shift()
+    if (this.#kept.length > RETAINED_INTERVALS) this.#kept.shift()
   }
 
   text(): string {

@@ -7,7 +7,7 @@ import type { Metric, MetricLabels } from '../../metrics/metrics.ts'
 
 const PREFIX = 'serf-agent'
 /** Only these metrics have the actor in their names, since Serf has no actors. */
-const OURS = 'folkmoot.'
+const FOLKMOOT_PREFIX = 'folkmoot.'
 
 /** A bucket counts the values up to `atMost` and above the previous bucket. */
 interface Bucket {
@@ -137,7 +137,7 @@ function since(before: Totals | undefined, now: Totals): Samples {
 }
 
 function nameOf(host: readonly string[], name: string, { actor, ...labels }: MetricLabels): string {
-  const own = name.startsWith(OURS) && actor !== undefined ? [actor] : []
+  const own = name.startsWith(FOLKMOOT_PREFIX) && actor !== undefined ? [actor] : []
   // As in Serf, the label `name` of `serf.events.name` replaces the last part of the name.
   const part = name.slice(name.lastIndexOf('.') + 1)
   const stem = Object.hasOwn(labels, part) ? name.slice(0, -part.length - 1) : name

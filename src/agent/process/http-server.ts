@@ -10,7 +10,7 @@ import type { Metric } from '../../metrics/metrics.ts'
 import { prometheusText } from '../../metrics/prometheus-text.ts'
 
 /** The dashboard allows fewer readers, so they cannot keep out a scrape. */
-const MOST_CONNECTIONS = 2_048
+const MAX_CONNECTIONS = 2_048
 
 export class HttpListener {
   readonly #server: Server
@@ -53,7 +53,7 @@ export class HttpListener {
         })
       },
     )
-    server.maxConnections = MOST_CONNECTIONS
+    server.maxConnections = MAX_CONNECTIONS
     return new Promise((resolve, reject) => {
       server.once('error', reject)
       server.listen({ host: place.host === '' ? '127.0.0.1' : place.host, port: place.port }, () => {

@@ -30,7 +30,7 @@ import { checkFiles, listenAddress, resolveAddresses } from './startup-checks.ts
 import { facilityProblem, syslog } from './syslog.ts'
 
 /** The longest time for a graceful leave. Serf has the same. */
-const GRACE = 3_000
+const LEAVE_TIMEOUT_MS = 3_000
 
 /** Runs an agent until it ends. Resolves with the exit status. */
 export async function runAgent(flags: Flags): Promise<number> {
@@ -96,7 +96,7 @@ class AgentProcess {
    */
   #endInTime(status: number): void {
     agentSignals.take(() => process.exit(status))
-    setTimeout(() => process.exit(status), 2 * GRACE).unref()
+    setTimeout(() => process.exit(status), 2 * LEAVE_TIMEOUT_MS).unref()
   }
 
   #configure(): AgentConfig | undefined {
@@ -267,7 +267,7 @@ class AgentProcess {
         if (!isGraceful) return resolve(1)
         isLeaving = true
         this.#console.print('Gracefully shutting down agent...')
-        setTimeout(() => resolve(1), GRACE).unref()
+        setTimeout(() => resolve(1), LEAVE_TIMEOUT_MS).unref()
         agent.leave().then(
           () => resolve(0),
           () => resolve(1),
@@ -342,11 +342,11 @@ function listenFailure(address: string, error: unknown): string {
   return `listen tcp ${address}: ${goReason(error, 'bind')}`
 }
 
-const SETUP = /tags file|keyring|snapshot/i
+const SETUP_ERROR = /tags file|keyring|snapshot/i
 
 function startFailure(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
-  return SETUP.test(message)
+  return SETUP_ERROR.test(message)
     ? `Failed to setup the Serf agent: ${message}`
     : `Failed to start the Serf agent: Error creating Serf: ${message}`
 }

@@ -8,11 +8,10 @@ import type { Agent } from '../agent.ts'
 import { joinCluster } from '../commands/cluster-commands.ts'
 import type { AgentConfig } from '../config/config.ts'
 
-const POLL = 60_000
+const POLL_INTERVAL_MS = 60_000
 /** Milliseconds between the last answer and the join. */
-const QUIET = 100
-/** Addresses that are remembered as joined. */
-const MOST_HANDLED = 10_000
+const JOIN_DELAY_MS = 100
+const MAX_JOINED_ADDRESSES = 10_000
 
 export class MdnsDiscovery {
   readonly #agent: Agent
@@ -53,17 +52,17 @@ export class MdnsDiscovery {
   }
 
   #ask(): void {
-    this.#poll = setTimeout(() => this.#ask(), POLL).unref()
+    this.#poll = setTimeout(() => this.#ask(), POLL_INTERVAL_MS).unref()
     this.#service?.ask((error) =>
       this.#agent.log('ERR', `agent.mdns: Failed to poll for new hosts: ${error.message}`),
     )
   }
 
   #onFound(place: string): void {
-    if (this.#handled.has(place) || this.#handled.size >= MOST_HANDLED) return
+    if (this.#handled.has(place) || this.#handled.size >= MAX_JOINED_ADDRESSES) return
     this.#found.add(place)
     clearTimeout(this.#quiet)
-    this.#quiet = setTimeout(() => void this.#join(), QUIET)
+    this.#quiet = setTimeout(() => void this.#join(), JOIN_DELAY_MS)
   }
 
   async #join(): Promise<void> {

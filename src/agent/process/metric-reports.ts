@@ -5,7 +5,7 @@
 import { hostname } from 'node:os'
 import type { Metric } from '../../metrics/metrics.ts'
 import type { AgentConfig } from '../config/config.ts'
-import { INTERVAL, Intervals } from '../metrics/metrics-dump.ts'
+import { DUMP_INTERVAL_MS, Intervals } from '../metrics/metrics-dump.ts'
 import { SinkMetrics } from '../metrics/sink-metrics.ts'
 import { sinkLines } from '../metrics/statsd.ts'
 import { type Sink, statsd, statsite } from './statsd.ts'
@@ -13,12 +13,12 @@ import { type Sink, statsd, statsite } from './statsd.ts'
 /**
  * Serf sends every 100 ms what it has collected. Here each report reads the metrics of all actors.
  */
-const FLUSH = 1_000
+const FLUSH_INTERVAL_MS = 1_000
 /**
  * A timer can fire this many milliseconds early. The next one must not be set for the
  * same time again.
  */
-const EARLY = 50
+const TIMER_SLACK_MS = 50
 
 /** Starts the reports. The returned function ends them. `metrics` reads all metrics. */
 export function telemetry(
@@ -48,7 +48,7 @@ export function telemetry(
       },
       () => undefined,
     )
-  }, FLUSH)
+  }, FLUSH_INTERVAL_MS)
   if (sinks.length === 0) clearInterval(timer)
   return () => {
     clearInterval(timer)
@@ -62,12 +62,15 @@ function keepForDump(hostName: string, metrics: () => Promise<readonly Metric[]>
   const intervals = new Intervals()
   let timer: NodeJS.Timeout
   const arm = () => {
-    timer = setTimeout(look, INTERVAL - ((Date.now() + EARLY) % INTERVAL) + EARLY)
+    timer = setTimeout(
+      look,
+      DUMP_INTERVAL_MS - ((Date.now() + TIMER_SLACK_MS) % DUMP_INTERVAL_MS) + TIMER_SLACK_MS,
+    )
   }
   const look = () => {
     const now = Date.now()
     // As in Go, intervals begin at multiples of their length. The timer can fire a little early.
-    const began = new Date(Math.round(now / INTERVAL) * INTERVAL - INTERVAL)
+    const began = new Date(Math.round(now / DUMP_INTERVAL_MS) * DUMP_INTERVAL_MS - DUMP_INTERVAL_MS)
     const at = { began, ended: new Date(now), since: process.uptime() * 1000 }
     void metrics()
       .then(

@@ -6,7 +6,7 @@ import { closeSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 
 /** Bytes that wait for a slow reader. Further lines are dropped and counted. */
-const MOST_WAITING = 4 * 1024 * 1024
+const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 export class Output {
   #isBroken = false
@@ -30,7 +30,7 @@ export class Output {
 
   write(text: string): void {
     if (this.#isBroken) return this.#writeDirectly(text)
-    if (process.stdout.writableLength > MOST_WAITING) {
+    if (process.stdout.writableLength > MAX_QUEUED_BYTES) {
       this.#dropped += 1
       return
     }

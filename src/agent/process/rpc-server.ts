@@ -13,12 +13,12 @@ import type { ServedCluster } from '../served-cluster.ts'
  * Open connections. A new one beyond this replaces the oldest one without a handshake, or is
  * refused. Half of the files that the process can open are left for handlers, files and peers.
  */
-const MOST_CONNECTIONS = Math.min(1_024, Math.floor(mostOpenFiles() / 2))
+const MAX_CONNECTIONS = Math.min(1_024, Math.floor(mostOpenFiles() / 2))
 /** Milliseconds until a connection without a handshake is closed. Serf waits without limit. */
-const HANDSHAKE_TIMEOUT = 10_000
+const HANDSHAKE_TIMEOUT_MS = 10_000
 /** Milliseconds that a client has to read its last response when the agent ends. */
-const LAST_ANSWER = 500
-const ONLY_THIS_USER = 0o600
+const CLOSE_TIMEOUT_MS = 500
+const OWNER_ONLY_MODE = 0o600
 
 /** A port, or the path of a socket file or named pipe. */
 export type RpcPlace = { readonly host: string; readonly port: number } | { readonly path: string }
@@ -52,7 +52,7 @@ export class RpcListener {
       })
       // The file has the rights that the umask leaves. If another process has it, nothing listens.
       if ('path' in place && this.#server.listening && process.platform !== 'win32')
-        chmodSync(place.path, ONLY_THIS_USER)
+        chmodSync(place.path, OWNER_ONLY_MODE)
     })
   }
 
@@ -74,7 +74,7 @@ export class RpcListener {
     // An idle client must not delay the end of the agent.
     const late = setTimeout(() => {
       for (const socket of sockets) socket.destroy()
-    }, LAST_ANSWER)
+    }, CLOSE_TIMEOUT_MS)
     this.#server.once('close', () => clearTimeout(late))
     for (const socket of this.#early.splice(0)) socket.destroy()
     return new Promise((resolve) => this.#server.close(() => resolve()))
@@ -103,13 +103,13 @@ export class RpcListener {
       // A client that does not read must not keep its socket and its buffer.
       close: () => {
         socket.end()
-        setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT).unref()
+        setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS).unref()
       },
     })
     this.#sessions.set(socket, session)
     const timeout = setTimeout(() => {
       if (!session.hasShakenHands) socket.destroy()
-    }, HANDSHAKE_TIMEOUT)
+    }, HANDSHAKE_TIMEOUT_MS)
     timeout.unref()
     socket.on('data', (bytes) => session.data(bytes))
     socket.on('drain', () => session.drained())
@@ -121,7 +121,7 @@ export class RpcListener {
   }
 
   #hasRoom(): boolean {
-    if (this.#sessions.size + this.#early.length < MOST_CONNECTIONS) return true
+    if (this.#sessions.size + this.#early.length < MAX_CONNECTIONS) return true
     for (const [socket, session] of this.#sessions) {
       if (session.hasShakenHands) continue
       socket.destroy()

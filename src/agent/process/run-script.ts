@@ -4,13 +4,13 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
-import { MOST_OUTPUT, type Run } from '../event-handlers.ts'
+import { MAX_OUTPUT_BYTES, type Run } from '../event-handlers.ts'
 
 /**
  * Milliseconds after which a killed script no longer counts as running. A process that has left the
  * group can keep the output open.
  */
-const AFTER_KILL = 1_000
+const KILL_TIMEOUT_MS = 1_000
 const isWindows = process.platform === 'win32'
 
 /** Handlers that run. Each holds the process with its timer, its pipes and itself. */
@@ -54,7 +54,8 @@ export function runScript(
     let output = Buffer.alloc(0)
     const keep = (bytes: Buffer) => {
       output = Buffer.concat([output, bytes])
-      if (output.length > MOST_OUTPUT) output = Buffer.from(output.subarray(output.length - MOST_OUTPUT))
+      if (output.length > MAX_OUTPUT_BYTES)
+        output = Buffer.from(output.subarray(output.length - MAX_OUTPUT_BYTES))
     }
     let why = ''
     const end = (failure: string) => {
@@ -66,7 +67,7 @@ export function runScript(
       () => {
         why = `killed after ${timeout} ms`
         kill(child.pid)
-        setTimeout(() => end(why), AFTER_KILL).unref()
+        setTimeout(() => end(why), KILL_TIMEOUT_MS).unref()
       },
       // Longer timers do not work in Node.
       timeout < 2 ** 31 ? timeout : 2 ** 31 - 1,

@@ -18,10 +18,10 @@ import { type HostPort, joinHostPort, splitHostPort } from '../go/addresses.ts'
 import { goReason } from '../go/errors.ts'
 
 const KEY_SIZES = [16, 24, 32]
-const KEY_SIZE = 'key size must be 16, 24 or 32 bytes'
+const KEY_SIZE_MESSAGE = 'key size must be 16, 24 or 32 bytes'
 const PROTOCOLS = { least: 2, most: 5 }
-const MOST_EVENT = 9_216
-const EVERYWHERE = '0.0.0.0'
+const MAX_EVENT_BYTES = 9_216
+const WILDCARD_ADDRESS = '0.0.0.0'
 
 /** Replaces names and interfaces by addresses. Throws ConfigError. `print` prints the choice. */
 export async function resolveAddresses(config: AgentConfig, print: (text: string) => void): Promise<void> {
@@ -62,7 +62,7 @@ export async function resolveAddresses(config: AgentConfig, print: (text: string
 async function resolveHost(address: string, what: string): Promise<HostPort> {
   try {
     const { host, port } = splitHostPort(address)
-    if (host === '') return { host: EVERYWHERE, port }
+    if (host === '') return { host: WILDCARD_ADDRESS, port }
     if (isIP(host.split('%')[0]) !== 0 || host === 'auto' || isInterface(host)) return { host, port }
     return { host: await addressOf(host), port }
   } catch (error) {
@@ -90,7 +90,7 @@ export async function listenAddress(address: string): Promise<{ host: string; po
 }
 
 function isUnspecified(host: string): boolean {
-  return host === EVERYWHERE || host === '::'
+  return host === WILDCARD_ADDRESS || host === '::'
 }
 
 /** The address to bind: the given one if the interface has it, else its first one. */
@@ -141,12 +141,12 @@ export async function checkFiles(
       `Protocol version '${version}' too ${version < PROTOCOLS.least ? 'low' : 'high'}. ${range}`,
     )
   }
-  if ((cluster.userEventSizeLimit ?? 0) > MOST_EVENT)
-    throw creation(`user event size limit exceeds limit of ${MOST_EVENT} bytes`)
+  if ((cluster.userEventSizeLimit ?? 0) > MAX_EVENT_BYTES)
+    throw creation(`user event size limit exceeds limit of ${MAX_EVENT_BYTES} bytes`)
   checkSnapshot(cluster, creation, log, creates)
   for (const key of cluster.encryptionKeys ?? []) {
     const bytes = typeof key === 'string' ? Buffer.from(key, 'base64') : key
-    if (!KEY_SIZES.includes(bytes.length)) throw creation(`Failed to create memberlist: ${KEY_SIZE}`)
+    if (!KEY_SIZES.includes(bytes.length)) throw creation(`Failed to create memberlist: ${KEY_SIZE_MESSAGE}`)
   }
 }
 
@@ -175,7 +175,7 @@ async function keysIn(path: string, setup: (why: string) => ConfigError): Promis
   }
   if (keys.length === 0) throw setup('Keyring file contains no keys')
   if (keys.some((key) => !KEY_SIZES.includes(Buffer.from(key, 'base64').length)))
-    throw setup(`Failed to restore keyring: ${KEY_SIZE}`)
+    throw setup(`Failed to restore keyring: ${KEY_SIZE_MESSAGE}`)
   return keys.length
 }
 

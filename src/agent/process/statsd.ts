@@ -4,9 +4,9 @@ import { connect } from 'node:net'
 import { splitHostPort, withPort } from '../go/addresses.ts'
 import { packets } from '../metrics/statsd.ts'
 
-const MOST_PACKET = 1_400
+const MAX_PACKET_BYTES = 1_400
 const STATSD_PORT = 8125
-const RECONNECT = 5_000
+const RECONNECT_DELAY_MS = 5_000
 
 export interface Sink {
   send(lines: readonly string[]): void
@@ -29,7 +29,7 @@ function lasting(open: (ready: (send: Send) => void, failed: () => void) => () =
       if (retry !== undefined) return
       send = () => undefined
       close()
-      retry = setTimeout(dial, RECONNECT).unref()
+      retry = setTimeout(dial, RECONNECT_DELAY_MS).unref()
     }
     close = open((ready) => {
       send = ready
@@ -57,7 +57,7 @@ export function statsd(address: string): Sink {
     socket.on('error', failed)
     socket.on('connect', () =>
       ready((lines) => {
-        for (const packet of packets(lines, MOST_PACKET)) socket.send(packet, () => undefined)
+        for (const packet of packets(lines, MAX_PACKET_BYTES)) socket.send(packet, () => undefined)
       }),
     )
     socket.connect(port, host)

@@ -21,14 +21,14 @@ const SEVERITIES: Readonly<Record<string, number>> = { TRACE: 7, DEBUG: 6, INFO:
 const SEVERITY_NAMES = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
 
 /** `logger` splits longer lines, and looks for a priority in the rest. So lines are cut here. */
-const LONGEST_LINE = 8_192
+const MAX_LINE_BYTES = 8_192
 /** Lines that wait until `logger` is started again. Beyond it, the oldest are dropped. */
-const MOST_WAITING = 4_096
+const MAX_QUEUED_LINES = 4_096
 /** Bytes that wait for a syslog that hangs. Further lines are dropped. */
-const MOST_UNWRITTEN = 4 * 1024 * 1024
-const START_AGAIN = 2_000
+const MAX_UNWRITTEN_BYTES = 4 * 1024 * 1024
+const RESTART_DELAY_MS = 2_000
 /** Milliseconds for the last lines when the agent ends. */
-const PATIENCE = 2_000
+const CLOSE_TIMEOUT_MS = 2_000
 
 /** The process `logger`, and the lines that wait until it is started again. */
 class LoggerProcess {
@@ -49,11 +49,11 @@ class LoggerProcess {
   write(line: string): void {
     const stdin = this.#child?.stdin
     if (stdin?.writable === true) {
-      if (stdin.writableLength < MOST_UNWRITTEN) stdin.write(`${line}\n`)
+      if (stdin.writableLength < MAX_UNWRITTEN_BYTES) stdin.write(`${line}\n`)
       return
     }
     this.#waiting.push(line)
-    if (this.#waiting.length > MOST_WAITING) this.#waiting.shift()
+    if (this.#waiting.length > MAX_QUEUED_LINES) this.#waiting.shift()
   }
 
   /** Resolves when all lines are written, or cannot be. */
@@ -63,7 +63,7 @@ class LoggerProcess {
     const child = this.#child
     if (child === undefined) return Promise.resolve()
     return new Promise((resolve) => {
-      const late = setTimeout(resolve, PATIENCE)
+      const late = setTimeout(resolve, CLOSE_TIMEOUT_MS)
       child.once('close', () => {
         clearTimeout(late)
         resolve()
@@ -95,7 +95,7 @@ class LoggerProcess {
     // Only the first failure is logged, not each attempt.
     if (!this.#hasFailed) this.#failed(printable(why))
     this.#hasFailed = true
-    this.#timer = setTimeout(() => this.#start(), START_AGAIN)
+    this.#timer = setTimeout(() => this.#start(), RESTART_DELAY_MS)
     this.#timer.unref()
   }
 }
@@ -145,7 +145,7 @@ function takesPriorities(): boolean {
 }
 
 function prioritized(facility: number, failed: (why: string) => void): SyslogWriter {
-  const size = `--size=${2 * LONGEST_LINE}`
+  const size = `--size=${2 * MAX_LINE_BYTES}`
   const logger = new LoggerProcess(['--tag', 'serf', `--id=${process.pid}`, '--prio-prefix', size], failed)
   return {
     line: (severity, text) => logger.write(`<${facility * 8 + severity}>${text}`),
@@ -173,9 +173,9 @@ function bySeverity(facility: string, failed: (why: string) => void): SyslogWrit
 
 /** Limits a text to the longest line in bytes, without splitting a character. */
 function cut(text: string): string {
-  if (Buffer.byteLength(text) <= LONGEST_LINE) return text
+  if (Buffer.byteLength(text) <= MAX_LINE_BYTES) return text
   return `${Buffer.from(text)
-    .subarray(0, LONGEST_LINE)
+    .subarray(0, MAX_LINE_BYTES)
     .toString('utf8')
     .replace(/\ufffd$/, '')}...`
 }

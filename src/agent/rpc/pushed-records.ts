@@ -1,5 +1,5 @@
 /** Records that wait for a slow reader. The agent has the same limit for a slow client. */
-const MOST_WAITING = 512
+const MAX_QUEUED_RECORDS = 512
 
 /**
  * The records that an agent pushes to a client. Beyond a limit, the oldest are dropped and counted.
@@ -22,7 +22,7 @@ export class PushedRecords<Item> implements AsyncIterableIterator<Item> {
     if (reader !== undefined) return reader({ done: false, value: item })
     if (this.#isOver) return
     this.#items.push(item)
-    if (this.#items.length <= MOST_WAITING) return
+    if (this.#items.length <= MAX_QUEUED_RECORDS) return
     this.#items.shift()
     this.dropped += 1
   }

@@ -71,10 +71,10 @@ function decoded(bytes: Uint8Array): unknown {
 }
 
 /** Records of the protocol have a depth of three. Later versions may add fields. */
-const DEEPEST = 16
+const MAX_DEPTH = 16
 
 /** The number of bytes after each tag from c0 to df; -1 if a length or count follows. */
-const FIXED: Readonly<Record<number, number>> = {
+const FIXED_SIZE_TAGS: Readonly<Record<number, number>> = {
   192: 0,
   194: 0,
   195: 0,
@@ -98,7 +98,7 @@ const FIXED: Readonly<Record<number, number>> = {
  * Tags with a length: the bytes of the length, and the further bytes that it does not count, which
  * are the type of an extension.
  */
-const SIZED: Readonly<Record<number, readonly [number, number]>> = {
+const SIZED_TAGS: Readonly<Record<number, readonly [number, number]>> = {
   196: [1, 0],
   197: [2, 0],
   198: [4, 0],
@@ -110,7 +110,7 @@ const SIZED: Readonly<Record<number, readonly [number, number]>> = {
   219: [4, 0],
 }
 /** Tags with a count: the bytes of the count, and the values of each element. */
-const COUNTED: Readonly<Record<number, readonly [number, number]>> = {
+const COUNTED_TAGS: Readonly<Record<number, readonly [number, number]>> = {
   220: [2, 1],
   221: [4, 1],
   222: [2, 2],
@@ -154,14 +154,14 @@ export class ValueScanner {
     if (tag < 0x90) return this.#take(bytes, 1, 2 * (tag & 15))
     if (tag < 0xa0) return this.#take(bytes, 1, tag & 15)
     if (tag < 0xc0) return this.#take(bytes, 1 + (tag & 31), 0)
-    if (tag in FIXED) return this.#take(bytes, 1 + FIXED[tag], 0)
-    if (tag in SIZED) {
-      const [size, more] = SIZED[tag]
+    if (tag in FIXED_SIZE_TAGS) return this.#take(bytes, 1 + FIXED_SIZE_TAGS[tag], 0)
+    if (tag in SIZED_TAGS) {
+      const [size, more] = SIZED_TAGS[tag]
       const length = this.#number(bytes, size)
       return length < 0 ? 'incomplete' : this.#take(bytes, 1 + size + more + length, 0)
     }
-    if (!(tag in COUNTED)) return 'malformed'
-    const [size, values] = COUNTED[tag]
+    if (!(tag in COUNTED_TAGS)) return 'malformed'
+    const [size, values] = COUNTED_TAGS[tag]
     const count = this.#number(bytes, size)
     return count < 0 ? 'incomplete' : this.#take(bytes, 1 + size, values * count)
   }
@@ -173,7 +173,7 @@ export class ValueScanner {
     this.#missing[this.#missing.length - 1] -= 1
     if (values === 0) return 'complete'
     this.#missing.push(values)
-    return this.#missing.length > DEEPEST ? 'malformed' : 'complete'
+    return this.#missing.length > MAX_DEPTH ? 'malformed' : 'complete'
   }
 
   #number(bytes: Uint8Array, size: number): number {

@@ -5,8 +5,8 @@
  */
 import { RpcMalformed } from './reader.ts'
 
-const UTF8 = new TextEncoder()
-const TEXT = new TextDecoder()
+const ENCODER = new TextEncoder()
+const DECODER = new TextDecoder()
 
 export const U64_MAX = 2n ** 64n - 1n
 
@@ -30,7 +30,7 @@ export class Fields {
   bytes(name: string): Uint8Array | null {
     const value = this.#values.get(name) ?? null
     if (value === null || value instanceof Uint8Array) return value
-    if (typeof value === 'string') return UTF8.encode(value)
+    if (typeof value === 'string') return ENCODER.encode(value)
     if (Array.isArray(value) && value.every((item) => isWhole(item) && item >= 0 && item < 256)) {
       return Uint8Array.from(value, Number)
     }
@@ -126,7 +126,7 @@ function valuesOf(record: unknown, order: readonly string[]): ReadonlyMap<string
 function textFrom(name: string, value: unknown): string {
   if (typeof value === 'string') return value
   if (value === undefined || value === null) return ''
-  if (value instanceof Uint8Array) return TEXT.decode(value)
+  if (value instanceof Uint8Array) return DECODER.decode(value)
   throw refused(name, 'text')
 }
 

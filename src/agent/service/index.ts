@@ -46,12 +46,12 @@ export interface ServedAgent extends AsyncDisposable {
 
 const DEFAULT_ADDRESS = '127.0.0.1:7373'
 /** A longer one would not fit into the first request of a client. */
-const LONGEST_TOKEN = 256
+const MAX_TOKEN_BYTES = 256
 /**
  * The longest path of a socket on all systems, without the zero at its end. Longer ones
  * would be cut off.
  */
-const LONGEST_PATH = 103
+const MAX_PATH_BYTES = 103
 const IDENTIFY_TIMEOUT_MS = 2_000
 const IS_WINDOWS = process.platform === 'win32'
 
@@ -134,16 +134,16 @@ async function untilClosed(cluster: Cluster): Promise<void> {
 
 function checkToken(token: unknown): string {
   if (token === undefined) return ''
-  const isValid = typeof token === 'string' && token !== '' && Buffer.byteLength(token) <= LONGEST_TOKEN
+  const isValid = typeof token === 'string' && token !== '' && Buffer.byteLength(token) <= MAX_TOKEN_BYTES
   if (isValid) return token
-  throw new InvalidOption('token', '(not shown)', `a string of 1 to ${LONGEST_TOKEN} bytes`)
+  throw new InvalidOption('token', '(not shown)', `a string of 1 to ${MAX_TOKEN_BYTES} bytes`)
 }
 
 function checkPlace(address: unknown): RpcPlace {
   const place = agentPlace(address)
   if (!('path' in place)) return place
   const path = resolve(place.path)
-  if (!IS_WINDOWS && Buffer.byteLength(path) > LONGEST_PATH)
-    throw new InvalidOption('address', address, `a path of at most ${LONGEST_PATH} bytes`)
+  if (!IS_WINDOWS && Buffer.byteLength(path) > MAX_PATH_BYTES)
+    throw new InvalidOption('address', address, `a path of at most ${MAX_PATH_BYTES} bytes`)
   return { path }
 }

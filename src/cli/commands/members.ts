@@ -17,8 +17,7 @@ import {
 import { serfTable, shownJson } from '../printable.ts'
 import type { LiveView } from './watch.ts'
 
-/** Milliseconds between two updates of the live table. */
-const WATCH_EVERY = 1_000
+const REFRESH_INTERVAL_MS = 1_000
 
 export const members: Command = {
   summary: 'Lists the members of a Serf cluster',
@@ -72,7 +71,7 @@ async function watch(
     while (!isOver) {
       const found = (await look()).sort((a, b) => (a.name < b.name ? -1 : 1))
       environment.out((await view?.picture(found)) ?? `${asText(found, flags, environment)}\n`)
-      await environment.sleep(WATCH_EVERY)
+      await environment.sleep(REFRESH_INTERVAL_MS)
     }
     return 0
   } finally {

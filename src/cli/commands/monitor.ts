@@ -16,7 +16,7 @@ import {
 } from '../command.ts'
 import { shown, shownJsonLine } from '../printable.ts'
 
-const ENDED =
+const ENDED_MESSAGE =
   '\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.\n'
 
 export const monitor: Command = {
@@ -70,7 +70,7 @@ async function follow(
   await Promise.all([showLogs(), showEvents()])
   release()
   if (isInterrupted) return 0
-  environment.out(ENDED)
+  environment.out(ENDED_MESSAGE)
   return 1
 }
 

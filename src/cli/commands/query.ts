@@ -17,7 +17,7 @@ import {
 import { shown, shownJson, textOfBytes } from '../printable.ts'
 import { namedPayload } from './membership.ts'
 
-const TEXT = new TextDecoder('utf-8', { ignoreBOM: true })
+const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const NEWLINE = 10
 
 export const query: Command = {
@@ -90,7 +90,7 @@ async function ask(
     const json = {
       Acks: acks.length === 0 ? null : acks,
       Responses: Object.fromEntries(
-        sortedByKey(responses).map(([from, answer]) => [from, TEXT.decode(answer)]),
+        sortedByKey(responses).map(([from, answer]) => [from, DECODER.decode(answer)]),
       ),
     }
     environment.out(`${shownJson(json, environment)}\n`)
@@ -119,8 +119,9 @@ const TIPS = `Troubleshooting tips:
 * If nodes are behind firewalls or iptables, check that Serf traffic is permitted (UDP and TCP)
 * Verify networking equipment is functional`
 
-const LOST = 'This could mean gossip packets are being lost due to a misconfiguration or unreliable network.'
-const MISJUDGED =
+const MISSING_ACKS_HINT =
+  'This could mean gossip packets are being lost due to a misconfiguration or unreliable network.'
+const EXTRA_ACKS_HINT =
   'This could mean that live members are reported as failed, because of a misconfiguration or an unreliable network.'
 
 export const reachability: Command = {
@@ -215,8 +216,8 @@ function verdict(reached: Reached, say: (line: string) => void): number {
   }
   const [headline, names, why] =
     reached.acked < reached.live
-      ? ['Received less acks than live nodes! Missing acks from:', reached.missing, LOST]
-      : ['Received more acks than live nodes! Acks from non-live nodes:', reached.unexpected, MISJUDGED]
+      ? ['Received less acks than live nodes! Missing acks from:', reached.missing, MISSING_ACKS_HINT]
+      : ['Received more acks than live nodes! Acks from non-live nodes:', reached.unexpected, EXTRA_ACKS_HINT]
   say(headline)
   for (const name of names) say(`\t${name}`)
   say(`${why}\n\n${TIPS}`)

@@ -39,7 +39,7 @@ export interface EventsOptions {
   initial?: 'members' | 'none'
 }
 
-const DEFAULT_BUFFER = 4_096
+const DEFAULT_BUFFER_EVENTS = 4_096
 const MEMBER_TYPES = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const
 /** A record, so that the compiler finds a missing type. */
 const ALL_TYPES: Readonly<Record<ClusterEventType, true>> = {
@@ -112,7 +112,7 @@ export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
   /** Throws InvalidArgument for wrong options. */
   constructor(options: EventsOptions, context: IteratorContext) {
     refuseWrong(options)
-    const { types, signal, buffer = DEFAULT_BUFFER, policy = 'latest-per-member' } = options
+    const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, policy = 'latest-per-member' } = options
     this.#types = types === undefined ? undefined : new Set(types)
     this.#buffer = buffer
     this.policy = policy
@@ -276,7 +276,7 @@ function isMemberEvent(event: ClusterEvent): event is MemberEvent {
 
 function refuseWrong(options: EventsOptions): void {
   refuseUnknown('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
-  const { types, signal, buffer = DEFAULT_BUFFER, policy, initial } = options
+  const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, policy, initial } = options
   refuseNoSignal('events', signal)
   if (!Number.isInteger(buffer) || buffer < 1) {
     throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)

@@ -35,15 +35,14 @@ export interface EventSink {
   respond(query: QueryEvent, queryId: number, payload: unknown): Promise<void>
 }
 
-/** Limits of one turn of the event loop: milliseconds, and number of events. */
-const LONGEST_TURN = 5
-const MOST_EVENTS = 256
+const MAX_TURN_MS = 5
+const MAX_EVENTS_PER_TURN = 256
 
 /**
  * One delivery in four is confirmed, with those before it. Dispatch sends eight without a
  * confirmation.
  */
-const CONFIRMED_EACH = 4
+const DELIVERIES_PER_CONFIRMATION = 4
 
 export class EventQueue {
   readonly #sink: EventSink
@@ -152,7 +151,7 @@ export class EventQueue {
       if (!this.#sink.isUsed && !this.#deliveredMembers.isBehind) this.#run = delivery.runs.length
       for (let record = this.#next(delivery); record !== undefined; record = this.#next(delivery)) {
         if (this.#emit(record)) events += 1
-        if (events >= MOST_EVENTS || this.#eventLoop.now() - startedAt > LONGEST_TURN) return
+        if (events >= MAX_EVENTS_PER_TURN || this.#eventLoop.now() - startedAt > MAX_TURN_MS) return
       }
       this.#finish(delivery)
     }
@@ -186,7 +185,7 @@ export class EventQueue {
     }
     if (delivery.told === 'all') this.#deliveredMembers.caughtUp(delivery.through)
     // Each confirmation wakes the thread of dispatch, which costs more than the delivery.
-    if (delivery.number % CONFIRMED_EACH === 0) this.#handled(delivery.number)
+    if (delivery.number % DELIVERIES_PER_CONFIRMATION === 0) this.#handled(delivery.number)
   }
 
   #emitNotices({ notices, lagged, folded }: EventDelivery): void {

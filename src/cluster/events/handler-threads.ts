@@ -54,10 +54,10 @@ export interface HandlerContext {
 }
 
 const DONE = Promise.resolve()
-const MOST_WAITING = 1_024
-const MOST_THREADS = 64
-const LONGEST_TIMEOUT = 86_400_000
-const EVENT_TIMEOUT = 30_000
+const MAX_QUEUED_EVENTS = 1_024
+const MAX_THREADS = 64
+const MAX_TIMEOUT_MS = 86_400_000
+const EVENT_TIMEOUT_MS = 30_000
 
 interface HandlerSettings {
   module: string
@@ -102,8 +102,8 @@ class Handler {
   /** Resolves when the call is over, also after a failure. Never rejects. */
   take(event: UserEvent | QueryEvent): Promise<void> {
     if (this.#isStopped) return DONE
-    if (this.#waiting.length >= MOST_WAITING) {
-      this.#report(event, 'queue-full', new HandlerQueueFull(MOST_WAITING))
+    if (this.#waiting.length >= MAX_QUEUED_EVENTS) {
+      this.#report(event, 'queue-full', new HandlerQueueFull(MAX_QUEUED_EVENTS))
       return DONE
     }
     return new Promise((end) => {
@@ -139,7 +139,7 @@ class Handler {
 
   /** Never rejects. */
   async #call(event: UserEvent | QueryEvent): Promise<void> {
-    const left = event.type === 'query' ? event.deadline - this.#mainThread.date() : EVENT_TIMEOUT
+    const left = event.type === 'query' ? event.deadline - this.#mainThread.date() : EVENT_TIMEOUT_MS
     const timeout = this.#settings.timeout ?? left
     if (left <= 0) return this.#report(event, 'timeout', new HandlerTimeout(0))
     try {
@@ -272,8 +272,8 @@ function settle(options: HandlerOptions): HandlerSettings {
   if (typeof name !== 'string' || name === '') {
     throw new InvalidArgument('handle: export must be the name of an export, or left out')
   }
-  refuseNumber('concurrency', concurrency, MOST_THREADS)
-  if (timeout !== undefined) refuseNumber('timeout', timeout, LONGEST_TIMEOUT)
+  refuseNumber('concurrency', concurrency, MAX_THREADS)
+  if (timeout !== undefined) refuseNumber('timeout', timeout, MAX_TIMEOUT_MS)
   return { module: location, name, timeout, concurrency }
 }
 

@@ -27,9 +27,9 @@ export interface OpenQuery {
 }
 
 /** Queries that are kept. Beyond it the oldest is forgotten, as in dispatch. */
-const MOST_QUERIES = 4_096
+const MAX_QUERIES = 4_096
 /** Milliseconds between two looks for queries whose deadline has passed, while there are any. */
-const FORGET_EVERY = 5_000
+const SWEEP_INTERVAL_MS = 5_000
 
 interface Entry extends OpenQuery {
   end(): void
@@ -80,7 +80,7 @@ export class OpenQueries {
 
   /** To be called before listeners get the query. */
   add(query: QueryEvent): void {
-    if (this.#entries.size >= MOST_QUERIES) {
+    if (this.#entries.size >= MAX_QUERIES) {
       const [[oldest, entry]] = this.#entries
       this.#end(oldest, entry)
     }
@@ -101,7 +101,7 @@ export class OpenQueries {
   async #forgetExpired(): Promise<void> {
     this.#isForgetting = true
     while (this.#entries.size > 0 && !this.#closed.signal.aborted) {
-      await this.#thread.sleep(FORGET_EVERY, this.#closed.signal).catch(() => undefined)
+      await this.#thread.sleep(SWEEP_INTERVAL_MS, this.#closed.signal).catch(() => undefined)
       this.#endExpired()
     }
     this.#isForgetting = false

@@ -6,9 +6,9 @@ import { hasTagValue } from '../../wire/tags.ts'
 import type { MemberFilter } from '../event-types.ts'
 import { isReady } from './member.ts'
 
-const FILTER = ['name', 'status', 'tags', 'ready']
+const FILTER_KEYS = ['name', 'status', 'tags', 'ready']
 /** Filters whose results are kept for one list. One more clears them all. */
-const MOST_FILTERS = 64
+const MAX_CACHED_FILTERS = 64
 
 /** Filters lists of members, and keeps the results for as long as a list is in use. */
 export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'>> {
@@ -24,7 +24,7 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
    * its tags may not show it yet.
    */
   select(members: readonly One[], filter: MemberFilter, draining?: string): readonly One[] {
-    refuseUnknown('members', filter, FILTER)
+    refuseUnknown('members', filter, FILTER_KEYS)
     const { name, status, tags, ready } = filter
     const statuses = Object.values(STATUSES)
     if (status !== undefined && !statuses.includes(status))
@@ -43,7 +43,7 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
       (ready === undefined || (isReady(member) && member.name !== draining) === ready) &&
       wanted.every(([tag, value]) => hasTagValue(member.tags, tag, value))
     const found = Object.freeze(members.filter(isWanted))
-    if (known.size >= MOST_FILTERS) known.clear()
+    if (known.size >= MAX_CACHED_FILTERS) known.clear()
     this.#results.set(members, known.set(key, found))
     return found
   }

@@ -5,7 +5,7 @@
 import type { Member } from '../../actors/member.ts'
 
 /** Members whose last turn is remembered. Beyond it the oldest turns are forgotten. */
-const MOST_REMEMBERED = 4_096
+const MAX_TRACKED_MEMBERS = 4_096
 
 interface Turn<Of> {
   readonly order: readonly Of[]
@@ -48,7 +48,7 @@ export class Turns<Of extends Pick<Member, 'name'> = Member> {
     this.#picks += 1
     this.#picked.delete(name)
     this.#picked.set(name, this.#picks)
-    if (this.#picked.size <= MOST_REMEMBERED) return
+    if (this.#picked.size <= MAX_TRACKED_MEMBERS) return
     const [oldest] = this.#picked.keys()
     this.#picked.delete(oldest)
   }

@@ -22,7 +22,7 @@ export interface WaitOptions {
  * Promises of one cluster that may wait at a time, since each is checked after every
  * change of a member.
  */
-const MOST_WAITS = 1_024
+const MAX_WAITS = 1_024
 
 export class MemberWaits<Of = Member> {
   readonly #members: (filter?: MemberFilter) => readonly Of[]
@@ -46,8 +46,7 @@ export class MemberWaits<Of = Member> {
     }
     if (!Number.isInteger(count) || count < 1)
       throw new InvalidArgument('waitFor: the count must be a whole number from 1')
-    if (this.#waiting.size >= MOST_WAITS)
-      throw new InvalidArgument(`waitFor: ${MOST_WAITS} calls wait already`)
+    if (this.#waiting.size >= MAX_WAITS) throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls wait already`)
     refuseAborted('waitFor', signal)
     const select = () =>
       typeof selector === 'function'

@@ -22,7 +22,7 @@ export interface Part {
 export type Tone = 'bad' | 'doubt' | 'good' | 'news'
 
 /** Members that are named. All further ones are counted. */
-const MOST_NAMES = 3
+const MAX_NAMED_MEMBERS = 3
 
 export function toneOf({ type }: DescribedEvent): Tone {
   if (type === 'member-failed' || type === 'conflict-lost' || type === 'disk-error') return 'bad'
@@ -115,7 +115,7 @@ function names(members: readonly Pick<MemberRecord, 'name'>[]): Part[] {
 
 /** `a`, `a and b`, `a, b, c and 4 more`. */
 function listed(all: readonly string[]): Part[] {
-  const shown = all.length > MOST_NAMES + 1 ? all.slice(0, MOST_NAMES) : all
+  const shown = all.length > MAX_NAMED_MEMBERS + 1 ? all.slice(0, MAX_NAMED_MEMBERS) : all
   const rest = all.length - shown.length
   const parts = shown.flatMap((name, i) => {
     if (i === 0) return [member(name)]

@@ -26,20 +26,20 @@ export interface Layout {
 /** Round trips are shown between these two. */
 const [NEAREST, FARTHEST] = [0.2, 0.84]
 /** Members without a coordinate stand here. */
-export const EDGE = 0.95
+export const EDGE_RADIUS = 0.95
 /** More rings than this are drawn for each power of ten only. */
-const MOST_RINGS = 5
+const MAX_RINGS = 5
 /**
  * The part of a direction that comes from the order of all members: it spreads them over the disk.
  */
-const SPREAD = 0.7
+const SPREAD_WEIGHT = 0.7
 /**
  * The part of a new direction that is taken at once. Coordinates change all the time, so
  * members turn slowly.
  */
-const TURN = 0.2
+const SMOOTHING_WEIGHT = 0.2
 /** Rounds of the power iteration. Each layout goes on from the one before. */
-const ROUNDS = 12
+const POWER_ITERATIONS = 12
 
 type Vector = readonly number[]
 
@@ -65,7 +65,7 @@ export class MapLayout {
       if (points.has(name)) continue
       // A member that had a place keeps its direction.
       const angle = this.#angles.get(name)
-      points.set(name, angle === undefined ? edgePoint(name) : pointAt(EDGE, angle))
+      points.set(name, angle === undefined ? edgePoint(name) : pointAt(EDGE_RADIUS, angle))
     }
     for (const name of this.#angles.keys()) if (!points.has(name)) this.#angles.delete(name)
     return { rings, points }
@@ -80,10 +80,10 @@ export class MapLayout {
       .sort((a, b) => a.angle - b.angle || (a.name < b.name ? -1 : 1))
     sorted.forEach(({ name, angle }, i) => {
       const even = 2 * Math.PI * ((i + 0.5) / sorted.length) - Math.PI
-      const wanted = SPREAD * even + (1 - SPREAD) * angle
+      const wanted = SPREAD_WEIGHT * even + (1 - SPREAD_WEIGHT) * angle
       const before = this.#angles.get(name) ?? wanted
       const turn = Math.atan2(Math.sin(wanted - before), Math.cos(wanted - before))
-      this.#angles.set(name, before + TURN * turn)
+      this.#angles.set(name, before + SMOOTHING_WEIGHT * turn)
     })
   }
 
@@ -98,7 +98,7 @@ export class MapLayout {
       [first, second] = [slanted(0, dimensions), slanted(1, dimensions)]
     const products = covariance(directions)
     const stretched = (vector: Vector) => products.map((row) => dot(row, vector))
-    for (let round = 0; round < ROUNDS; round++) {
+    for (let round = 0; round < POWER_ITERATIONS; round++) {
       first = unit(stretched(first), first)
       const next = stretched(second)
       second = unit(difference(next, scaled(first, dot(next, first))), second)
@@ -109,27 +109,28 @@ export class MapLayout {
 }
 
 /** 1, 2, 5, 10, 20 and so on, from 0.01 ms to 50 s. */
-const STEPS = [-2, -1, 0, 1, 2, 3, 4].flatMap((power) =>
+const RING_STEPS_MS = [-2, -1, 0, 1, 2, 3, 4].flatMap((power) =>
   [1, 2, 5].map((digit) => Number(`${digit}e${power}`)),
 )
 
 /** A logarithmic scale of at least one power of ten. */
 function scaleOf(rtts: readonly number[]): { rings: Ring[]; radiusOf: (rtt: number) => number } {
-  if (rtts.length === 0) return { rings: [], radiusOf: () => EDGE }
+  if (rtts.length === 0) return { rings: [], radiusOf: () => EDGE_RADIUS }
   const most = rtts.reduce((one, other) => Math.max(one, other))
   const least = rtts.reduce((one, other) => Math.min(one, other), most / 10)
   const first = Math.max(
-    STEPS.findLastIndex((step) => step <= least),
+    RING_STEPS_MS.findLastIndex((step) => step <= least),
     0,
   )
-  const last = STEPS.findIndex((step, i) => i > first && step >= most)
-  const steps = STEPS.slice(first, last < 0 ? undefined : last + 1)
+  const last = RING_STEPS_MS.findIndex((step, i) => i > first && step >= most)
+  const steps = RING_STEPS_MS.slice(first, last < 0 ? undefined : last + 1)
   const [low, high] = [Math.log(steps[0]), Math.log(steps[steps.length - 1])]
   const radiusOf = (rtt: number) => {
-    const share = (Math.log(Math.max(rtt, STEPS[0])) - low) / (high - low)
+    const share = (Math.log(Math.max(rtt, RING_STEPS_MS[0])) - low) / (high - low)
     return NEAREST + (FARTHEST - NEAREST) * Math.min(Math.max(share, 0), 1)
   }
-  const shown = steps.length > MOST_RINGS ? steps.filter((step) => STEPS.indexOf(step) % 3 === 0) : steps
+  const shown =
+    steps.length > MAX_RINGS ? steps.filter((step) => RING_STEPS_MS.indexOf(step) % 3 === 0) : steps
   return { rings: shown.map((rtt) => ({ rtt, radius: radiusOf(rtt) })), radiusOf }
 }
 
@@ -174,5 +175,5 @@ export function edgePoint(name: string): Point {
   let hash = 0
   for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + name.charCodeAt(i)) | 0
   // Names that differ in their last character alone stand apart: the golden angle.
-  return pointAt(EDGE, (hash * 2.399963) % (2 * Math.PI))
+  return pointAt(EDGE_RADIUS, (hash * 2.399963) % (2 * Math.PI))
 }

@@ -4,8 +4,8 @@ import type { EventRecord } from '../records.ts'
 import { events, selected } from './store.ts'
 import { Moment, Name } from './texts.tsx'
 
-const LONGEST_NAME = 64
-const LONGEST_QUOTE = 200
+const MAX_NAME_CHARS = 64
+const MAX_QUOTE_CHARS = 200
 
 export function EventList() {
   return (
@@ -32,7 +32,7 @@ function EventText({ event }: { event: EventRecord }) {
         if (kind === 'quote')
           return (
             <q key={i}>
-              <Name text={text} limit={LONGEST_QUOTE} />
+              <Name text={text} limit={MAX_QUOTE_CHARS} />
             </q>
           )
         return (
@@ -44,7 +44,7 @@ function EventText({ event }: { event: EventRecord }) {
               selected.value = text
             }}
           >
-            <Name text={text} limit={LONGEST_NAME} />
+            <Name text={text} limit={MAX_NAME_CHARS} />
           </button>
         )
       })}

@@ -21,14 +21,14 @@ export interface Listener {
 }
 
 /** Between two attempts to connect again after an answer that was no stream. */
-const RETRY_AFTER = 2_000
+const RETRY_DELAY_MS = 2_000
 /** An answer that takes longer means that the connection is dead. */
-const PATIENCE = 10_000
+const REQUEST_TIMEOUT_MS = 10_000
 /**
  * Between two looks at the round trips. Each member adds its part, since each makes the
  * answer longer.
  */
-const PATHS_EVERY = { all: 4_000, member: 5 }
+const PATHS_INTERVAL_MS = { all: 4_000, member: 5 }
 
 /** The handler may be below any path, with and without a slash at the end. */
 const base = location.pathname.replace(/\/$/, '')
@@ -66,7 +66,7 @@ async function findReason(listener: Listener): Promise<void> {
   )
   if (status === 401) setState('token')
   else if (status === 403) setState('closed')
-  else setTimeout(() => connect(listener), RETRY_AFTER)
+  else setTimeout(() => connect(listener), RETRY_DELAY_MS)
 }
 
 function setState(state: FeedState): void {
@@ -89,7 +89,7 @@ async function watchPaths(listener: Listener): Promise<void> {
         connect(listener)
       }
     }
-    await sleep(members === 0 ? 1_000 : PATHS_EVERY.all + members * PATHS_EVERY.member)
+    await sleep(members === 0 ? 1_000 : PATHS_INTERVAL_MS.all + members * PATHS_INTERVAL_MS.member)
   }
 }
 
@@ -115,7 +115,7 @@ export async function logIn(token: string, listener: Listener): Promise<boolean>
 }
 
 function ask(path: string, request: RequestInit = {}): Promise<Response> {
-  return fetch(`${base}${path}`, { ...request, signal: AbortSignal.timeout(PATIENCE) })
+  return fetch(`${base}${path}`, { ...request, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })
 }
 
 function sleep(milliseconds: number): Promise<void> {

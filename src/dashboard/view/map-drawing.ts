@@ -1,7 +1,7 @@
 /** Draws the map on its canvas. */
 
 import { printable } from '../../util/printable.ts'
-import { EDGE, type Point, type Ring } from '../page/map-layout.ts'
+import { EDGE_RADIUS, type Point, type Ring } from '../page/map-layout.ts'
 import { CONDITIONS, type Condition, type Row } from '../page/member-table.ts'
 
 interface Drawing {
@@ -19,11 +19,11 @@ export interface Spot {
 }
 
 /** With more members than this, only those in trouble have their names beside them. */
-const MOST_NAMED = 40
-const MOST_TROUBLED_NAMED = 16
-const LONGEST_NAME = 24
+const MAX_LABELS = 40
+const MAX_TROUBLED_LABELS = 16
+const MAX_LABEL_CHARS = 24
 /** More detours than this would cover the map. Their members still have their sign. */
-const MOST_DETOURS = 30
+const MAX_DETOURS = 30
 const FONT = '12px system-ui, sans-serif'
 
 export function drawMap(
@@ -41,7 +41,7 @@ export function drawMap(
   const colors = colorsOf(canvas)
   const [middle, radius] = [{ x: width / 2, y: height / 2 }, Math.min(width, height) / 2 - 4]
   const isComplete = spots.every(({ row }) => row.path?.rtt != null || row.member.name === self)
-  const circles = isComplete ? rings : [...rings, { radius: EDGE, rtt: undefined }]
+  const circles = isComplete ? rings : [...rings, { radius: EDGE_RADIUS, rtt: undefined }]
   drawRings(context, circles, middle, radius, colors)
 
   // The most urgent last, so that nothing covers them.
@@ -49,7 +49,7 @@ export function drawMap(
     spots.filter(({ row }) => row.condition === condition),
   )
   const size = spots.length > 1_000 ? 1.5 : spots.length > 200 ? 3 : 4.5
-  const hasDetours = drawn.filter(({ row }) => row.condition === 'half-open').length <= MOST_DETOURS
+  const hasDetours = drawn.filter(({ row }) => row.condition === 'half-open').length <= MAX_DETOURS
   const placed: Spot[] = []
   for (const { row, point, isChosen } of drawn) {
     const spot = { row, x: middle.x + point.x * radius, y: middle.y + point.y * radius }
@@ -218,9 +218,9 @@ function drawNames(
   }: { selected: string | undefined; self: string; width: number; taken: Box[] },
   colors: Colors,
 ): void {
-  const isCrowded = spots.length > MOST_NAMED
+  const isCrowded = spots.length > MAX_LABELS
   const troubled = spots.filter(({ row }) => ['failed', 'suspect', 'half-open'].includes(row.condition))
-  const named = isCrowded ? troubled.slice(0, MOST_TROUBLED_NAMED) : spots
+  const named = isCrowded ? troubled.slice(0, MAX_TROUBLED_LABELS) : spots
   const special = spots.filter(({ row }) => row.member.name === selected || row.member.name === self)
   context.textAlign = 'left'
   context.lineWidth = 3
@@ -243,5 +243,5 @@ function overlaps(one: Box, other: Box): boolean {
 }
 
 function shortened(text: string): string {
-  return text.length > LONGEST_NAME ? `${text.slice(0, LONGEST_NAME - 1)}…` : text
+  return text.length > MAX_LABEL_CHARS ? `${text.slice(0, MAX_LABEL_CHARS - 1)}…` : text
 }

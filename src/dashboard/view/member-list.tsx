@@ -22,7 +22,7 @@ import { Ago, Name, Sign } from './texts.tsx'
 
 const ROW_HEIGHT = { wide: 36, narrow: 60 }
 /** Rows above and below those in sight, so that scrolling shows no gaps. */
-const MARGIN = 8
+const OVERSCAN_ROWS = 8
 
 const COLUMNS: readonly [Column | undefined, string][] = [
   ['name', 'Member'],
@@ -139,8 +139,8 @@ function Table() {
     event.preventDefault()
   }
 
-  const first = Math.max(Math.floor(scrolled.value / rowHeight) - MARGIN, 0)
-  const last = Math.min(Math.ceil((scrolled.value + height.value) / rowHeight) + MARGIN, all.length)
+  const first = Math.max(Math.floor(scrolled.value / rowHeight) - OVERSCAN_ROWS, 0)
+  const last = Math.min(Math.ceil((scrolled.value + height.value) / rowHeight) + OVERSCAN_ROWS, all.length)
   const shown = Array.from({ length: Math.max(last - first, 0) }, (_, i) => first + i)
   if (all.length > 0 && activeIndex < first) shown.unshift(activeIndex)
   else if (activeIndex >= last && activeIndex < all.length) shown.push(activeIndex)

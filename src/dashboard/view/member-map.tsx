@@ -12,10 +12,9 @@ import { drawMap, type Spot } from './map-drawing.ts'
 import { counts, isDark, layout, rows, selected, self, table } from './store.ts'
 import { Name, Sign } from './texts.tsx'
 
-/** A click this far from a member still means it, in pixels. */
-const REACH = 18
+const HIT_RADIUS_PX = 18
 /** Changes of this time are drawn together, in milliseconds. */
-const REDRAW_AFTER = 100
+const REDRAW_DELAY_MS = 100
 
 export function MemberMap() {
   const canvas = useRef<HTMLCanvasElement>(null)
@@ -36,7 +35,7 @@ export function MemberMap() {
       })
     }
     const redraw = () => {
-      if (waiting === 0) waiting = setTimeout(() => requestAnimationFrame(draw), REDRAW_AFTER)
+      if (waiting === 0) waiting = setTimeout(() => requestAnimationFrame(draw), REDRAW_DELAY_MS)
     }
     const observer = new ResizeObserver(redraw)
     observer.observe(element)
@@ -56,7 +55,7 @@ export function MemberMap() {
 
   const nearest = ({ offsetX, offsetY }: MouseEvent): Spot | undefined => {
     let found: Spot | undefined
-    let least = REACH
+    let least = HIT_RADIUS_PX
     for (const spot of spots.current) {
       const distance = Math.hypot(spot.x - offsetX, spot.y - offsetY)
       if (distance < least) [found, least] = [spot, distance]

@@ -7,9 +7,9 @@ import type { EventRecord, PathRecord, SnapshotRecord } from '../records.ts'
 import { type Details, detailsOf, type Listener } from './feed.ts'
 
 /** Events that the page keeps. */
-const MOST_EVENTS = 200
+const MAX_EVENTS = 200
 /** More failures than this at once are counted, not named, for those who hear the page. */
-const MOST_ANNOUNCED = 3
+const MAX_ANNOUNCED = 3
 
 export interface ShownEvent {
   readonly key: number
@@ -105,8 +105,8 @@ function applyWaiting(): void {
   if (fresh.length === 0) return
   batch(() => {
     for (const event of fresh) table.apply(event)
-    const newest = fresh.slice(-MOST_EVENTS).map(shown).reverse()
-    events.value = [...newest, ...events.value].slice(0, MOST_EVENTS)
+    const newest = fresh.slice(-MAX_EVENTS).map(shown).reverse()
+    events.value = [...newest, ...events.value].slice(0, MAX_EVENTS)
     revision.value += 1
     tick()
     announce(fresh)
@@ -123,7 +123,7 @@ function announce(fresh: readonly EventRecord[]): void {
   const failures = fresh.filter(({ type }) => type === 'member-failed')
   if (failures.length === 0) return
   const text = failures.map(eventText).join('. ')
-  announcement.value = failures.length > MOST_ANNOUNCED ? `${counts.value.failed} members failed` : text
+  announcement.value = failures.length > MAX_ANNOUNCED ? `${counts.value.failed} members failed` : text
 }
 
 function isAbout(event: EventRecord, name: string | undefined): boolean {

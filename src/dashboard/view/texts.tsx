@@ -16,16 +16,20 @@ export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string;
   )
 }
 
-const TIME = new Intl.DateTimeFormat(undefined, { hour: '2-digit', minute: '2-digit', second: '2-digit' })
-const DATE = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
-const DAY = 86_400_000
+const TIME_FORMAT = new Intl.DateTimeFormat(undefined, {
+  hour: '2-digit',
+  minute: '2-digit',
+  second: '2-digit',
+})
+const DATE_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
+const DAY_MS = 86_400_000
 
 /** A time of the day; with the date if it was not today. */
 export function Moment({ at }: { at: number }) {
-  const isRecent = now.value - at < DAY / 2
+  const isRecent = now.value - at < DAY_MS / 2
   return (
-    <time dateTime={new Date(at).toISOString()} title={DATE.format(at)}>
-      {(isRecent ? TIME : DATE).format(at)}
+    <time dateTime={new Date(at).toISOString()} title={DATE_FORMAT.format(at)}>
+      {(isRecent ? TIME_FORMAT : DATE_FORMAT).format(at)}
     </time>
   )
 }
@@ -34,7 +38,7 @@ export function Moment({ at }: { at: number }) {
 export function Ago({ at }: { at: number | null }) {
   if (at === null) return <span class="faint">–</span>
   return (
-    <time dateTime={new Date(at).toISOString()} title={DATE.format(at)}>
+    <time dateTime={new Date(at).toISOString()} title={DATE_FORMAT.format(at)}>
       {durationText(now.value - at)} ago
     </time>
   )

@@ -45,8 +45,8 @@ export const VIVALDI = {
 
 export type VivaldiRules = typeof VIVALDI
 
-const ZERO = 1e-6
-const NANOSECONDS = 1_000_000_000
+const EPSILON = 1e-6
+const NS_PER_SECOND = 1_000_000_000
 
 /** The two coordinates have different numbers of dimensions. */
 export class Incompatible extends Error {
@@ -80,7 +80,7 @@ export function areCompatible(one: Coordinate, other: Coordinate): boolean {
  * round differently.
  */
 export function secondsOf(nanoseconds: number): number {
-  return Math.trunc(nanoseconds / NANOSECONDS) + (nanoseconds % NANOSECONDS) / NANOSECONDS
+  return Math.trunc(nanoseconds / NS_PER_SECOND) + (nanoseconds % NS_PER_SECOND) / NS_PER_SECOND
 }
 
 /** The distance without adjustments, in seconds. Throws Incompatible. */
@@ -101,7 +101,7 @@ export function rawDistance(one: Coordinate, other: Coordinate): number {
 export function distance(one: Coordinate, other: Coordinate): number {
   const raw = rawDistance(one, other)
   const adjusted = raw + one.adjustment + other.adjustment
-  return Math.trunc((adjusted > 0 ? adjusted : raw) * NANOSECONDS)
+  return Math.trunc((adjusted > 0 ? adjusted : raw) * NS_PER_SECOND)
 }
 
 /**
@@ -118,7 +118,7 @@ export function applyForce(
   if (!areCompatible(coordinate, from)) throw new Incompatible()
   const { unit, length } = unitVectorAt(coordinate.vector, from.vector, random)
   const height =
-    length > ZERO
+    length > EPSILON
       ? Math.max(minHeight, ((coordinate.height + from.height) * force) / length + coordinate.height)
       : coordinate.height
   return { ...coordinate, vector: sum(coordinate.vector, scaled(unit, force)), height }
@@ -135,10 +135,10 @@ export function unitVectorAt(
 ): { unit: number[]; length: number } {
   const between = difference(a, b)
   const length = magnitude(between)
-  if (length > ZERO) return { unit: scaled(between, 1 / length), length }
+  if (length > EPSILON) return { unit: scaled(between, 1 / length), length }
   const chosen = a.map(() => random() - 0.5)
   const chosenLength = magnitude(chosen)
-  if (chosenLength > ZERO) return { unit: scaled(chosen, 1 / chosenLength), length: 0 }
+  if (chosenLength > EPSILON) return { unit: scaled(chosen, 1 / chosenLength), length: 0 }
   return { unit: a.map((_, axis) => (axis === 0 ? 1 : 0)), length: 0 }
 }
 

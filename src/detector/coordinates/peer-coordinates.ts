@@ -15,7 +15,7 @@ import { readCoordinate, writeCoordinate } from '../../wire/messages/coordinate.
 import { type Coordinate, distance, VIVALDI } from './coordinate.ts'
 import { Vivaldi } from './vivaldi.ts'
 
-const NANOSECONDS_PER_MILLISECOND = 1_000_000
+const NS_PER_MS = 1_000_000
 
 /** The peer that a coordinate came from. */
 export interface CoordinateSource {
@@ -72,14 +72,11 @@ export class PeerCoordinates {
     const read = readCoordinate(payload, VIVALDI.dimensions)
     if (typeof read === 'string') return this.#reject(read)
     const before = this.#vivaldi.own
-    const nanoseconds = Math.round(roundTrip * NANOSECONDS_PER_MILLISECOND)
+    const nanoseconds = Math.round(roundTrip * NS_PER_MS)
     if (nanoseconds === 0) this.#counters.add('serf.coordinate.zero-rtt')
     const refusal = this.#vivaldi.observe(peer.name, read, nanoseconds)
     if (refusal !== undefined) return this.#reject(refusal)
-    this.#counters.observe(
-      'serf.coordinate.adjustment-ms',
-      this.#vivaldi.distanceTo(before) / NANOSECONDS_PER_MILLISECOND,
-    )
+    this.#counters.observe('serf.coordinate.adjustment-ms', this.#vivaldi.distanceTo(before) / NS_PER_MS)
     this.#entries.set(peer.row, { name: peer.name, instance: peer.instance, coordinate: read })
     this.#rows.set(peer.name, peer.row)
     this.#payload = writeCoordinate(this.#vivaldi.own)
@@ -115,7 +112,5 @@ export function roundTripBetween(
   one: Coordinate | undefined,
   other: Coordinate | undefined,
 ): number | undefined {
-  return one === undefined || other === undefined
-    ? undefined
-    : distance(one, other) / NANOSECONDS_PER_MILLISECOND
+  return one === undefined || other === undefined ? undefined : distance(one, other) / NS_PER_MS
 }

@@ -19,7 +19,7 @@ import {
 } from './coordinate.ts'
 
 /** The shortest round trip and the smallest error in a division. */
-const ZERO = 1e-6
+const EPSILON = 1e-6
 
 /** Why an observation or a coordinate was refused. Then nothing has changed. */
 export type Refusal = 'dimensions' | 'invalid' | 'round-trip'
@@ -131,9 +131,9 @@ export class Vivaldi {
     const { errorGain, positionGain, maxError, minHeight } = this.#rules
     const own = this.#own
     const estimate = secondsOf(distance(own, other))
-    const measured = Math.max(roundTrip, ZERO)
+    const measured = Math.max(roundTrip, EPSILON)
     const wrongness = Math.abs(estimate - measured) / measured
-    const weight = own.error / Math.max(own.error + other.error, ZERO)
+    const weight = own.error / Math.max(own.error + other.error, EPSILON)
     const error = errorGain * weight * wrongness + own.error * (1 - errorGain * weight)
     const force = positionGain * weight * (measured - estimate)
     this.#own = applyForce(

@@ -21,41 +21,41 @@ import type { Peer } from './probe-list.ts'
 import { type MayPingOverTcp, TcpPing } from './tcp-ping.ts'
 
 /**
- * Checks at once. Further ones wait, and beyond `MOST_WAITING` they are dropped: regular probes
+ * Checks at once. Further ones wait, and beyond `MAX_QUEUED_CHECKS` they are dropped: regular probes
  * find these members too.
  */
-const MOST_CHECKS = 64
-const MOST_WAITING = 1_024
+const MAX_CONCURRENT_CHECKS = 64
+const MAX_QUEUED_CHECKS = 1_024
 
 /** In larger clusters only the ports of watched members are tried. */
-export const MOST_TRIED = 64
+export const MAX_PORT_TEST_MEMBERS = 64
 /** A port may not answer in time while a cluster forms, so it is tried again with later probes. */
-const MOST_TRIES = 5
+const MAX_PORT_TESTS = 5
 /** Ports that are tried for the first time after each probe, besides that of the probed member. */
 const EXTRA_PORTS_PER_PROBE = 3
 
 /** Parts of `probeTimeout`. The first pause between two pings; each later one is twice as long. */
-const FIRST_PAUSE = 0.1
+const FIRST_PAUSE_FACTOR = 0.1
 /**
  * For so long no ack may come after a refusal, and for so long if nothing comes at all. A network
  * may be deaf for half a second.
  */
-export const AFTER_REFUSAL = 0.4
-const IN_SILENCE = 4
+export const REFUSAL_WAIT_FACTOR = 0.4
+const SILENCE_WAIT_FACTOR = 4
 /** For so long an answer shows that this node is well. */
-const ANSWERED = 4
+const RECENT_ACK_FACTOR = 4
 /** Round trips that are added after a refusal, which itself takes one. */
-const ROUND_TRIPS = 3
+const REFUSAL_ROUND_TRIPS = 3
 /**
  * A wake that is later than this part of `probeTimeout` shows that this node is busy. Acks may lie
  * unread, so the check goes on.
  */
-const LATE = 0.2
+const LATE_WAKE_FACTOR = 0.2
 /**
  * How often a check goes on for this reason. Without a limit an overloaded machine would
  * never have a result.
  */
-const MOST_MISSED = 3
+const MAX_LATE_WAKES = 3
 
 interface Check {
   readonly peer: Peer
@@ -107,8 +107,8 @@ export class Checks implements TimedPart {
   /** Checks the member in this row, unless that is under way. */
   start(row: number, instance: number): void {
     if (this.#running.get(row)?.isAlive === false) return
-    if (this.#running.size >= MOST_CHECKS) {
-      if (this.#waiting.size < MOST_WAITING) this.#waiting.set(row, instance)
+    if (this.#running.size >= MAX_CONCURRENT_CHECKS) {
+      if (this.#waiting.size < MAX_QUEUED_CHECKS) this.#waiting.set(row, instance)
       return
     }
     const { probeList, counters } = this.#context
@@ -146,8 +146,8 @@ export class Checks implements TimedPart {
     if (!isRefused || !this.hasAccepted(check.peer)) return
     const { clock, settings } = this.#context
     check.isRefused = true
-    const roundTrips = ROUND_TRIPS * (clock.now - check.dialledAt)
-    check.endsAt = clock.now + roundTrips + AFTER_REFUSAL * settings.probeTimeout * this.#patience
+    const roundTrips = REFUSAL_ROUND_TRIPS * (clock.now - check.dialledAt)
+    check.endsAt = clock.now + roundTrips + REFUSAL_WAIT_FACTOR * settings.probeTimeout * this.#patience
     // Helpers are asked at once.
     this.#ping(check)
   }
@@ -163,10 +163,10 @@ export class Checks implements TimedPart {
    */
   tryPorts(peer: Peer): void {
     const { probeList } = this.#context
-    if (probeList.peers > MOST_TRIED) return
+    if (probeList.peers > MAX_PORT_TEST_MEMBERS) return
     const { row, instance } = peer
     const tried = this.#tried.get(row)
-    const isEnough = tried?.instance === instance && tried.times >= MOST_TRIES
+    const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS
     if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
     if (this.#tried.size >= probeList.peers) return
     const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#tried.has(other.row))
@@ -200,13 +200,15 @@ export class Checks implements TimedPart {
    */
   get #patience(): number {
     const { clock, settings } = this.#context
-    return clock.now - this.#answeredAt < ANSWERED * settings.probeTimeout ? 1 : this.#awareness.score + 1
+    return clock.now - this.#answeredAt < RECENT_ACK_FACTOR * settings.probeTimeout
+      ? 1
+      : this.#awareness.score + 1
   }
 
   /** Checks whether a peer lives, or only whether its port accepts connections. */
   #begin(peer: Peer, what: 'life' | 'port'): void {
     const { settings, clock, pings } = this.#context
-    const pause = FIRST_PAUSE * settings.probeTimeout
+    const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout
     const check: Check = {
       peer,
       startedAt: clock.now,
@@ -218,7 +220,7 @@ export class Checks implements TimedPart {
       isAlive: what === 'port',
       pause,
       pingAt: what === 'port' ? Number.POSITIVE_INFINITY : clock.now + pause,
-      endsAt: clock.now + IN_SILENCE * settings.probeTimeout * this.#patience,
+      endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#patience,
       isNoticed: false,
       missed: 0,
     }
@@ -264,7 +266,7 @@ export class Checks implements TimedPart {
     if (check.isAlive) return this.#end(check.peer.row)
     if (!check.isNoticed) {
       const late = clock.now - check.endsAt
-      if (late > LATE * settings.probeTimeout && check.missed < MOST_MISSED) {
+      if (late > LATE_WAKE_FACTOR * settings.probeTimeout && check.missed < MAX_LATE_WAKES) {
         check.missed += 1
         check.endsAt = clock.now + late
         this.#ping(check)
@@ -286,7 +288,7 @@ export class Checks implements TimedPart {
     check.isAlive = result === 'alive'
     if (check.isAlive) this.#answeredAt = clock.now
     check.pingAt = Number.POSITIVE_INFINITY
-    check.endsAt = clock.now + IN_SILENCE * settings.probeTimeout
+    check.endsAt = clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout
     const took = clock.now - check.startedAt
     const isWatched = this.hasAccepted(check.peer) && this.#accepting.get(row)?.isWatched === true
     environment.gossip.send({ type: 'checked', row, instance, incarnation, result, took, isWatched })

@@ -13,9 +13,9 @@ import { InvalidArgument } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { DetectorContext } from '../context.ts'
 
-const MOST_READERS = 64
-const MOST_PINGS = 256
-const READER_TIMEOUT = 60_000
+const MAX_READERS = 64
+const MAX_PINGS = 256
+const READER_TIMEOUT_MS = 60_000
 
 interface Reader {
   /** Number of the last ping that it has. */
@@ -42,8 +42,8 @@ export class CompletedPings {
    */
   next(command: number, id: number): void {
     const known = this.#readers.get(id)
-    if (known === undefined && this.#readers.size >= MOST_READERS) {
-      const error = serializeError(new InvalidArgument(`pings: ${MOST_READERS} are read already`))
+    if (known === undefined && this.#readers.size >= MAX_READERS) {
+      const error = serializeError(new InvalidArgument(`pings: ${MAX_READERS} are read already`))
       return this.#context.environment.reply(command, { ok: false, error })
     }
     const reader = known ?? { last: this.#newest, command: undefined, askedAt: 0 }
@@ -69,10 +69,10 @@ export class CompletedPings {
     if (this.#readers.size === 0) return
     this.#newest += 1
     this.#pings.push({ name: name.slice(), rtt, payload: payload?.slice() ?? null })
-    if (this.#pings.length > MOST_PINGS) this.#pings.shift()
+    if (this.#pings.length > MAX_PINGS) this.#pings.shift()
     for (const [id, reader] of this.#readers) {
       if (reader.command !== undefined) this.#answer(reader)
-      else if (this.#context.clock.now - reader.askedAt > READER_TIMEOUT) this.end(id)
+      else if (this.#context.clock.now - reader.askedAt > READER_TIMEOUT_MS) this.end(id)
     }
   }
 

@@ -22,7 +22,7 @@ import { Deadlines } from '../deadlines.ts'
  * Pings for others that wait for an ack. Beyond it requests are dropped and counted: the peer has
  * other helpers. This also limits what strangers can cause.
  */
-export const MOST_INDIRECT = 1_024
+export const MAX_INDIRECT_PINGS = 1_024
 
 export class IndirectPings implements TimedPart {
   readonly #context: DetectorContext
@@ -51,7 +51,7 @@ export class IndirectPings implements TimedPart {
     const hasSource = sourceIp !== '' && sourcePort > 0
     const peer = hasSource ? { ip: sourceIp, port: sourcePort } : { ip, port }
     if (!isUnicast(targetIp) || !isUnicast(peer.ip)) return counters.add('drop.destination')
-    if (this.#waiting.size >= MOST_INDIRECT) return counters.add('drop.relay-full')
+    if (this.#waiting.size >= MAX_INDIRECT_PINGS) return counters.add('drop.relay-full')
     counters.add('relay.asked')
     const target = { name, ip: targetIp, port: request.port === 0 ? self.bindPort : request.port }
     const seqNo = pings.send(target, {

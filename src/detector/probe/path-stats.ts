@@ -43,7 +43,7 @@ interface Entry extends Path {
  * For so long a packet proves that the way is open. In a cluster of 100 idle members each member
  * pings this node about once in that time.
  */
-const HEARD_FOR = 120_000
+const INBOUND_TTL_MS = 120_000
 
 export class PathStats {
   readonly #clock: Clock
@@ -137,7 +137,7 @@ export class PathStats {
   }
 
   #isHeard({ heardAt }: Entry): boolean {
-    return this.#clock.now - heardAt < HEARD_FOR
+    return this.#clock.now - heardAt < INBOUND_TTL_MS
   }
 }
 

@@ -19,10 +19,9 @@ import type { Peer } from './probe-list.ts'
  * Slices of decompression that an answer may take in one turn. An ack needs one. A malicious answer
  * that expands without end must not delay the acks of this node.
  */
-const MOST_SLICES = 4
+const MAX_SLICES = 4
 
-/** The memberlist protocol from which on a peer understands pings over TCP. */
-const UNDERSTOOD = 3
+const MIN_TCP_PING_PROTOCOL = 3
 
 type TcpPingSettings = Pick<Settings, 'tcpFallbackPings' | 'tcpFallbackExcept'>
 
@@ -34,7 +33,7 @@ export function tcpPingRule({ tcpFallbackPings, tcpFallbackExcept }: TcpPingSett
   // With one character for each byte.
   const except = new Set(tcpFallbackExcept.map((name) => toLatin(encoder.encode(name))))
   return ({ name, ip, protocolMax }) =>
-    tcpFallbackPings && protocolMax >= UNDERSTOOD && isUnicast(ip) && !except.has(toLatin(name))
+    tcpFallbackPings && protocolMax >= MIN_TCP_PING_PROTOCOL && isUnicast(ip) && !except.has(toLatin(name))
 }
 
 export class TcpPing {
@@ -87,7 +86,7 @@ export class TcpPing {
 
   #step(): StreamStep {
     let step = this.#streamReader.step()
-    for (let slices = 1; step.kind === 'working' && slices < MOST_SLICES; slices++)
+    for (let slices = 1; step.kind === 'working' && slices < MAX_SLICES; slices++)
       step = this.#streamReader.step()
     return step
   }

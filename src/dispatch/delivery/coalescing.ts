@@ -161,7 +161,13 @@ interface Flushed {
 }
 
 /** The order of events in a flush. A member with two events gets them in a possible order. */
-const ORDER = [EVENT.memberJoin, EVENT.memberUpdate, EVENT.memberLeave, EVENT.memberFailed, EVENT.memberReap]
+const FLUSH_ORDER = [
+  EVENT.memberJoin,
+  EVENT.memberUpdate,
+  EVENT.memberLeave,
+  EVENT.memberFailed,
+  EVENT.memberReap,
+]
 
 /**
  * One event of each type, with all its members. If a row has had several members, the events of the
@@ -176,7 +182,7 @@ function grouped(members: readonly WaitingMember<Uint8Array>[]): Flushed {
 }
 
 function writeGroups(members: Iterable<WaitingMember<Uint8Array>>, byteBuffer: ByteBuffer): number {
-  const groups = new Map<number, Uint8Array[]>(ORDER.map((kind) => [kind, []]))
+  const groups = new Map<number, Uint8Array[]>(FLUSH_ORDER.map((kind) => [kind, []]))
   for (const member of members) {
     const events = coalesceEvents(member, hasOtherTags)
     for (const [i, record] of recordsOf(events, member.newest).entries()) groups.get(events[i])?.push(record)
@@ -200,8 +206,8 @@ interface HeldName {
 }
 
 /** User events that are held, and their bytes. At the limit they go on early. */
-const MOST_EVENTS = 16_384
-const MOST_EVENT_BYTES = 4 * 1024 * 1024
+const MAX_EVENTS = 16_384
+const MAX_EVENT_BYTES = 4 * 1024 * 1024
 
 /** Holds user events: for each name those with the highest Lamport time. Older ones are dropped. */
 class UserCoalescer {
@@ -216,7 +222,7 @@ class UserCoalescer {
   }
 
   get isFull(): boolean {
-    return this.#count >= MOST_EVENTS || this.#bytes >= MOST_EVENT_BYTES
+    return this.#count >= MAX_EVENTS || this.#bytes >= MAX_EVENT_BYTES
   }
 
   /** Takes a user event whose sender allows coalescing. */

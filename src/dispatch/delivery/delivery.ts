@@ -23,15 +23,15 @@ import { Fifo } from '../../util/fifo.ts'
 import { MirrorUpdates } from './mirror-updates.ts'
 
 /** Deliveries that the application has not handled yet. */
-const MOST_IN_FLIGHT = 8
+const MAX_IN_FLIGHT = 8
 /**
  * The same for deliveries in shared memory, which take no memory of their own. A state of 100,000
  * members comes in so many.
  */
-const MOST_SHARED_IN_FLIGHT = 64
+const MAX_SHARED_IN_FLIGHT = 64
 /** Records that wait one by one, and their bytes. */
-const MOST_EVENTS = 65_536
-const MOST_EVENT_BYTES = 16 * 1024 * 1024
+const MAX_EVENTS = 65_536
+const MAX_EVENT_BYTES = 16 * 1024 * 1024
 
 /** A record that waits for itself. */
 interface WaitingEvent {
@@ -91,7 +91,7 @@ export class Delivery {
 
   /** Whether events can be sent at once. */
   get hasCredit(): boolean {
-    return this.inFlight < MOST_IN_FLIGHT && this.waiting === 0
+    return this.inFlight < MAX_IN_FLIGHT && this.waiting === 0
   }
 
   /** Number of deliveries that the application has not handled yet. */
@@ -115,7 +115,7 @@ export class Delivery {
     if (isNext && this.inFlight < mostInFlight(bytes)) return this.#passOn(bytes)
     this.#hold(bytes)
     this.#mirrorUpdates.add(bytes, through)
-    if (this.inFlight < MOST_IN_FLIGHT) this.#release()
+    if (this.inFlight < MAX_IN_FLIGHT) this.#release()
   }
 
   /**
@@ -156,7 +156,7 @@ export class Delivery {
     this.#handled = Math.max(this.#handled, Math.min(number, this.#sent))
     // Events that were folded to nothing are reported too.
     const isDue = this.waiting + this.#folded + this.#notices.size > 0
-    if (isDue && this.inFlight < MOST_IN_FLIGHT) this.#release()
+    if (isDue && this.inFlight < MAX_IN_FLIGHT) this.#release()
   }
 
   #passOn(bytes: Uint8Array): void {
@@ -238,9 +238,7 @@ export class Delivery {
   }
 
   get #isOverLimit(): boolean {
-    return (
-      this.#events.length > MOST_EVENTS || (this.#eventBytes > MOST_EVENT_BYTES && this.#events.length > 0)
-    )
+    return this.#events.length > MAX_EVENTS || (this.#eventBytes > MAX_EVENT_BYTES && this.#events.length > 0)
   }
 
   /**
@@ -277,10 +275,10 @@ export class Delivery {
 }
 
 function mostInFlight({ buffer }: Uint8Array): number {
-  return buffer instanceof SharedArrayBuffer ? MOST_SHARED_IN_FLIGHT : MOST_IN_FLIGHT
+  return buffer instanceof SharedArrayBuffer ? MAX_SHARED_IN_FLIGHT : MAX_IN_FLIGHT
 }
 
-const MOST_NOTICES = 256
+const MAX_NOTICES = 256
 
 /**
  * Notices that wait for a slow application. Beyond 256 the oldest are dropped; the parts that make
@@ -297,7 +295,7 @@ export class WaitingNotices {
   add(notice: Notice): void {
     if (notice.type === 'connection') this.#addChange(notice)
     else this.#waiting.push(notice)
-    if (this.#waiting.length > MOST_NOTICES) this.#dropOldest()
+    if (this.#waiting.length > MAX_NOTICES) this.#dropOldest()
   }
 
   /** Takes all notices, in order. */

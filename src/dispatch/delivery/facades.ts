@@ -15,7 +15,7 @@ import { type CoalesceRules, Coalescing } from './coalescing.ts'
 import { RecentEvents } from './recent-events.ts'
 
 /** Milliseconds in which a process that continues a member may still fetch events from before. */
-const CATCHING_UP = 15_000
+const CATCH_UP_MS = 15_000
 /** The number of the facade in this process. */
 export const OWN_FACADE = 0
 
@@ -121,7 +121,7 @@ export class Facades implements TimedPart {
     if (received !== undefined && this.#recent !== undefined) {
       const heard = new SummedEvents()
       heard.merge(received)
-      this.#returned.set(facade, { heard, until: this.#clock.now + CATCHING_UP })
+      this.#returned.set(facade, { heard, until: this.#clock.now + CATCH_UP_MS })
       const missed = this.#recent.missedBy(heard)
       appendRecord(records, missed.records)
       first = { earlier: this.#recent.all.summary, lagged: missed.dropped }

@@ -11,7 +11,7 @@ import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { copy } from '../../util/bytes.ts'
 
 /** Updates that the facade has not confirmed yet. */
-const MOST_IN_FLIGHT = 8
+const MAX_IN_FLIGHT = 8
 
 export class MirrorUpdates {
   readonly #deliver: (update: MirrorUpdate) => void
@@ -65,7 +65,7 @@ export class MirrorUpdates {
 
   /** Whether an update may be sent now. */
   get #hasCredit(): boolean {
-    return this.#sent - this.#applied < MOST_IN_FLIGHT
+    return this.#sent - this.#applied < MAX_IN_FLIGHT
   }
 
   #send(bytes: Uint8Array): void {

@@ -13,7 +13,7 @@ type OnOutcome = (outcome: FileOutcome) => void
  * Operations at one time, for all files. More are refused with EBUSY. Each part of dispatch has one
  * at a time, so only an application that sets tags or keys without waiting reaches this.
  */
-const MOST_OPERATIONS = 64
+const MAX_OPERATIONS = 64
 
 export class FileRequests {
   readonly #start: (operation: FileOperation) => void
@@ -61,8 +61,8 @@ export class FileRequests {
   }
 
   #run(operation: FileOperation, onOutcome: OnOutcome): void {
-    if (this.#waiting.size >= MOST_OPERATIONS) {
-      onOutcome({ ok: false, code: 'EBUSY', message: `${MOST_OPERATIONS} operations on files are under way` })
+    if (this.#waiting.size >= MAX_OPERATIONS) {
+      onOutcome({ ok: false, code: 'EBUSY', message: `${MAX_OPERATIONS} operations on files are under way` })
       return
     }
     this.#waiting.set(operation.number, onOutcome)

@@ -15,7 +15,7 @@ import { toBase64 } from '../../options/encryption.ts'
 import { fromBase64 } from '../../options/key.ts'
 import type { Counters } from '../../util/counters.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
-import { fingerprint, isKeySize, KEY_REFUSALS, Keyring, MOST_KEYS } from '../../wire/framing/keyring.ts'
+import { fingerprint, isKeySize, KEY_REFUSALS, Keyring, MAX_KEYS } from '../../wire/framing/keyring.ts'
 import { readKeyRequest, writeKeyResponse } from '../../wire/messages/internal-queries.ts'
 import type { InternalQueries, InternalQuery } from '../queries/internal-queries.ts'
 import type { FileRequests } from './file-requests.ts'
@@ -53,7 +53,7 @@ type OnResult = (result: ChangeResult) => void
 type Change = (next: () => void) => void
 
 /** Changes that wait. More are refused. */
-const MOST_WAITING = 64
+const MAX_QUEUED_CHANGES = 64
 /**
  * A list that is too long for an answer is shortened to one key for each 25 bytes of the limit,
  * then key by key. So does Serf.
@@ -148,7 +148,7 @@ export class LocalKeyring {
 
   /** Returns false if too many changes wait. */
   #queue(change: Change): boolean {
-    if (this.#waiting.length >= MOST_WAITING) {
+    if (this.#waiting.length >= MAX_QUEUED_CHANGES) {
       this.#services.counters.add('drop.key-change')
       return false
     }
@@ -246,7 +246,7 @@ export function readKeyring(file: Uint8Array): Uint8Array[] | string {
   }
   if (!Array.isArray(content)) return 'it is not a list'
   if (content.length === 0) return 'it contains no keys'
-  if (content.length > MOST_KEYS) return `it contains more than ${MOST_KEYS} keys`
+  if (content.length > MAX_KEYS) return `it contains more than ${MAX_KEYS} keys`
   const keys: Uint8Array[] = []
   for (const [i, text] of content.entries()) {
     const key = typeof text === 'string' ? fromBase64(text) : undefined

@@ -10,7 +10,7 @@ import type { KeptFile } from '../../errors/errors.ts'
 import { FileUnreadable, FileUnwritable, TagsTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { Settings } from '../../options/options.ts'
-import { encodeTags, META_LIMIT } from '../../wire/tags.ts'
+import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { Facades } from '../delivery/facades.ts'
 import type { FileRequests } from './file-requests.ts'
@@ -184,7 +184,7 @@ export class MemberFiles implements TimedPart {
     }
     if (tagsFile === '') return done()
     const { length } = encodeTags(tags, protocolVersion)
-    if (length > META_LIMIT) return reply(failed(new TagsTooLarge(length, META_LIMIT)))
+    if (length > MAX_TAGS_BYTES) return reply(failed(new TagsTooLarge(length, MAX_TAGS_BYTES)))
     this.#files.replace(tagsFile, writeTags(tags), TAGS_MODE, (outcome) => {
       if (outcome.ok) done()
       else reply(failed(new FileUnwritable('tags', tagsFile, outcome.message)))

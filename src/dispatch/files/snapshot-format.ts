@@ -19,9 +19,9 @@ import { parsePlace } from '../../wire/address.ts'
 export type LineOutcome = 'applied' | 'skipped' | 'damaged'
 
 /** No name makes a line longer. A longer one is damaged. */
-const LONGEST_LINE = 65_536
+const MAX_LINE_BYTES = 65_536
 const LINE_FEED = 10
-const PER_CENT = 37
+const PERCENT_SIGN = 37
 const DELETE = 127
 
 const CLOCKS = { 'clock: ': 'member', 'event-clock: ': 'event', 'query-clock: ': 'query' } as const
@@ -46,7 +46,7 @@ export class SnapshotContent {
     let damaged = 0
     let start = 0
     for (let end = file.indexOf(LINE_FEED); end >= 0; end = file.indexOf(LINE_FEED, start)) {
-      const isDamaged = end - start > LONGEST_LINE || file.subarray(start, end).includes(0)
+      const isDamaged = end - start > MAX_LINE_BYTES || file.subarray(start, end).includes(0)
       if (isDamaged || content.apply(toLatin(file, start, end)) === 'damaged') damaged += 1
       start = end + 1
     }
@@ -165,7 +165,9 @@ function escaped(name: string): string {
   for (let i = 0; i < name.length; i++) {
     const code = name.charCodeAt(i)
     text +=
-      isControl(code) || code === PER_CENT ? `%${code.toString(16).toUpperCase().padStart(2, '0')}` : name[i]
+      isControl(code) || code === PERCENT_SIGN
+        ? `%${code.toString(16).toUpperCase().padStart(2, '0')}`
+        : name[i]
   }
   return text
 }

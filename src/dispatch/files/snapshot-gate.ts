@@ -13,8 +13,8 @@ import type { Counters } from '../../util/counters.ts'
 
 type Events = Extract<ToDispatch, { type: 'events' }>
 
-const LONGEST_WAIT = 250
-const MOST_BYTES = 8 * 1024 * 1024
+const MAX_WAIT_MS = 250
+const MAX_BYTES = 8 * 1024 * 1024
 
 interface Held {
   events: Events
@@ -44,9 +44,9 @@ export class SnapshotGate implements TimedPart {
    */
   add(events: Events, line: number): void {
     if (this.#held.length === 0 && line <= this.#written) return this.#pass(events)
-    this.#held.push({ events, line, until: this.#clock.now + LONGEST_WAIT })
+    this.#held.push({ events, line, until: this.#clock.now + MAX_WAIT_MS })
     this.#bytes += events.bytes.length
-    if (this.#bytes > MOST_BYTES) this.#giveUp(this.#held.length)
+    if (this.#bytes > MAX_BYTES) this.#giveUp(this.#held.length)
   }
 
   /** The snapshot has written all lines up to this one, or has given them up. */

@@ -26,26 +26,26 @@ import { aliveLine, failedLines, goneLine, SnapshotContent } from './snapshot-fo
  * A file is long with more bytes than this, and more than the second number per member.
  * Both are those of Serf.
  */
-const LONG = 131_072
-const LONG_PER_MEMBER = 256
+const MIN_COMPACT_BYTES = 131_072
+const COMPACT_BYTES_PER_MEMBER = 256
 /** Milliseconds until the next try after the disk has refused. */
-const RETRY_AFTER = 30_000
+const RETRY_DELAY_MS = 30_000
 /**
  * Milliseconds after which an append waits for the disk. So much is lost if the power fails; if the
  * process ends, nothing is.
  */
-const SYNC_EVERY = 5_000
+const SYNC_INTERVAL_MS = 5_000
 /** Bytes of lines that wait for the disk. Beyond it they are dropped, and the file is replaced. */
-const MOST_PENDING = 1_048_576
+const MAX_PENDING_BYTES = 1_048_576
 /** All users may read the file, as with Serf. */
-const MODE = 0o644
+const FILE_MODE = 0o644
 const LINE_FEED = 10
 const CLOCK_OF: Partial<Record<number, 'event' | 'query'>> = {
   [EVENT.userEvent]: 'event',
   [EVENT.query]: 'query',
 }
 /** Ends a line that was cut off, so that it is read as neither a time nor a member. */
-const CUT_OFF = ' (cut off)\n'
+const TRUNCATED_MARK = ' (cut off)\n'
 
 /** Errors that show a wrong path or missing rights, not a fault of the disk. */
 const CONFIGURATION_ERRORS = ['EACCES', 'EPERM', 'EISDIR', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG']
@@ -61,7 +61,7 @@ export interface SnapshotServices {
 }
 
 /** Metrics of the time that the disk takes. The names are those of Serf. */
-const TIMERS = { append: 'serf.snapshot.appendLine', replace: 'serf.snapshot.compact' } as const
+const TIMER_METRICS = { append: 'serf.snapshot.appendLine', replace: 'serf.snapshot.compact' } as const
 
 export class Snapshot implements TimedPart {
   readonly #path: string
@@ -218,7 +218,7 @@ export class Snapshot implements TimedPart {
   #addLines(text: string): void {
     this.#lines += 1
     this.#pending += text
-    if (this.#pending.length <= MOST_PENDING) return
+    if (this.#pending.length <= MAX_PENDING_BYTES) return
     this.#services.counters.add('folkmoot.snapshot.overrun')
     this.#isWhole = false
     this.#pending = ''
@@ -234,7 +234,7 @@ export class Snapshot implements TimedPart {
 
   get #isLong(): boolean {
     const { alive, failed } = this.#content
-    const long = Math.max(LONG, LONG_PER_MEMBER * (alive.size + failed.size))
+    const long = Math.max(MIN_COMPACT_BYTES, COMPACT_BYTES_PER_MEMBER * (alive.size + failed.size))
     return this.#size > long && this.#services.clock.now >= this.#replaceAt
   }
 
@@ -242,7 +242,7 @@ export class Snapshot implements TimedPart {
     const bytes = fromLatin(this.#pending)
     const { now } = this.#services.clock
     const until = this.#onSynced.length > 0 || now >= this.#syncAt ? 'sync' : 'buffer'
-    if (until === 'sync') this.#syncAt = now + SYNC_EVERY
+    if (until === 'sync') this.#syncAt = now + SYNC_INTERVAL_MS
     this.#write('append', bytes, until, (outcome) => {
       this.#size += bytes.length
       if (outcome.ok) return
@@ -266,20 +266,20 @@ export class Snapshot implements TimedPart {
       }
       if (!this.#isWhole) return this.#appendAll(outcome)
       this.#pending = pending + this.#pending
-      this.#replaceAt = this.#services.clock.now + RETRY_AFTER
+      this.#replaceAt = this.#services.clock.now + RETRY_DELAY_MS
       this.#report(outcome)
     })
   }
 
   /** Appends everything, if the file could not be replaced. */
   #appendAll(reason: FileError): void {
-    const bytes = fromLatin(`${this.#isCutOff ? CUT_OFF : ''}leave\n${this.#content.lines()}`)
+    const bytes = fromLatin(`${this.#isCutOff ? TRUNCATED_MARK : ''}leave\n${this.#content.lines()}`)
     this.#write('append', bytes, 'sync', (outcome) => {
       this.#size += bytes.length
       this.#isCutOff = !outcome.ok
       if (!outcome.ok) return this.#pause(reason)
       this.#isWhole = true
-      this.#replaceAt = this.#services.clock.now + RETRY_AFTER
+      this.#replaceAt = this.#services.clock.now + RETRY_DELAY_MS
       this.#report(reason)
     })
   }
@@ -300,7 +300,7 @@ export class Snapshot implements TimedPart {
     const startedAt = clock.now
     const finished = (outcome: FileOutcome) => {
       this.#isBusy = false
-      counters.observe(TIMERS[type], clock.now - startedAt)
+      counters.observe(TIMER_METRICS[type], clock.now - startedAt)
       done(outcome)
       if (outcome.ok) {
         onWritten(line)
@@ -308,14 +308,14 @@ export class Snapshot implements TimedPart {
       } else this.#onSynced = [...onSynced, ...this.#onSynced]
       this.#writeNext()
     }
-    if (type === 'replace') files.replace(this.#path, bytes, MODE, finished)
-    else files.append(this.#path, bytes, MODE, until, finished)
+    if (type === 'replace') files.replace(this.#path, bytes, FILE_MODE, finished)
+    else files.append(this.#path, bytes, FILE_MODE, until, finished)
   }
 
   /** Nothing more is written until `wakeAt`. */
   #pause(error: FileError): void {
     this.#report(error)
-    this.wakeAt = this.#services.clock.now + RETRY_AFTER
+    this.wakeAt = this.#services.clock.now + RETRY_DELAY_MS
   }
 
   #report(error: FileError): void {

@@ -1,6 +1,6 @@
 /** The tags file: a JSON object of texts, as that of Serf's agent (`writeTagsFile`). */
 import { decodeText, parseJson } from '../../util/json-text.ts'
-import { encodeTags, META_LIMIT } from '../../wire/tags.ts'
+import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 
 /** Only the owner may read the file, as with Serf. */
 export const TAGS_MODE = 0o600
@@ -29,7 +29,9 @@ export function readTags(
   }
   const tags = { ...Object.fromEntries(entries), ...fixedTags }
   const { length } = encodeTags(tags, protocolVersion)
-  return length <= META_LIMIT ? tags : `its tags of ${length} bytes exceed the limit of ${META_LIMIT} bytes`
+  return length <= MAX_TAGS_BYTES
+    ? tags
+    : `its tags of ${length} bytes exceed the limit of ${MAX_TAGS_BYTES} bytes`
 }
 
 /**

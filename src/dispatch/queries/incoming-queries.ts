@@ -29,19 +29,19 @@ import { LimitedLog } from '../../util/log-limiter.ts'
 import { formatIp } from '../../wire/address.ts'
 import { QUERY_FLAG } from '../../wire/messages/queries.ts'
 import { readFilters } from '../../wire/messages/query-filters.ts'
-import { FULL_TAGS } from '../../wire/tags.ts'
+import { MIN_TAGS_PROTOCOL } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { MemberFiles } from '../files/member-files.ts'
-import { INTERNAL, type InternalQueries, type InternalQuery } from './internal-queries.ts'
+import { INTERNAL_PREFIX, type InternalQueries, type InternalQuery } from './internal-queries.ts'
 import type { QueryResponses } from './query-responses.ts'
 import { fits, isAffordable, Patterns } from './tag-filters.ts'
 
 /** Queries that wait for a response. Beyond it the oldest is dropped and counted. */
-const MOST_OPEN = 4_096
+const MAX_OPEN_QUERIES = 4_096
 /** Milliseconds between two searches for queries after their deadline. */
-const SWEEP_INTERVAL = 1_000
+const SWEEP_INTERVAL_MS = 1_000
 /** The longest time for which a query is kept, in milliseconds, whatever its origin says. */
-const LONGEST_TIMEOUT = 3_600_000
+const MAX_TIMEOUT_MS = 3_600_000
 
 interface OpenQuery {
   origin: QueryOrigin
@@ -94,7 +94,7 @@ export class IncomingQueries implements TimedPart {
     const { now } = this.#context.clock
     if (now < this.wakeAt) return
     for (const [key, { deadline }] of this.#open) if (deadline < now) this.#open.delete(key)
-    this.wakeAt = this.#open.size > 0 ? now + SWEEP_INTERVAL : Number.POSITIVE_INFINITY
+    this.wakeAt = this.#open.size > 0 ? now + SWEEP_INTERVAL_MS : Number.POSITIVE_INFINITY
   }
 
   /** Opens a query that an earlier host process of the share has received. */
@@ -134,7 +134,7 @@ export class IncomingQueries implements TimedPart {
     if ((query.flags & QUERY_FLAG.ack) !== 0) this.#responses.sendAck(query)
     this.#keep(query)
     const name = textOf(query.name)
-    if (!name.startsWith(INTERNAL)) return true
+    if (!name.startsWith(INTERNAL_PREFIX)) return true
     this.#internalQueries.receive(this.#internalQuery(name, query))
     return false
   }
@@ -162,7 +162,7 @@ export class IncomingQueries implements TimedPart {
    */
   get #ownTags(): Readonly<Record<string, string>> {
     const { settings, members } = this.#context
-    return settings.protocolVersion < FULL_TAGS ? this.#memberFiles.tags : members.ownTags()
+    return settings.protocolVersion < MIN_TAGS_PROTOCOL ? this.#memberFiles.tags : members.ownTags()
   }
 
   /** The member that asks gets no ack. This warning is the only sign of the reason. */
@@ -176,15 +176,15 @@ export class IncomingQueries implements TimedPart {
   #keep(query: QueryOrigin & { timeout: number }): void {
     const { clock, counters } = this.#context
     const { lamportTime, id, address, port, source, relayFactor, timeout } = query
-    if (this.#open.size >= MOST_OPEN) {
+    if (this.#open.size >= MAX_OPEN_QUERIES) {
       const [oldest] = this.#open.keys()
       this.#open.delete(oldest)
       counters.add('drop.query-open')
     }
     const origin = { lamportTime, id, address, port, source, relayFactor }
-    const deadline = clock.now + Math.min(timeout, LONGEST_TIMEOUT)
+    const deadline = clock.now + Math.min(timeout, MAX_TIMEOUT_MS)
     this.#open.set(keyOf(lamportTime, id), { origin, deadline, answeredBy: [] })
-    if (this.wakeAt === Number.POSITIVE_INFINITY) this.wakeAt = clock.now + SWEEP_INTERVAL
+    if (this.wakeAt === Number.POSITIVE_INFINITY) this.wakeAt = clock.now + SWEEP_INTERVAL_MS
   }
 
   #internalQuery(name: string, query: QueryRecord): InternalQuery {

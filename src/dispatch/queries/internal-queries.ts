@@ -10,9 +10,9 @@ import type { Counters } from '../../util/counters.ts'
 import { writeConflictResponse } from '../../wire/messages/internal-queries.ts'
 import type { DispatchContext } from '../context.ts'
 
-export const INTERNAL = '_serf_'
-export const PING = '_serf_ping'
-export const CONFLICT = '_serf_conflict'
+export const INTERNAL_PREFIX = '_serf_'
+export const PING_QUERY = '_serf_ping'
+export const CONFLICT_QUERY = '_serf_conflict'
 
 /** A query for a handler. */
 export interface InternalQuery {
@@ -65,8 +65,8 @@ export function answerFromView(
   onRival: (rival: NoticePlace) => void,
 ): void {
   // The ack is the whole answer. It was sent already.
-  internalQueries.handle(PING, () => undefined)
-  internalQueries.handle(CONFLICT, (query) => {
+  internalQueries.handle(PING_QUERY, () => undefined)
+  internalQueries.handle(CONFLICT_QUERY, (query) => {
     // This node has no vote about its own name.
     if (isEqual(query.payload, ownName)) onRival(query.from)
     else query.respond(writeConflictResponse(members.find(query.payload)))

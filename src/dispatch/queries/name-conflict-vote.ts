@@ -11,7 +11,7 @@ import type { NoticePlace } from '../../actors/notices.ts'
 import { formatIp } from '../../wire/address.ts'
 import { readConflictResponse } from '../../wire/messages/internal-queries.ts'
 import type { Facades } from '../delivery/facades.ts'
-import { CONFLICT } from './internal-queries.ts'
+import { CONFLICT_QUERY } from './internal-queries.ts'
 import type { OutgoingQueries } from './outgoing-queries.ts'
 
 type Vote = 'own' | 'other'
@@ -39,7 +39,7 @@ export class NameConflictVote {
     const votes: Vote[] = []
     const payload = new TextEncoder().encode(this.#name)
     const request = {
-      name: CONFLICT,
+      name: CONFLICT_QUERY,
       payload,
       nodes: [],
       tags: {},

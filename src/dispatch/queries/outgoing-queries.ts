@@ -23,9 +23,9 @@ import { decodeTags } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import { isLive } from '../member-view.ts'
 import { AwaitedNames, LiveNames } from './awaited-names.ts'
-import { PING } from './internal-queries.ts'
+import { PING_QUERY } from './internal-queries.ts'
 import { resendAt, resendTo } from './query-retries.ts'
-import { fits, OPERATOR_BOUNDS, Patterns } from './tag-filters.ts'
+import { fits, LOCAL_PATTERN_LIMITS, Patterns } from './tag-filters.ts'
 
 /**
  * Functions for the events of a query. The application starts queries, and parts of dispatch do.
@@ -42,18 +42,18 @@ export interface QueryHandlers {
 }
 
 /** Queries at one time. More are refused. */
-const MOST_OPEN = 1_024
+const MAX_OPEN_QUERIES = 1_024
 /**
  * Answers to one query beyond the number of known members, since others may have new members. More
  * are dropped and counted.
  */
-const MOST_UNKNOWN = 64
+const MAX_UNKNOWN_RESPONDERS = 64
 /** Bytes of the answers to one query. More are dropped and counted. */
-const MOST_BYTES = 64 * 1024 * 1024
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 /** Milliseconds between two checks of a process, and processes that are checked at once. */
-const CHECK_INTERVAL = 500
-const MOST_CHECKS = 32
+const CHECK_INTERVAL_MS = 500
+const MAX_CONCURRENT_CHECKS = 32
 
 /** A member that has left while its answer was awaited. */
 interface LeftMember {
@@ -97,7 +97,7 @@ interface Received {
 
 export class OutgoingQueries implements TimedPart {
   readonly #context: DispatchContext
-  readonly #patterns = new Patterns(OPERATOR_BOUNDS)
+  readonly #patterns = new Patterns(LOCAL_PATTERN_LIMITS)
   readonly #cursor = new ResponseCursor()
   /** Queries that gossip has not broadcast yet, by number. */
   readonly #starting = new Map<number, OpenQuery>()
@@ -133,9 +133,9 @@ export class OutgoingQueries implements TimedPart {
   }
 
   #check({ tags }: QueryRequest): Error | undefined {
-    if (this.#open.size + this.#starting.size >= MOST_OPEN) return new TooManyQueries(MOST_OPEN)
+    if (this.#open.size + this.#starting.size >= MAX_OPEN_QUERIES) return new TooManyQueries(MAX_OPEN_QUERIES)
     const unusable = Object.entries(tags).find(([, pattern]) => !this.#patterns.isValid(pattern))
-    return unusable && new InvalidArgument(`query: tag ${unusable[0]} has ${UNUSABLE}`)
+    return unusable && new InvalidArgument(`query: tag ${unusable[0]} has ${INVALID_PATTERN_TEXT}`)
   }
 
   /** `Serf.DefaultQueryTimeout`. */
@@ -158,7 +158,7 @@ export class OutgoingQueries implements TimedPart {
     query.endsAt = clock.now + query.timeout
     query.resendAt = resendAt(clock.now, query.endsAt, 0)
     this.#findExpected(query)
-    query.most = members.size + MOST_UNKNOWN
+    query.most = members.size + MAX_UNKNOWN_RESPONDERS
     this.#open.set(lamportTime, query)
     query.handlers.onStarted(query.timeout)
     if (query.missing.size === 0) this.#end(lamportTime, query, endingOf(query))
@@ -229,8 +229,8 @@ export class OutgoingQueries implements TimedPart {
         this.#left.delete(key)
         continue
       }
-      member.checkAt = clock.now + CHECK_INTERVAL
-      if (checks === MOST_CHECKS) continue
+      member.checkAt = clock.now + CHECK_INTERVAL_MS
+      if (checks === MAX_CONCURRENT_CHECKS) continue
       checks += 1
       environment.gossip.send({ type: 'check-process', name, ip, port })
       // The member goes to the end, so that each gets its turn.
@@ -305,7 +305,7 @@ export class OutgoingQueries implements TimedPart {
   #addAnswer(query: OpenQuery, from: string, payload: Uint8Array, received: Received): void {
     const { counters } = this.#context
     if (query.answered.has(from)) counters.add('serf.query_duplicate_responses')
-    else if (query.answered.size >= query.most || query.bytes + payload.length > MOST_BYTES) {
+    else if (query.answered.size >= query.most || query.bytes + payload.length > MAX_RESPONSE_BYTES) {
       counters.add('drop.query-answer-full')
     } else {
       counters.add('serf.query_responses')
@@ -322,7 +322,7 @@ export class OutgoingQueries implements TimedPart {
     const key = textOf(name)
     // The process of this node needs no check.
     if (key === settings.nodeName || !this.#isMissing(key)) return
-    const checkAt = clock.now + CHECK_INTERVAL
+    const checkAt = clock.now + CHECK_INTERVAL_MS
     this.#left.set(key, { name: name.slice(), ip: formatIp(address), port, checkAt })
   }
 
@@ -354,7 +354,7 @@ function endingOf({ answered, acked, endsWithAcks }: OpenQuery): QueryEnding {
   return answered.size > 0 || (endsWithAcks && acked.size > 0) ? 'answered' : 'gone'
 }
 
-const UNUSABLE = 'a pattern that RE2 does not read, or that is too large'
+const INVALID_PATTERN_TEXT = 'a pattern that RE2 does not read, or that is too large'
 
 function filtersOf({ nodes, tags }: QueryRequest): Filter[] {
   const byTag = Object.entries(tags).map(([tag, pattern]): Filter => ({ kind: 'tag', tag, pattern }))
@@ -379,7 +379,7 @@ function newQuery(
     filters,
     timeout,
     wantsAcks: requestAck,
-    endsWithAcks: name === PING,
+    endsWithAcks: name === PING_QUERY,
     missing: new AwaitedNames(),
     gone: new Set(),
     answered: new Set(),

@@ -27,8 +27,7 @@ export type ResponseOutcome =
   /** Sent directly only: with the fields of a relay it is too large. */
   | { how: 'relay-too-large'; bytes: number }
 
-/** The memberlist protocol from which on a member relays. */
-const RELAYS = 5
+const MIN_RELAY_PROTOCOL = 5
 
 export class QueryResponses {
   readonly #context: DispatchContext
@@ -105,7 +104,7 @@ export class QueryResponses {
       count,
       environment.random,
       ({ status, versions, name }) =>
-        status === STATUS.alive && versions[1] >= RELAYS && !isEqual(name, ownName),
+        status === STATUS.alive && versions[1] >= MIN_RELAY_PROTOCOL && !isEqual(name, ownName),
     )
   }
 }

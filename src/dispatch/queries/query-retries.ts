@@ -9,15 +9,14 @@ import { formatIp } from '../../wire/address.ts'
 import type { DispatchContext } from '../context.ts'
 import { isLive } from '../member-view.ts'
 
-/** How often a query is sent again. */
-const ROUNDS = 2
+const MAX_RETRIES = 2
 /** Members that get it in one round. If more have not answered, packet loss is not the reason. */
-const MOST_MEMBERS = 64
+const MAX_MEMBERS_PER_RETRY = 64
 
 /** When a query is sent again; `Infinity` after the last round. The first round is 0. */
 export function resendAt(startedAt: number, endsAt: number, round: number): number {
-  if (round >= ROUNDS) return Number.POSITIVE_INFINITY
-  return startedAt + ((endsAt - startedAt) * (round + 1)) / (ROUNDS + 1)
+  if (round >= MAX_RETRIES) return Number.POSITIVE_INFINITY
+  return startedAt + ((endsAt - startedAt) * (round + 1)) / (MAX_RETRIES + 1)
 }
 
 /** Sends the query of this Lamport time again to those of the named members that are alive. */
@@ -29,7 +28,7 @@ export function resendTo(
   if (names.size === 0) return
   const { random, gossip } = environment
   const receivers = members.choose(
-    MOST_MEMBERS,
+    MAX_MEMBERS_PER_RETRY,
     random,
     ({ status, name }) => isLive(status) && names.has(textOf(name)),
   )

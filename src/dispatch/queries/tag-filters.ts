@@ -21,12 +21,12 @@ export interface PatternBounds {
  * For patterns of other members. 2,000 letters fit, such as a list of 100 names. Each took less
  * than 10 ms to compile, and to search 512 bytes.
  */
-export const STRANGER_BOUNDS: PatternBounds = { longest: 4_096, mostCost: 512 }
+export const REMOTE_PATTERN_LIMITS: PatternBounds = { longest: 4_096, mostCost: 512 }
 /**
  * For patterns of the application and its operator. RE2 itself limits counts and nesting to 1,000.
  * The cost is limited too, since a pattern of a million steps takes seconds to compile.
  */
-export const OPERATOR_BOUNDS: PatternBounds = { longest: 1_048_576, mostCost: 100_000 }
+export const LOCAL_PATTERN_LIMITS: PatternBounds = { longest: 1_048_576, mostCost: 100_000 }
 
 /** Steps of a Unicode class, which takes long to compile. */
 const CLASS_STEPS = 16
@@ -34,13 +34,13 @@ const CLASS_STEPS = 16
  * Patterns that are kept, compiled or known to be invalid. Beyond it the least recently
  * used one is dropped.
  */
-const MOST_KEPT = 64
+const MAX_CACHED_PATTERNS = 64
 
 export class Patterns {
   readonly #kept = new Map<string, RE2JS | 'invalid'>()
   readonly #bounds: PatternBounds
 
-  constructor(bounds: PatternBounds = STRANGER_BOUNDS) {
+  constructor(bounds: PatternBounds = REMOTE_PATTERN_LIMITS) {
     this.#bounds = bounds
   }
 
@@ -64,7 +64,7 @@ export class Patterns {
     // Set again, so that the order of the map is that of the last use.
     this.#kept.delete(pattern)
     this.#kept.set(pattern, compiled)
-    if (this.#kept.size > MOST_KEPT) {
+    if (this.#kept.size > MAX_CACHED_PATTERNS) {
       const [oldest] = this.#kept.keys()
       this.#kept.delete(oldest)
     }
@@ -97,7 +97,7 @@ const LETTER_COST = 1 / 8
 const FOLDED_LETTER_COST = 1 / 2
 const FOLDS_CASE = /\(\?\w*i/
 const ALTERNATIVE_COST = 2
-const NOTHING = { steps: 0, cost: 0 }
+const NO_COST = { steps: 0, cost: 0 }
 /** Characters that are no letters outside a class. */
 const OPERATORS = '.*+?|^$'
 
@@ -119,7 +119,7 @@ export function costOf(pattern: string): number {
 function measured(pattern: string): { steps: number; cost: number } {
   const open: Group[] = []
   const letterCost = FOLDS_CASE.test(pattern) ? FOLDED_LETTER_COST : LETTER_COST
-  let group: Group = { ...NOTHING, last: NOTHING }
+  let group: Group = { ...NO_COST, last: NO_COST }
   const item = (steps: number, cost = steps) => {
     group.steps += steps
     group.cost += cost
@@ -127,7 +127,7 @@ function measured(pattern: string): { steps: number; cost: number } {
   }
   for (let i = 0; i < pattern.length; ) {
     const char = pattern[i]
-    const count = char === '{' ? COUNT.exec(pattern.slice(i, i + LONGEST_COUNT)) : null
+    const count = char === '{' ? COUNT.exec(pattern.slice(i, i + MAX_COUNT_CHARS)) : null
     if (count !== null) {
       const isOpen = count[2] === ',' && count[3] === undefined
       const times = Math.max(1, Math.max(Number(count[1]), Number(count[3] ?? 0)) + Number(isOpen))
@@ -138,11 +138,11 @@ function measured(pattern: string): { steps: number; cost: number } {
       i += count[0].length
     } else if (char === '(') {
       open.push(group)
-      group = { steps: 1, cost: 1, last: NOTHING }
+      group = { steps: 1, cost: 1, last: NO_COST }
       i += 1
     } else if (char === ')') {
       const inner = group
-      group = open.pop() ?? { ...NOTHING, last: NOTHING }
+      group = open.pop() ?? { ...NO_COST, last: NO_COST }
       item(inner.steps + 1, inner.cost + 1)
       i += 1
     } else {
@@ -166,7 +166,7 @@ function isPlain(pattern: string, start: number, end: number): boolean {
   return end === start + 1 && !OPERATORS.includes(pattern[start]) && !'*+?{'.includes(pattern[end] ?? ' ')
 }
 
-const LONGEST_COUNT = 11
+const MAX_COUNT_CHARS = 11
 const UNICODE_CLASS = /\\[pP]/
 
 /** The end of the item at `start`: an escape, a class in brackets, or one character. */
@@ -195,12 +195,12 @@ function endOfEscape(pattern: string, start: number): number {
 }
 
 /** The highest cost of all patterns of a query together. A query with more is for no member. */
-const MOST_COST = 2_048
+const MAX_QUERY_COST = 2_048
 
 /** Whether the patterns of a query are together within the limit. */
 export function isAffordable(filters: readonly Filter[]): boolean {
   const costs = filters.map((filter) => (filter.kind === 'tag' ? costOf(filter.pattern) : 0))
-  return costs.reduce((sum, one) => sum + one, 0) <= MOST_COST
+  return costs.reduce((sum, one) => sum + one, 0) <= MAX_QUERY_COST
 }
 
 /**

@@ -26,29 +26,29 @@ interface Shares {
 }
 
 /** A packet is worth its price when it is full to this share. */
-const WORTHWHILE = 0.33
+const WORTHWHILE_FILL = 0.33
 /** Up to this share it has the full price. */
-const SMALL = 0.11
-const MOST_TOKENS = 10
+const SMALL_FILL = 0.11
+const MAX_TOKENS = 10
 /**
  * Milliseconds between two rounds whose packets are not full: about the time in which a packet
  * arrives and its news is passed on.
  */
-const GAP = 5
+const ROUND_GAP_MS = 5
 /** Milliseconds without a round after which there is no gap. */
-const QUIET = 100
+const IDLE_MS = 100
 /** Full packets come in bursts: those of so many milliseconds may leave at once. */
-const BURST = 50
+const BURST_MS = 50
 
 export class ExtraRounds {
   readonly #perSecond: number
   readonly #tickInterval: number
-  #tokens = MOST_TOKENS
+  #tokens = MAX_TOKENS
   /** Rounds that may begin now. */
   #rounds: number
   #countedAt = 0
   #lastAt = Number.NEGATIVE_INFINITY
-  #gap = GAP
+  #gap = ROUND_GAP_MS
 
   constructor(perSecond: number, tickInterval: number) {
     this.#perSecond = perSecond
@@ -62,7 +62,7 @@ export class ExtraRounds {
     const allowedAt = this.#countedAt + ((1 - this.#rounds) * 1_000) / this.#perSecond
     if (all >= 1) return allowedAt
     const price = priceOf(all)
-    const needed = price === 0 || own > 0 ? price : price + MOST_TOKENS / 2
+    const needed = price === 0 || own > 0 ? price : price + MAX_TOKENS / 2
     const paidAt = this.#countedAt + (needed - this.#tokens) * this.#tickInterval
     return Math.max(allowedAt, paidAt, this.#lastAt + this.#gap)
   }
@@ -70,18 +70,18 @@ export class ExtraRounds {
   /** A round with these messages begins. */
   begin(now: number, { all }: Shares): void {
     const passed = now - this.#countedAt
-    this.#tokens = Math.min(MOST_TOKENS, this.#tokens + passed / this.#tickInterval) - priceOf(all)
+    this.#tokens = Math.min(MAX_TOKENS, this.#tokens + passed / this.#tickInterval) - priceOf(all)
     this.#rounds = Math.min(this.#mostRounds, this.#rounds + (passed * this.#perSecond) / 1_000) - 1
     this.#countedAt = now
-    this.#gap = now - this.#lastAt >= QUIET ? 0 : GAP
+    this.#gap = now - this.#lastAt >= IDLE_MS ? 0 : ROUND_GAP_MS
     this.#lastAt = now
   }
 
   get #mostRounds(): number {
-    return Math.max(1, (this.#perSecond * BURST) / 1_000)
+    return Math.max(1, (this.#perSecond * BURST_MS) / 1_000)
   }
 }
 
 function priceOf(share: number): number {
-  return Math.min(1, Math.max(0, (WORTHWHILE - share) / (WORTHWHILE - SMALL)))
+  return Math.min(1, Math.max(0, (WORTHWHILE_FILL - share) / (WORTHWHILE_FILL - SMALL_FILL)))
 }

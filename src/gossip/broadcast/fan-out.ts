@@ -16,12 +16,12 @@
  */
 
 /** Members that get a packet of their own, beside the sender. */
-export const MOST_FANNED_OUT = 32
+export const MAX_FAN_OUT = 32
 /**
  * The share of a packet that older messages may fill. With more of them, rounds of gossip carry
  * several new messages each, and need fewer packets.
  */
-const QUIET = 0.5
+const MAX_BACKLOG_FILL = 0.5
 
 /** How much of a packet the waiting messages fill: those that were never sent, and the others. */
 export interface Backlog {
@@ -31,5 +31,5 @@ export interface Backlog {
 
 /** `others`: the members beside this one. `receivers`: those that a round of gossip reaches. */
 export function isWorthFanOut(others: number, receivers: number, { unsent, older }: Backlog): boolean {
-  return others > receivers && others <= MOST_FANNED_OUT && unsent > 0 && unsent <= 1 && older <= QUIET
+  return others > receivers && others <= MAX_FAN_OUT && unsent > 0 && unsent <= 1 && older <= MAX_BACKLOG_FILL
 }

@@ -7,7 +7,7 @@ import type { Random } from '../../util/random.ts'
 import { chooseRows, type NodeList } from '../table/node-list.ts'
 
 /** The sends of a message in a cluster of up to 999 members. */
-const REMEMBERED = 12
+const MAX_TRACKED_SENDS = 12
 
 export class Receivers {
   /** The rows that got the last packets, oldest first. */
@@ -32,7 +32,7 @@ export class Receivers {
   remember(row: number): void {
     const at = this.#last.indexOf(row)
     if (at >= 0) this.#last.splice(at, 1)
-    else if (this.#last.length === REMEMBERED) this.#last.shift()
+    else if (this.#last.length === MAX_TRACKED_SENDS) this.#last.shift()
     this.#last.push(row)
   }
 }

@@ -58,12 +58,12 @@ export const ANY: Choice = { round: 'tick', addedBy: () => ALWAYS, receivers: 1 
 const UNSENT: Choice['addedBy'] = (sends) => (sends === 0 ? ALWAYS : NEVER)
 
 /** One send in so many waits for a tick. */
-const LATE_SHARE = 4
+const LATE_SEND_DIVISOR = 4
 /**
  * Early sends beyond the natural logarithm of the number of members. With two, all are reached
  * seven times in eight. A member that is left out waits for a tick.
  */
-const SURPLUS = 2
+const EXTRA_EARLY_SENDS = 2
 
 export type SendSettings = Pick<Numbers, 'gossipInterval' | 'gossipNodes' | 'extraGossipRounds'>
 
@@ -113,13 +113,13 @@ export class SendTimes {
 
   #earlySends(limit: number, others: number): Early {
     if (this.#settings.extraGossipRounds === 0 || others <= 0) return NONE
-    const most = limit - Math.ceil(limit / LATE_SHARE)
+    const most = limit - Math.ceil(limit / LATE_SEND_DIVISOR)
     const atTick = this.#atTick(others)
     // Two rounds, unless a single one has room for as many sends.
     const [inOne, inTwo] = [Math.min(atTick, most), Math.min(atTick, most >> 1)]
     if (inOne <= 0) return NONE
     if (2 * inTwo <= inOne) return { receivers: inOne, youngUntil: 1 }
-    const needed = Math.ceil((Math.log(others) + SURPLUS) / inTwo)
+    const needed = Math.ceil((Math.log(others) + EXTRA_EARLY_SENDS) / inTwo)
     const rounds = Math.max(2, Math.min(needed, Math.floor(most / inTwo)))
     return { receivers: inTwo, youngUntil: (rounds - 1) * inTwo + 1 }
   }

@@ -14,7 +14,7 @@ import { RelayCursor, readRelay } from '../../wire/messages/queries.ts'
 import type { GossipContext } from '../context.ts'
 
 /** Relays at once, and in a second. More are dropped and counted. */
-const MOST_RELAYS = 1_000
+const MAX_RELAYS_PER_SECOND = 1_000
 
 export class DirectMessages {
   /** Messages of this node to itself. They are routed at the end of the turn. */
@@ -22,7 +22,7 @@ export class DirectMessages {
   readonly #context: GossipContext
   readonly #longest: number
   readonly #cursor = new RelayCursor()
-  readonly #relays = new TokenBucket(MOST_RELAYS, MOST_RELAYS)
+  readonly #relays = new TokenBucket(MAX_RELAYS_PER_SECOND, MAX_RELAYS_PER_SECOND)
 
   constructor(context: GossipContext) {
     this.#context = context

@@ -17,25 +17,25 @@ interface Slot {
 }
 
 /** Longer slots have an index. */
-const SCANNED = 8
+const MAX_SCAN_LENGTH = 8
 /**
  * Most events or queries per slot, on average. Beyond it new ones are refused, which only
  * happens in a flood.
  */
-const MOST_PER_SLOT = 64
+const MAX_EVENTS_PER_SLOT = 64
 const MEBIBYTE = 1024 * 1024
 /**
  * From so many bytes on, a slot with events accepts no more. Otherwise a flood with one Lamport
  * time would push out older events.
  */
-const CROWDED = 8 * MEBIBYTE
+const CROWDED_BYTES = 8 * MEBIBYTE
 /**
  * Most bytes of all events in a push/pull. Beyond it the oldest ones are dropped, as if the buffer
  * were shorter. Peers accept 20 MiB of events, names and times together.
  */
-const MOST_BYTES = 12 * MEBIBYTE
+const MAX_BYTES = 12 * MEBIBYTE
 /** Bytes that a push/pull adds to each event, and to each slot. */
-const EVENT_FRAME = 32
+const EVENT_OVERHEAD_BYTES = 32
 
 /** Whether a message is new. `old`: too old to tell. `full`: there is no room for it. */
 export type Novelty = 'new' | 'seen' | 'old' | 'full'
@@ -80,7 +80,7 @@ export class SeenEvents {
     const slot = this.#slots[lamportTime % length]
     if (slot === undefined || slot.lamportTime !== lamportTime) return 'new'
     if (has(slot, event, by)) return 'seen'
-    return this.#held >= MOST_PER_SLOT * length || this.#bytes >= CROWDED ? 'full' : 'new'
+    return this.#held >= MAX_EVENTS_PER_SLOT * length || this.#bytes >= CROWDED_BYTES ? 'full' : 'new'
   }
 
   /** Adds a new event. A slot with another Lamport time is emptied for it. */
@@ -92,19 +92,19 @@ export class SeenEvents {
     this.#bytes += bytes
     this.#newest = Math.max(this.#newest, lamportTime)
     this.#addToBuffer(slot, lamportTime, event, bytes)
-    if (this.stateBytes > MOST_BYTES) this.#dropOldest()
+    if (this.stateBytes > MAX_BYTES) this.#dropOldest()
   }
 
   /** Most bytes that all events take in a push/pull. */
   get stateBytes(): number {
-    return this.#bytes + (this.#held + this.#slots.length) * EVENT_FRAME + this.#length
+    return this.#bytes + (this.#held + this.#slots.length) * EVENT_OVERHEAD_BYTES + this.#length
   }
 
   /** Drops the events with the oldest Lamport times until the others fit. */
   #dropOldest(): void {
     const length = this.#length
     let time = Math.max(this.#droppedBefore, this.#newest - length + 1)
-    for (; this.stateBytes > MOST_BYTES && time <= this.#newest; time++) {
+    for (; this.stateBytes > MAX_BYTES && time <= this.#newest; time++) {
       const slot = this.#slots[time % length]
       if (slot === undefined) continue
       this.#held -= slot.events.length
@@ -154,7 +154,7 @@ function has(slot: Slot, event: SeenEvent, by: 'content' | 'number'): boolean {
 
 function addToSlot(slot: Slot, event: SeenEvent): void {
   slot.events.push(event)
-  if (slot.events.length <= SCANNED) return
+  if (slot.events.length <= MAX_SCAN_LENGTH) return
   if (slot.index === undefined) {
     slot.index = new Map()
     for (const known of slot.events) addTo(slot.index, known)
@@ -217,7 +217,7 @@ export class SeenQueries {
     const slot = this.#slots[lamportTime % length]
     const isSameTime = slot !== undefined && slot.lamportTime === lamportTime
     if (isSameTime && slot.ids.has(id)) return 'seen'
-    if (this.#held >= MOST_PER_SLOT * length && isSameTime) return 'full'
+    if (this.#held >= MAX_EVENTS_PER_SLOT * length && isSameTime) return 'full'
     this.#held += 1
     if (isSameTime) slot.ids.add(id)
     else {

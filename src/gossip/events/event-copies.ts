@@ -11,12 +11,12 @@ import { isSame } from './event-buffer.ts'
  * Milliseconds for which a copy waits. After a cut, most events came within 5 s. States come every
  * half a minute, so this is little.
  */
-const WAIT = 5_000
+const HOLD_MS = 5_000
 /**
  * Copies that are remembered. Beyond it the oldest is forgotten. If it still waits, it is
  * delivered.
  */
-const MOST_COPIES = 4_096
+const MAX_COPIES = 4_096
 
 export interface EventCopy {
   readonly event: SeenEvent
@@ -33,13 +33,13 @@ export class EventCopies {
   readonly #waiting = new Fifo<EventCopy>()
 
   add(event: SeenEvent, lamportTime: number, now: number, state: 'waiting' | 'delivered'): void {
-    const copy: EventCopy = { event, lamportTime, until: now + WAIT, state }
+    const copy: EventCopy = { event, lamportTime, until: now + HOLD_MS, state }
     this.#all.push(copy)
     if (state === 'waiting') this.#waiting.push(copy)
     const same = this.#byTime.get(lamportTime)
     if (same === undefined) this.#byTime.set(lamportTime, [copy])
     else same.push(copy)
-    if (this.#all.length > MOST_COPIES) this.#forgetOldest()
+    if (this.#all.length > MAX_COPIES) this.#forgetOldest()
   }
 
   /**

@@ -20,9 +20,9 @@ import type { EventSeries } from './event-series.ts'
 const HOLD_MS = 80
 /** The same once so many later events wait behind the gap. */
 const OVERTAKEN = { by: 8, holdMs: 50 }
-/** The time until a probe. It doubles once `PATIENT_PROBES` have had no response. */
+/** The time until a probe. It doubles once `PROBES_BEFORE_BACKOFF` have had no response. */
 const PROBE_AFTER_MS = 100
-const PATIENT_PROBES = 4
+const PROBES_BEFORE_BACKOFF = 4
 const MAX_PROBE_AFTER_MS = 1_600
 /** The time between two requests for different events. */
 const PACE_MS = 20
@@ -35,7 +35,7 @@ const TIMEOUT_ROUND_TRIPS = 4
 /** A response with events postpones giving up by this time. */
 const RESPONDING_MS = 1_000
 /** Numbers that are detected within this time share a deadline. */
-const TOGETHER_MS = 10
+const DEADLINE_BATCH_MS = 10
 /** Events that are requested and have not arrived. More would overflow this member's queues. */
 const MAX_IN_FLIGHT = 512
 /** Ranges in a request, so that it fits in a packet. */
@@ -101,7 +101,7 @@ export class EventGap {
     this.#forget(next - 1)
     const last = this.#detected.at(-1)
     if (last?.number === number) return
-    if (last !== undefined && now < last.at + TOGETHER_MS) last.number = number
+    if (last !== undefined && now < last.at + DEADLINE_BATCH_MS) last.number = number
     else this.#detected.push({ number, at: now })
   }
 
@@ -205,13 +205,13 @@ export class EventGap {
   }
 
   get #probeAfterMs(): number {
-    const backoff = 2 ** Math.max(0, this.silentProbes - PATIENT_PROBES)
+    const backoff = 2 ** Math.max(0, this.silentProbes - PROBES_BEFORE_BACKOFF)
     return Math.min(MAX_PROBE_AFTER_MS, PROBE_AFTER_MS * backoff) + this.#link.roundTripMs
   }
 
   get #timeoutMs(): number {
     const { hasEnded, held, parked } = this.#series
-    const isUnreachable = !this.hasSeenLoss && this.silentProbes > PATIENT_PROBES
+    const isUnreachable = !this.hasSeenLoss && this.silentProbes > PROBES_BEFORE_BACKOFF
     const isBlocking = isUnreachable && held.size + parked.size > 0
     return (
       (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs

@@ -10,7 +10,7 @@ import { SERF } from '../../wire/message-types.ts'
 import { QueryCursor, readQuery } from '../../wire/messages/queries.ts'
 import { lamportTimeOfEvent } from '../../wire/messages/user-events.ts'
 
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 /**
  * Positions of messages in a batch. The arrays are reused for the next batch, so that
@@ -77,6 +77,6 @@ export class LamportOrder {
     this.#queries.release(visit, (start, end) =>
       readQuery(this.#query, bytes, start + 2, end) ? this.#query.lamportTime : 0,
     )
-    this.#query.bytes = NOTHING
+    this.#query.bytes = EMPTY
   }
 }

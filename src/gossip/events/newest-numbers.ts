@@ -18,7 +18,7 @@ const RECENT_PROBES = 10
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 export class NewestNumbers implements TimedPart {
   wakeAt = Number.POSITIVE_INFINITY
@@ -68,6 +68,6 @@ export class NewestNumbers implements TimedPart {
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
       list.push({ source, processNumber, number: newest })
     }
-    outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? NOTHING : writeNewest(list) })
+    outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? EMPTY : writeNewest(list) })
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import type { NewQuery, StartedQuery } from '../../actors/mail.ts'
-import { LONGEST_TEXT } from '../../actors/query-records.ts'
+import { MAX_QUERY_TEXT_BYTES } from '../../actors/query-records.ts'
 import { QueryTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import { CappedNames } from '../../util/counters.ts'
@@ -23,10 +23,10 @@ import type { GossipContext } from '../context.ts'
 import { SeenQueries } from './event-buffer.ts'
 
 /** Serf draws ids of 31 bits. */
-const IDS = 2 ** 31
+const ID_RANGE = 2 ** 31
 /** Queries of this node that accept responses. Beyond it the oldest accepts none any more. */
-const MOST_OPEN = 4_096
-const NOTHING = new Uint8Array(0)
+const MAX_OPEN_QUERIES = 4_096
+const EMPTY = new Uint8Array(0)
 
 interface OpenQuery {
   id: number
@@ -106,13 +106,13 @@ export class Queries {
   #send(question: NewQuery): StartedQuery | Error {
     const { lamport, broadcasts, random, self, settings, clock } = this.#context
     const lamportTime = lamport.queries.time
-    const id = random.below(IDS)
+    const id = random.below(ID_RANGE)
     const { filters, flags, relayFactor, timeout, payload } = question
     this.#writer.reset().byte(MESSAGE.user)
     writeQuery(this.#writer, {
       lamportTime,
       id,
-      address: self.address ?? NOTHING,
+      address: self.address ?? EMPTY,
       port: self.port,
       source: self.name,
       filters,
@@ -136,7 +136,7 @@ export class Queries {
 
   #addOpen(lamportTime: number, query: OpenQuery): void {
     for (const [time, { endsAt }] of this.#open) {
-      if (endsAt > this.#context.clock.now && this.#open.size < MOST_OPEN) break
+      if (endsAt > this.#context.clock.now && this.#open.size < MAX_OPEN_QUERIES) break
       this.#open.delete(time)
     }
     this.#open.set(lamportTime, query)
@@ -166,7 +166,7 @@ function isAnswerable(query: QueryCursor): boolean {
   const address = query.addressEnd - query.addressStart
   return (
     (address === 4 || address === 16) &&
-    query.nameEnd - query.nameStart <= LONGEST_TEXT &&
-    query.sourceEnd - query.sourceStart <= LONGEST_TEXT
+    query.nameEnd - query.nameStart <= MAX_QUERY_TEXT_BYTES &&
+    query.sourceEnd - query.sourceStart <= MAX_QUERY_TEXT_BYTES
   )
 }

@@ -12,7 +12,7 @@ import type { ToGossip } from '../../actors/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
-import { SIGN } from '../../wire/messages/claim.ts'
+import { EVIDENCE } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -20,7 +20,7 @@ import type { NameConflicts } from '../membership/name-conflicts.ts'
 import type { WatchEnd, WatchedStreams } from '../streams/watched-streams.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
-import { MassFailure, TOGETHER_MS } from './mass-failure.ts'
+import { MASS_FAILURE_WINDOW_MS, MassFailure } from './mass-failure.ts'
 import {
   maySuspect,
   type Observations,
@@ -29,7 +29,7 @@ import {
   UNWATCHED_REFUSAL_MS,
   verdictOn,
 } from './verdict.ts'
-import { followers, WATCHERS } from './watch-ring.ts'
+import { followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 import type { Watchers } from './watchers.ts'
 
 /** The time that a member has for a restart that it has announced. */
@@ -155,11 +155,11 @@ export class EarlyDeaths implements TimedPart {
     if (from === self.key || members.state[row] !== NODE_STATE.suspect) return
     const known = this.#cases.get(row)
     // Others cannot know whether its process holds a connection.
-    const isOurs = known !== undefined || sign === SIGN.connection || this.#watchers.wards.has(row)
+    const isOurs = known !== undefined || sign === EVIDENCE.connection || this.#watchers.wards.has(row)
     if (!isOurs || this.#isHeld(row)) return
     const found = this.#open(row)
     if (found === undefined) return
-    if (sign === SIGN.connection) found.watchers.add(from)
+    if (sign === EVIDENCE.connection) found.watchers.add(from)
     else found.others.add(from)
     if (known !== found) this.#check(row, found)
     else this.#judge(row, found)
@@ -193,7 +193,7 @@ export class EarlyDeaths implements TimedPart {
     if (!maySuspect(this.#observe(row, found, found.failingSince))) return
     this.#membership.probeFailed(row, instance, incarnation)
     if (members.state[row] !== NODE_STATE.suspect) return
-    this.#tellWatchers(row, found.endedAt === undefined ? SIGN.none : SIGN.connection)
+    this.#tellWatchers(row, found.endedAt === undefined ? EVIDENCE.none : EVIDENCE.connection)
     this.#judge(row, found)
   }
 
@@ -318,7 +318,7 @@ export class EarlyDeaths implements TimedPart {
     this.#cases.delete(row)
     if (verdict === 'exempt') return
     const [witness = ''] = [...found.watchers, ...found.others]
-    const sign = verdict === 'disconnected' ? SIGN.connection : SIGN.refusal
+    const sign = verdict === 'disconnected' ? EVIDENCE.connection : EVIDENCE.refusal
     this.#membership.declareEarly(row, { sign, witness: fromLatin(witness) })
   }
 
@@ -340,7 +340,7 @@ export class EarlyDeaths implements TimedPart {
       isAsked: isAsked(found),
       isNetworkUp: this.#heardAt >= Math.min(now - RECENT_ACK_MS, found.askedAt),
       memberCount: members.aliveCount,
-      isLastMember: this.#disconnectedAt >= failingSince - TOGETHER_MS && this.#allRefuse,
+      isLastMember: this.#disconnectedAt >= failingSince - MASS_FAILURE_WINDOW_MS && this.#allRefuse,
       isMassFailure: this.#massFailure.isUnderWay,
       isRestartUnderWay: now - this.#restartAt < RESTART_GRACE_MS,
     }
@@ -369,7 +369,7 @@ export class EarlyDeaths implements TimedPart {
   #tellWatchers(row: number, sign: number): void {
     const { members, self } = this.#context
     const isAlive = (state: number) => state === NODE_STATE.alive
-    for (const to of followers(members, row, WATCHERS + SPARE_WATCHERS, isAlive))
+    for (const to of followers(members, row, WATCHERS_PER_MEMBER + SPARE_WATCHERS, isAlive))
       if (to !== self.row) this.#announcer.sendSuspicion(row, to, sign)
   }
 }

@@ -25,11 +25,9 @@ import { NODE_STATE } from '../table/protocol-rules.ts'
  * Pings in one probe interval. More are skipped and counted: so many suspects have another
  * cause than lost messages.
  */
-const MOST_PINGS = 64
-/** Pings that wait for an ack. */
-const MOST_WAITING = 256
-/** Push/pulls at once. */
-const MOST_EXCHANGES = 4
+const MAX_PINGS_PER_INTERVAL = 64
+const MAX_PENDING_PINGS = 256
+const MAX_CONCURRENT_PUSH_PULLS = 4
 
 export class FinalCheck {
   readonly #context: GossipContext
@@ -37,7 +35,7 @@ export class FinalCheck {
   readonly #membership: Membership
   readonly #pushPull: PushPull
   /** Pinged members by the number of the ping. */
-  readonly #pinged = new BoundedMap<number, { row: number; instance: number }>(MOST_WAITING)
+  readonly #pinged = new BoundedMap<number, { row: number; instance: number }>(MAX_PENDING_PINGS)
   #lastNumber = 0
   #exchanges = 0
   #countedFrom = Number.NEGATIVE_INFINITY
@@ -111,7 +109,7 @@ export class FinalCheck {
   }
 
   #exchangeState(row: number): void {
-    if (this.#exchanges >= MOST_EXCHANGES) return
+    if (this.#exchanges >= MAX_CONCURRENT_PUSH_PULLS) return
     const { members } = this.#context
     this.#exchanges += 1
     const done = () => {
@@ -128,6 +126,6 @@ export class FinalCheck {
       this.#counted = 0
     }
     this.#counted += 1
-    return this.#counted <= MOST_PINGS
+    return this.#counted <= MAX_PINGS_PER_INTERVAL
   }
 }

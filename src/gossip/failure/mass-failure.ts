@@ -6,7 +6,7 @@ import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 
 /** Processes that end within so many milliseconds end together. */
-export const TOGETHER_MS = 5_000
+export const MASS_FAILURE_WINDOW_MS = 5_000
 /** So many members that fail at one time are a mass failure. */
 const MIN_FAILING = 3
 /**
@@ -32,7 +32,7 @@ export class MassFailure {
 
   /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
   get isUnderWay(): boolean {
-    return this.#context.clock.now - this.#manyAt <= TOGETHER_MS
+    return this.#context.clock.now - this.#manyAt <= MASS_FAILURE_WINDOW_MS
   }
 
   /** So many members have failed their last checks. */
@@ -50,7 +50,7 @@ export class MassFailure {
   onSign(row: number): void {
     const { clock, members, random, self } = this.#context
     const before = this.#lastSign
-    const isTogether = before.row !== row && clock.now - before.at <= TOGETHER_MS
+    const isTogether = before.row !== row && clock.now - before.at <= MASS_FAILURE_WINDOW_MS
     this.#lastSign = { row, at: clock.now }
     if (!isTogether || clock.now < this.#nextRoundAt) return
     this.#nextRoundAt = clock.now + this.#pause

@@ -13,7 +13,7 @@
  *
  * A Serf agent that is restarted in place is back within the 3 s.
  */
-import { WATCHERS } from './watch-ring.ts'
+import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** How long a port must refuse if no second watcher has lost its connection. */
 export const REFUSAL_MS = 2_000
@@ -95,6 +95,6 @@ export function verdictOn(seen: Observations): Verdict {
 
 /** A refusal counts only if a second member agrees, or if there may be none. */
 function hasRefusedFor(seen: Observations, ms: number): boolean {
-  const isAgreed = seen.witness !== 'none' || seen.memberCount <= WATCHERS || seen.isLastMember
+  const isAgreed = seen.witness !== 'none' || seen.memberCount <= WATCHERS_PER_MEMBER || seen.isLastMember
   return seen.isRefused && seen.failingForMs >= ms && isAgreed
 }

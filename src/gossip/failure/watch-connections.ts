@@ -4,7 +4,7 @@
  * ends, and not when a thread of this package crashes. Their end tells the watchers at once to
  * look what has happened.
  *
- *     gossip: these may watch, best first --> dial --> ping --> ack --> stays open for `SETTLED`: a watcher
+ *     gossip: these may watch, best first --> dial --> ping --> ack --> stays open for `MIN_OPEN_MS`: a watcher
  *                                                           '-------> closed twice: asked again much later
  *
  * Three are held. A better watcher replaces another one only when its own connection stays
@@ -14,20 +14,20 @@
 import type { Actor } from '../../actors/actor.ts'
 import type { Watcher, WatcherList } from '../../actors/mail.ts'
 import type { Streams } from '../../actors/transport.ts'
-import { FAREWELL } from '../streams/watched-streams.ts'
-import { WATCHERS } from './watch-ring.ts'
+import { CLOSE_REASON } from '../streams/watched-streams.ts'
+import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
-const SETTLED = 1_000
+const MIN_OPEN_MS = 1_000
 /** The pause before a member that could not be reached is dialled again. It doubles with each failure. */
 const FIRST_RETRY_MS = 300
 /** The longest pause for the three best members, and so the time without watchers after a TCP outage. */
 const MAX_RETRY_MS = 5_000
 const MAX_SPARE_RETRY_MS = 60_000
 /** Milliseconds until a member that has twice answered and closed the connection is dialled again. */
-const NEXT_TRY = 600_000
+const UNSUPPORTED_RETRY_MS = 600_000
 /** Milliseconds for the connection and the answer. */
-const TIMEOUT = 10_000
+const CONNECT_TIMEOUT_MS = 10_000
 
 export type ToWatchConnections =
   | WatcherList
@@ -94,7 +94,7 @@ export class WatchConnections implements Actor<ToWatchConnections> {
         break
       case 'restart':
         this.#wanted = []
-        for (const connection of this.#held.values()) this.#release(connection, FAREWELL.restart)
+        for (const connection of this.#held.values()) this.#release(connection, CLOSE_REASON.restart)
         break
       case 'end':
         this.#wanted = []
@@ -123,7 +123,7 @@ export class WatchConnections implements Actor<ToWatchConnections> {
   #balance(now: number): void {
     const best = this.#wanted
       .filter((watcher) => (this.#pauses.get(keyOf(watcher))?.until ?? 0) <= now)
-      .slice(0, WATCHERS)
+      .slice(0, WATCHERS_PER_MEMBER)
     for (const watcher of best) {
       const connection = this.#held.get(watcher.name)
       if (connection !== undefined && keyOf(connection.watcher) !== keyOf(watcher)) this.#drop(connection)
@@ -136,7 +136,12 @@ export class WatchConnections implements Actor<ToWatchConnections> {
 
   #dial(watcher: Watcher, now: number): void {
     this.#dialled -= 1
-    this.#held.set(watcher.name, { stream: this.#dialled, watcher, state: 'dialled', dueAt: now + TIMEOUT })
+    this.#held.set(watcher.name, {
+      stream: this.#dialled,
+      watcher,
+      state: 'dialled',
+      dueAt: now + CONNECT_TIMEOUT_MS,
+    })
     this.#streams.dial(this.#dialled, watcher.ip, watcher.port, this.#ip)
   }
 
@@ -149,7 +154,7 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     const connection = this.#find(stream)
     if (connection?.state !== 'dialled') return
     connection.state = 'answered'
-    connection.dueAt = now + SETTLED
+    connection.dueAt = now + MIN_OPEN_MS
   }
 
   #onClosed(stream: number, error: string, now: number): void {
@@ -161,7 +166,7 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     // A shared member also closes it when it moves to another process, so it gets a second chance.
     if (!this.#pauses.get(key)?.hasClosed) return this.#fail(connection, now, true)
     this.#drop(connection)
-    this.#pauses.set(key, { until: now + NEXT_TRY, failures: 0, hasClosed: true })
+    this.#pauses.set(key, { until: now + UNSUPPORTED_RETRY_MS, failures: 0, hasClosed: true })
   }
 
   #fail(connection: Connection, now: number, isCleanClose = false): void {
@@ -176,10 +181,10 @@ export class WatchConnections implements Actor<ToWatchConnections> {
   /** Whether three better members would hold a connection if they could be reached. */
   #isSpare(key: string): boolean {
     const willing = this.#wanted.map(keyOf).filter((other) => this.#pauses.get(other)?.failures !== 0)
-    return willing.indexOf(key) >= WATCHERS
+    return willing.indexOf(key) >= WATCHERS_PER_MEMBER
   }
 
-  #release(connection: Connection, farewell: number = FAREWELL.released): void {
+  #release(connection: Connection, farewell: number = CLOSE_REASON.released): void {
     if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(farewell))
     this.#drop(connection)
   }

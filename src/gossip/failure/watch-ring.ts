@@ -8,14 +8,14 @@ import type { MemberTable } from '../table/member-table.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 
 /** Members that watch another one. Two of them must agree on a death, and one may be dead too. */
-export const WATCHERS = 3
+export const WATCHERS_PER_MEMBER = 3
 
 /** Members before one on the ring that are looked at. So many may be dead in a row. */
-const MOST_FOLLOWED = 64
+const MAX_PREDECESSORS = 64
 
 /** Members of all versions must compute the same ring, so this never changes. */
-const SEED = 0
-const ROUND = 2 ** 32
+const RING_SEED = 0
+const RING_SIZE = 2 ** 32
 
 /**
  * The rows of up to `count` members that follow the one in `row`, nearest first. Only members in
@@ -35,7 +35,7 @@ export function followers(
     if (other === row || !counts(members.state[other])) continue
     let distance = (placeOf(members, other) - from) >>> 0
     if (rows.length === count && distance >= distances[count - 1]) continue
-    if (members.sharesAddress(row, other)) distance += ROUND
+    if (members.sharesAddress(row, other)) distance += RING_SIZE
     if (rows.length === count && distance >= distances[count - 1]) continue
     let at = rows.length
     while (at > 0 && distances[at - 1] > distance) at -= 1
@@ -60,19 +60,19 @@ export function followed(members: MemberTable, row: number): number[] {
     const other = members.list.at(i)
     if (other === row || !isActive(members.state[other])) continue
     const distance = (own - placeOf(members, other)) >>> 0
-    if (before.length === MOST_FOLLOWED && distance >= before[MOST_FOLLOWED - 1].distance) continue
+    if (before.length === MAX_PREDECESSORS && distance >= before[MAX_PREDECESSORS - 1].distance) continue
     let at = before.length
     while (at > 0 && before[at - 1].distance > distance) at -= 1
     before.splice(at, 0, { row: other, distance })
-    if (before.length > MOST_FOLLOWED) before.pop()
+    if (before.length > MAX_PREDECESSORS) before.pop()
   }
   const rows: number[] = []
   let missed = 0
   for (const { row: other } of before) {
-    if (followers(members, other, WATCHERS, isAlive).includes(row)) rows.push(other)
+    if (followers(members, other, WATCHERS_PER_MEMBER, isAlive).includes(row)) rows.push(other)
     else if (members.state[other] === NODE_STATE.alive) missed += 1
     // Some members in between may share an address with one of those behind them.
-    if (missed > WATCHERS) break
+    if (missed > WATCHERS_PER_MEMBER) break
   }
   return rows
 }
@@ -83,5 +83,5 @@ function isAlive(state: number): boolean {
 
 function placeOf(members: MemberTable, row: number): number {
   const name = members.name(row)
-  return hashOf(SEED, name, 0, name.length)
+  return hashOf(RING_SEED, name, 0, name.length)
 }

@@ -16,17 +16,17 @@ import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { WatchedStreams } from '../streams/watched-streams.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
-import { followed, followers, WATCHERS } from './watch-ring.ts'
+import { followed, followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** Further members for those that do not keep the connection, such as Serf agents. */
-const SPARES = 9
+const SPARE_MEMBERS = 9
 /**
  * Milliseconds from a change to the next choice, so that a cluster that just forms causes few.
  * Until then the main thread has its spares.
  */
-const INTERVAL = 1_000
+const UPDATE_DELAY_MS = 1_000
 /** The same while members are suspected. */
-const SOON = 50
+const URGENT_UPDATE_DELAY_MS = 50
 /** Stands for the empty list of a member that leaves. */
 const LEAVING = 'leaving'
 
@@ -62,7 +62,9 @@ export class Watchers implements TimedPart {
     if (members.changes === this.#seen) return
     const isSuspecting = members.countOf(NODE_STATE.suspect) > 0
     // In a cluster of ten thousand each choice takes milliseconds.
-    const wait = isSuspecting ? Math.min(INTERVAL, Math.max(SOON, members.nodeCount / 10)) : INTERVAL
+    const wait = isSuspecting
+      ? Math.min(UPDATE_DELAY_MS, Math.max(URGENT_UPDATE_DELAY_MS, members.nodeCount / 10))
+      : UPDATE_DELAY_MS
     this.wakeAt = Math.min(this.wakeAt, clock.now + wait)
   }
 
@@ -101,7 +103,7 @@ export class Watchers implements TimedPart {
       this.#told = LEAVING
       return
     }
-    const rows = followers(members, self.row, WATCHERS + SPARES, isActive)
+    const rows = followers(members, self.row, WATCHERS_PER_MEMBER + SPARE_MEMBERS, isActive)
     const wanted = rows.map((row) => ({ row, ip: formatIp(members.address(row)), port: members.port[row] }))
     const told = [
       self.ip,

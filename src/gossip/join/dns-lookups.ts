@@ -17,7 +17,7 @@ interface Lookup {
 }
 
 /** Look-ups at once. Each may occupy a thread of libuv's pool. */
-const MOST_AT_ONCE = 10
+const MAX_CONCURRENT_LOOKUPS = 10
 
 export class DnsLookups {
   readonly #context: { clock: Clock; settings: Pick<Settings, 'tcpTimeout'> }
@@ -69,7 +69,7 @@ export class DnsLookups {
 
   #startNext(): void {
     const { clock, settings } = this.#context
-    while (this.#running.size < MOST_AT_ONCE) {
+    while (this.#running.size < MAX_CONCURRENT_LOOKUPS) {
       const next = this.#waiting.shift()
       if (next === undefined) return
       this.#lastNumber += 1

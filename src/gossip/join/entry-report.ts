@@ -7,14 +7,14 @@ import { type FolkmootError, JoinFailed, JoinRefused, seedErrors } from '../../e
 import { Throttle } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
 
-const REPORT_INTERVAL = 600_000
+const REPORT_INTERVAL_MS = 600_000
 /** The line about silent seeds begins with this. */
-export const UNANSWERED = 'seeds: no other member answers yet'
+export const NO_RESPONSE_MESSAGE = 'seeds: no other member answers yet'
 
 export class EntryReport {
   readonly #context: GossipContext
   /** One key, so that another outcome is reported at once, and the first one again after it. */
-  readonly #reports = new Throttle<string>(REPORT_INTERVAL, 1)
+  readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, 1)
 
   constructor(context: GossipContext) {
     this.#context = context
@@ -41,5 +41,5 @@ export class EntryReport {
 function unreachedText({ outcomes }: JoinFailed): string {
   const others = outcomes.filter(({ own }) => !own)
   if (others.length === 0) return 'seeds: this member is the only seed'
-  return `${UNANSWERED}, they are tried again: ${seedErrors(others)}`
+  return `${NO_RESPONSE_MESSAGE}, they are tried again: ${seedErrors(others)}`
 }

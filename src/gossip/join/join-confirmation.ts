@@ -84,20 +84,20 @@ export interface Waiting {
  * The timeout in probe intervals, and the least in milliseconds, for configurations with very
  * short probe intervals.
  */
-const INTERVALS = 2
-const LEAST_TIMEOUT = 1_000
+const TIMEOUT_INTERVALS = 2
+const MIN_TIMEOUT_MS = 1_000
 /**
  * Delay before the first ping, as a fraction of the timeout. An ack carries broadcasts, and each
  * broadcast is sent only a few times. If this node pinged at once, the peer would use up sends by
  * telling it about its own join.
  */
-const FIRST_PING = 0.3
+const FIRST_PING_FRACTION = 0.3
 /** Pings within the timeout, until one is acknowledged. */
-const PINGS = 8
+const PINGS_PER_TIMEOUT = 8
 /** Members that one join pings. Any of them can confirm it. */
-const MOST_REACHED = 3
+const MAX_PINGED_MEMBERS = 3
 /** Pings of all joins that wait for an ack. */
-const MOST_PINGED = 256
+const MAX_PENDING_PINGS = 256
 const ANY_NAME = new Uint8Array(0)
 
 export class JoinConfirmation {
@@ -105,7 +105,7 @@ export class JoinConfirmation {
   readonly #pushPull: Pick<PushPull, 'start'>
   readonly #timeout: number
   readonly #waiting = new Set<Waiting>()
-  readonly #pinged = new BoundedMap<number, { waiting: Waiting; reached: Reached }>(MOST_PINGED)
+  readonly #pinged = new BoundedMap<number, { waiting: Waiting; reached: Reached }>(MAX_PENDING_PINGS)
   #lastNumber = 0
 
   constructor(context: ConfirmationContext, pushPull: Pick<PushPull, 'start'>) {
@@ -147,14 +147,14 @@ export class JoinConfirmation {
 
   /** The join has reached a member, whose state shows this node so. */
   onReached(waiting: Waiting, place: ResolvedAddress, peerEntry: PeerEntry): void {
-    if (waiting.reached.length >= MOST_REACHED || !this.#waiting.has(waiting)) return
+    if (waiting.reached.length >= MAX_PINGED_MEMBERS || !this.#waiting.has(waiting)) return
     const { now } = this.#context.clock
     waiting.reached.push({ place, isAcked: false, peerEntry, laterStates: 0, error: '' })
     if (waiting.dueAt === Number.POSITIVE_INFINITY) {
       waiting.dueAt = now + this.#timeout
       waiting.exchangeAt = now + this.#timeout / 2
     }
-    const pause = waiting.proof === 'any member' ? this.#timeout * FIRST_PING : 0
+    const pause = waiting.proof === 'any member' ? this.#timeout * FIRST_PING_FRACTION : 0
     waiting.pingAt = Math.min(waiting.pingAt, now + pause)
     this.#advance(waiting)
   }
@@ -260,7 +260,7 @@ export class JoinConfirmation {
    */
   #isExtended(waiting: Waiting): boolean {
     const { now } = this.#context.clock
-    if (waiting.isExtended || now < waiting.dueAt + this.#timeout / PINGS) return false
+    if (waiting.isExtended || now < waiting.dueAt + this.#timeout / PINGS_PER_TIMEOUT) return false
     waiting.isExtended = true
     waiting.pingAt = now
     waiting.exchangeAt = now
@@ -270,7 +270,7 @@ export class JoinConfirmation {
 
   #ping(waiting: Waiting): void {
     const { clock, outbox } = this.#context
-    waiting.pingAt = clock.now + this.#timeout / PINGS
+    waiting.pingAt = clock.now + this.#timeout / PINGS_PER_TIMEOUT
     for (const reached of waiting.reached) {
       if (reached.isAcked) continue
       this.#lastNumber += 1
@@ -336,7 +336,7 @@ function nextAt({ result, reached, dueAt, pingAt, exchangeAt, isExchanging }: Wa
 
 /** How long a join waits for its confirmation. */
 export function confirmationTimeout(probeInterval: number): number {
-  return Math.max(INTERVALS * probeInterval, LEAST_TIMEOUT)
+  return Math.max(TIMEOUT_INTERVALS * probeInterval, MIN_TIMEOUT_MS)
 }
 
 export function isListed({ state }: PeerEntry): boolean {

@@ -49,12 +49,12 @@ export interface RejoinTry {
 }
 
 /** Seeds that are kept, of each kind. Beyond it the oldest is dropped. */
-const MOST_SEEDS = 1_024
+const MAX_SEEDS = 1_024
 /** Tries in one interval, by all members of a cluster together. */
-const TRIES_PER_INTERVAL = 8
+const ATTEMPTS_PER_INTERVAL = 8
 /** Seeds that such a try resolves, and addresses that it dials. */
-const MOST_RESOLVED = 16
-const MOST_DIALLED = 3
+const MAX_RESOLVED_SEEDS = 16
+const MAX_DIALS = 3
 const HAS_LEFT = 'the member there has left the cluster'
 
 export class Rejoin {
@@ -94,9 +94,9 @@ export class Rejoin {
   recall(members: readonly Remembered[]): void {
     if (!this.#settings.isOn || this.#isLeaving) return
     this.#wait = this.#settings.minInterval
-    for (const { seed, name } of members.slice(-MOST_SEEDS)) this.#recalled.set(seed, name)
+    for (const { seed, name } of members.slice(-MAX_SEEDS)) this.#recalled.set(seed, name)
     for (const seed of this.#recalled.keys()) {
-      if (this.#recalled.size <= MOST_SEEDS) break
+      if (this.#recalled.size <= MAX_SEEDS) break
       this.#recalled.delete(seed)
     }
     if (this.#size > 0) this.#planSoon()
@@ -167,7 +167,7 @@ export class Rejoin {
       kept.add(seed)
     }
     for (const seed of kept) {
-      if (kept.size <= MOST_SEEDS) break
+      if (kept.size <= MAX_SEEDS) break
       kept.delete(seed)
     }
     this.#planSoon()
@@ -200,9 +200,9 @@ export class Rejoin {
   #planMissing(): RejoinTry | undefined {
     const { random, members } = this.#context
     this.#planNext()
-    if (random.next() * (members.aliveCount - 1) >= TRIES_PER_INTERVAL) return undefined
-    const seeds = this.#draw([...this.#seeds, ...this.#found], MOST_RESOLVED)
-    return this.#plan(seeds, (places) => this.#draw(this.#missing(places), MOST_DIALLED))
+    if (random.next() * (members.aliveCount - 1) >= ATTEMPTS_PER_INTERVAL) return undefined
+    const seeds = this.#draw([...this.#seeds, ...this.#found], MAX_RESOLVED_SEEDS)
+    return this.#plan(seeds, (places) => this.#draw(this.#missing(places), MAX_DIALS))
   }
 
   #plan(seeds: readonly string[], choose?: JoinRequest['choose']): RejoinTry {

@@ -27,8 +27,7 @@ interface Waiting {
   onResult(result: JoinResult): void
 }
 
-/** Push/pulls within the timeout. */
-const EXCHANGES = 8
+const PUSH_PULLS_PER_TIMEOUT = 8
 
 export class RequiredMembers {
   readonly #context: GossipContext
@@ -87,7 +86,7 @@ export class RequiredMembers {
 
   #exchange(waiting: Waiting): void {
     const { clock } = this.#context
-    const pause = this.#timeout / EXCHANGES
+    const pause = this.#timeout / PUSH_PULLS_PER_TIMEOUT
     const { exchanges } = waiting
     const [member] = this.#fittingMembers().toSorted(
       (a, b) => (exchanges.get(a.place) ?? 0) - (exchanges.get(b.place) ?? 0),

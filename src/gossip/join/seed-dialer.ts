@@ -102,21 +102,21 @@ interface Join {
 }
 
 /** Dials of one join at once, without those that have been silent for a while. */
-const MOST_FRESH = 10
+const MAX_FRESH_DIALS = 10
 /**
  * How long a dial counts among them. A live member answers within several round trips, even over
  * the longest distances.
  */
-const FRESH = 300
+const FRESH_DIAL_MS = 300
 /** Dials of one join at once in all, since each holds a socket. */
-const MOST_OPEN = 64
+const MAX_OPEN_DIALS = 64
 const OWN_ADDRESS = 'that is our own address'
 const LEAVING = 'this member leaves the cluster'
 
 /** Milliseconds for the other seeds after the first member was reached. */
-const GRACE = 1_000
+const GRACE_MS = 1_000
 /** Addresses of one join. More are left out, and their seeds say so. */
-const MOST_PLACES = 1_024
+const MAX_ADDRESSES = 1_024
 
 /** Port of a seed without one, where the system has chosen the port of this node. */
 const DEFAULT_PORT = 7946
@@ -124,22 +124,22 @@ const DEFAULT_PORT = 7946
  * Wait before a busy member is dialled again. It doubles each time. A random part spreads many
  * joins that were refused together.
  */
-const FIRST_PAUSE = 200
-const LONGEST_PAUSE = 1_600
+const MIN_RETRY_MS = 200
+const MAX_RETRY_MS = 1_600
 /**
  * How long a member that closes the connection without an answer is dialled again. It may be busy,
  * or have another label, which should be reported soon. A member that says it is busy, or answers a
  * ping meanwhile, is dialled again for the whole `tcpTimeout`.
  */
-const WORDLESS_PATIENCE = 2_000
+const SILENT_CLOSE_TIMEOUT_MS = 2_000
 /**
  * Dials of such a member in any case. Where this process has little time, the whole patience may
  * pass before it sees that the first one was closed.
  */
-const LEAST_TRIES = 3
+const MIN_ATTEMPTS = 3
 const ANY_NAME = new Uint8Array(0)
 /** Pings of all joins that wait for an ack. Beyond it the oldest is forgotten. */
-const MOST_PINGED = 256
+const MAX_PENDING_PINGS = 256
 
 export class SeedDialer {
   readonly #context: DialerContext
@@ -152,7 +152,7 @@ export class SeedDialer {
   /**
    * Dials whose member was pinged. Their numbers count down, and those of join confirmations up.
    */
-  readonly #pinged = new BoundedMap<number, Dial>(MOST_PINGED)
+  readonly #pinged = new BoundedMap<number, Dial>(MAX_PENDING_PINGS)
   #lastPing = 0
 
   constructor(
@@ -276,18 +276,18 @@ export class SeedDialer {
   }
 
   #nextAt(join: Join): number {
-    const graceEndsAt = join.isAnswered ? Number.POSITIVE_INFINITY : join.firstContactAt + GRACE
+    const graceEndsAt = join.isAnswered ? Number.POSITIVE_INFINITY : join.firstContactAt + GRACE_MS
     const dials = [...join.dials.values()]
     const waiting = dials.filter(({ state }) => state === 'waiting')
     if (waiting.length === 0) return graceEndsAt
     const open = dials.filter(({ state }) => state === 'open')
-    if (open.length >= MOST_OPEN) return graceEndsAt
-    const fresh = open.filter(({ startedAt }) => startedAt + FRESH > this.#now)
-    if (fresh.length < MOST_FRESH && this.#mayDial(join)) {
+    if (open.length >= MAX_OPEN_DIALS) return graceEndsAt
+    const fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now)
+    if (fresh.length < MAX_FRESH_DIALS && this.#mayDial(join)) {
       const readyAt = Math.min(...waiting.map(({ notBefore }) => notBefore))
       return Math.min(graceEndsAt, Math.max(this.#now, readyAt))
     }
-    return Math.min(graceEndsAt, ...fresh.map(({ startedAt }) => startedAt + FRESH))
+    return Math.min(graceEndsAt, ...fresh.map(({ startedAt }) => startedAt + FRESH_DIAL_MS))
   }
 
   /** Finds the addresses of a seed. */
@@ -333,7 +333,7 @@ export class SeedDialer {
     else if (dial !== undefined) {
       dial.outcomes.push(outcome)
       if (dial.state === 'reached') outcome.reached = true
-    } else if (join.dials.size >= MOST_PLACES) note(join, outcome, `${text}: one address too many`)
+    } else if (join.dials.size >= MAX_ADDRESSES) note(join, outcome, `${text}: one address too many`)
     else
       join.dials.set(text, {
         place,
@@ -374,10 +374,10 @@ export class SeedDialer {
     this.#choose(join)
     const dials = [...join.dials.values()]
     const open = dials.filter(({ state }) => state === 'open')
-    let fresh = open.filter(({ startedAt }) => startedAt + FRESH > this.#now).length
-    let room = MOST_OPEN - open.length
+    let fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now).length
+    let room = MAX_OPEN_DIALS - open.length
     for (const dial of dials.toSorted((a, b) => a.rank - b.rank)) {
-      if (fresh >= MOST_FRESH || room <= 0) break
+      if (fresh >= MAX_FRESH_DIALS || room <= 0) break
       if (dial.state !== 'waiting' || dial.notBefore > this.#now || !this.#mayDial(join)) continue
       fresh += 1
       room -= 1
@@ -435,11 +435,11 @@ export class SeedDialer {
     const isBusy = overload === 'certain' || dial.isAnswering
     // A ping carries broadcasts, which are not for strangers.
     if (!isBusy && dial.member === undefined) this.#ping(dial)
-    const patience = isBusy ? settings.tcpTimeout : Math.min(settings.tcpTimeout, WORDLESS_PATIENCE)
+    const patience = isBusy ? settings.tcpTimeout : Math.min(settings.tcpTimeout, SILENT_CLOSE_TIMEOUT_MS)
     dial.busySince = Math.min(dial.busySince, this.#now)
-    const pause = Math.min(FIRST_PAUSE * 2 ** (dial.tries - 1), LONGEST_PAUSE)
+    const pause = Math.min(MIN_RETRY_MS * 2 ** (dial.tries - 1), MAX_RETRY_MS)
     const again = this.#now + pause * (0.5 + random.next() / 2)
-    const isOver = again >= dial.busySince + patience && dial.tries >= LEAST_TRIES
+    const isOver = again >= dial.busySince + patience && dial.tries >= MIN_ATTEMPTS
     if (this.#isLeaving || isOver) return false
     dial.state = 'waiting'
     dial.notBefore = again
@@ -472,7 +472,7 @@ export class SeedDialer {
     const isUnderWay =
       join.resolving > 0 ||
       [...join.dials.values()].some(({ state }) => state === 'waiting' || state === 'open')
-    if (isUnderWay && this.#now < join.firstContactAt + GRACE) return
+    if (isUnderWay && this.#now < join.firstContactAt + GRACE_MS) return
     this.#answer(join)
     if (!isUnderWay) this.#remove(join)
   }

@@ -15,7 +15,7 @@ import type { Afterwards, MemberStatuses } from '../membership/member-status.ts'
 /** Prunes at once, and in a second. */
 const PRUNE_BURST = 64
 const PRUNES_PER_SECOND = 1
-const MOST_WAITING = 4_096
+const MAX_QUEUED_PRUNES = 4_096
 
 interface ForceLeave {
   readonly id: number
@@ -72,8 +72,8 @@ export class ForceLeaves {
     if (text === this.#context.self.place.name)
       return new InvalidArgument('forceLeave: we leave with leave()')
     if (this.#statuses.find(name) < 0) return new UnknownMember(text)
-    const isFull = afterwards === 'prune' && this.#waiting.length >= MOST_WAITING
-    return isFull ? new TooManyPrunes(MOST_WAITING) : undefined
+    const isFull = afterwards === 'prune' && this.#waiting.length >= MAX_QUEUED_PRUNES
+    return isFull ? new TooManyPrunes(MAX_QUEUED_PRUNES) : undefined
   }
 
   #broadcast(leave: ForceLeave): void {

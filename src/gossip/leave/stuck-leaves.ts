@@ -13,9 +13,9 @@ import type { DirectMessages } from '../events/direct-messages.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 
 /** The interval of the checks, as a multiple of the longest leave that the settings allow. */
-const LONGEST_LEAVES = 3
+const CHECK_INTERVAL_FACTOR = 3
 /** Members that get an intent at one check. */
-const MOST_ASKED = 64
+const MAX_MEMBERS_PER_CHECK = 64
 
 export class StuckLeaves {
   readonly #context: GossipContext
@@ -49,7 +49,7 @@ export class StuckLeaves {
       if (!members.isUsed(row) || members.status[row] !== STATUS.leaving || row === self.row) continue
       const instance = members.instance.get(row)
       leaving.set(row, instance)
-      if (this.#before.get(row) !== instance || asked === MOST_ASKED) continue
+      if (this.#before.get(row) !== instance || asked === MAX_MEMBERS_PER_CHECK) continue
       asked += 1
       const intent = this.#statuses.leaveIntentFor(row)
       this.#directMessages.send(formatIp(members.address(row)), members.port[row], intent)
@@ -60,6 +60,6 @@ export class StuckLeaves {
   #planNext(): void {
     const { clock, settings } = this.#context
     const longestLeave = settings.broadcastTimeout + settings.leavePropagateDelay
-    this.#nextAt = clock.now + LONGEST_LEAVES * longestLeave
+    this.#nextAt = clock.now + CHECK_INTERVAL_FACTOR * longestLeave
   }
 }

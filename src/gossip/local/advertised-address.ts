@@ -38,28 +38,27 @@ import type { EncryptionKeys } from './encryption-keys.ts'
 /** `apart`: the old address is gone, and no member can be reached. */
 type Step = 'settled' | 'apart' | 'returning' | 'ending' | 'arriving'
 
-/** Length of a step, how often its message is sent, and the time between two sends. */
-const STEP = 1_000
-const SENDS = 3
-const SEND_INTERVAL = 250
+const STEP_MS = 1_000
+const SENDS_PER_STEP = 3
+const SEND_INTERVAL_MS = 250
 /**
  * Peers that get the messages directly. In a larger cluster the others get them by
  * gossip, which takes longer.
  */
-const MOST_TOLD = 1_024
-const STEP_BY_GOSSIP = 4_000
+const MAX_DIRECT_PEERS = 1_024
+const GOSSIP_STEP_MS = 4_000
 /**
  * After so long without an address, peers may have declared this node dead: memberlist's shortest
  * suspicion takes that long.
  */
-const MAY_BE_DEAD = 3_000
+const MAYBE_DEAD_AFTER_MS = 3_000
 /** Least time that is assumed until every peer has declared an unreachable member dead. */
-const LEAST_SUSPICION = 30_000
+const MIN_SUSPICION_MS = 30_000
 /**
  * An address that was chosen for one peer stays so long, in milliseconds, while the state that
  * has it is on its way.
  */
-const PEER_HOLDS = 1_000
+const PEER_ADDRESS_HOLD_MS = 1_000
 
 export class AdvertisedAddress {
   readonly #context: GossipContext
@@ -136,7 +135,7 @@ export class AdvertisedAddress {
     const { ip: before, otherIp, boundIps = [] } = self.place
     const isOtherFamily = otherIp !== undefined && isSameFamily(peer, otherIp)
     const ip = this.#environment.addressFor?.(peer) ?? (isOtherFamily ? otherIp : before)
-    this.#heldUntil = clock.now + PEER_HOLDS
+    this.#heldUntil = clock.now + PEER_ADDRESS_HOLD_MS
     if (ip === before) return
     log('info', `advertising ${ip} instead of ${before}: the address for packets from ${peer}`)
     const isSecond = !isSameFamily(ip, before) && !isLoopback(before)
@@ -176,7 +175,7 @@ export class AdvertisedAddress {
     this.#next = change
     // Peers send acks to the address in the ping, so the detector needs the new one now.
     outbox.toDetector({ type: 'self', self: { ...self.place, ip: change.ip } })
-    if (members.aliveCount > 1) this.#enter(change.goneFor < MAY_BE_DEAD ? 'ending' : 'returning')
+    if (members.aliveCount > 1) this.#enter(change.goneFor < MAYBE_DEAD_AFTER_MS ? 'ending' : 'returning')
     else this.#enter('apart')
     return this.#membersToJoin()
   }
@@ -219,7 +218,7 @@ export class AdvertisedAddress {
     const { settings, members } = this.#context
     const { suspicionMult, suspicionMaxTimeoutMult, probeInterval, gossipToTheDeadTime } = settings
     const suspicion = suspicionMaxTimeoutMult * suspicionMin(suspicionMult, members.nodeCount, probeInterval)
-    return Math.max(LEAST_SUSPICION, suspicion) + gossipToTheDeadTime + members.nodeCount * probeInterval
+    return Math.max(MIN_SUSPICION_MS, suspicion) + gossipToTheDeadTime + members.nodeCount * probeInterval
   }
 
   #enter(step: Step): void {
@@ -229,7 +228,7 @@ export class AdvertisedAddress {
       this.#stepEndsAt = this.#knownUntil
       return
     }
-    this.#stepEndsAt = clock.now + (members.nodeCount > MOST_TOLD ? STEP_BY_GOSSIP : STEP)
+    this.#stepEndsAt = clock.now + (members.nodeCount > MAX_DIRECT_PEERS ? GOSSIP_STEP_MS : STEP_MS)
     this.#writer.reset()
     if (step === 'ending') {
       const incarnation = members.incarnation.get(self.row)
@@ -242,7 +241,7 @@ export class AdvertisedAddress {
       writeAlive(this.#writer, members.fields(self.row))
     }
     this.#message = this.#writer.copy()
-    this.#sendsLeft = SENDS
+    this.#sendsLeft = SENDS_PER_STEP
     this.#send()
   }
 
@@ -277,9 +276,9 @@ export class AdvertisedAddress {
   #send(): void {
     const { members, self, outbox, clock } = this.#context
     this.#sendsLeft -= 1
-    this.#sendAt = this.#sendsLeft > 0 ? clock.now + SEND_INTERVAL : Number.POSITIVE_INFINITY
+    this.#sendAt = this.#sendsLeft > 0 ? clock.now + SEND_INTERVAL_MS : Number.POSITIVE_INFINITY
     let told = 0
-    for (let row = 0; row < members.rowCount && told < MOST_TOLD; row++) {
+    for (let row = 0; row < members.rowCount && told < MAX_DIRECT_PEERS; row++) {
       const isPeer = members.isUsed(row) && row !== self.row && members.state[row] <= NODE_STATE.dead
       if (!isPeer) continue
       told += 1
@@ -293,7 +292,7 @@ export class AdvertisedAddress {
     const { members, self } = this.#context
     if (members.aliveCount > 1) return undefined
     const others: SnapshotMember[] = []
-    for (let row = 0; row < members.rowCount && others.length < MOST_TOLD; row++) {
+    for (let row = 0; row < members.rowCount && others.length < MAX_DIRECT_PEERS; row++) {
       if (!members.isUsed(row) || row === self.row || members.state[row] === NODE_STATE.left) continue
       const address = formatPlace(formatIp(members.address(row)), members.port[row])
       others.push({ name: toLatin(members.name(row)), address, status: 'failed' })

@@ -23,20 +23,20 @@ import { BoundedMap, Throttle, TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import { Networks } from '../../wire/networks.ts'
-import { decodeTags, META_LIMIT, tagValues } from '../../wire/tags.ts'
+import { decodeTags, MAX_TAGS_BYTES, tagValues } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { Candidate, GossipEnvironment } from '../environment.ts'
 import { addressStart } from '../table/claim-checks.ts'
 
 /** Milliseconds between two reports about one name. */
-const REPORT_INTERVAL = 10_000
-const MOST_REPORTED = 1_024
-const VERSION_SERF = 5
+const REPORT_INTERVAL_MS = 10_000
+const MAX_REPORTED_NAMES = 1_024
+const SERF_VERSION_OFFSET = 5
 /** New names from one address: at once, and in a second. */
-const BURST = 16_384
-const PER_SECOND = 1_024
-const MOST_SOURCES = 1_024
-const WARN_INTERVAL = 60_000
+const NEW_NAME_BURST = 16_384
+const NEW_NAMES_PER_SECOND = 1_024
+const MAX_SOURCES = 1_024
+const WARN_INTERVAL_MS = 60_000
 
 export class Admission {
   /**
@@ -49,9 +49,9 @@ export class Admission {
   readonly #context: GossipContext
   readonly #environment: GossipEnvironment
   readonly #networks: Networks
-  readonly #reports = new Throttle<string>(REPORT_INTERVAL, MOST_REPORTED)
-  readonly #newNames = new BoundedMap<string, TokenBucket>(MOST_SOURCES)
-  readonly #warnings = new Throttle<'new names'>(WARN_INTERVAL, 1)
+  readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, MAX_REPORTED_NAMES)
+  readonly #newNames = new BoundedMap<string, TokenBucket>(MAX_SOURCES)
+  readonly #warnings = new Throttle<'new names'>(WARN_INTERVAL_MS, 1)
 
   constructor(context: GossipContext, environment: GossipEnvironment) {
     this.#context = context
@@ -85,12 +85,13 @@ export class Admission {
       return false
     }
     if (this.source === '') return true
-    const bucket = this.#newNames.get(this.source) ?? new TokenBucket(BURST, PER_SECOND, clock.now)
+    const bucket =
+      this.#newNames.get(this.source) ?? new TokenBucket(NEW_NAME_BURST, NEW_NAMES_PER_SECOND, clock.now)
     // Set again, it is the newest entry, and the last one to be dropped.
     this.#newNames.set(this.source, bucket)
     if (bucket.take(clock.now)) return true
     counters.add('drop.new-names-rate')
-    this.#warn(`more than ${PER_SECOND} a second`)
+    this.#warn(`more than ${NEW_NAMES_PER_SECOND} a second`)
     return false
   }
 
@@ -112,8 +113,8 @@ export class Admission {
     if (validateNodeNames && !isValidName(claim.bytes, claim.nodeStart, claim.nodeEnd))
       return 'its name has characters other than A-Z, a-z, 0-9, - and ., or more than 128 of them'
     if (!this.hasRules) return ''
-    if (claim.metaEnd - claim.metaStart > META_LIMIT)
-      return `its tags take more than ${META_LIMIT} bytes when encoded`
+    if (claim.metaEnd - claim.metaStart > MAX_TAGS_BYTES)
+      return `its tags take more than ${MAX_TAGS_BYTES} bytes when encoded`
     return brokenRule(admit, candidateOf(claim))
   }
 
@@ -146,7 +147,7 @@ export function candidateOf(claim: Claim): Candidate {
     address: formatIp(bytes, addressStart(claim), claim.addressEnd),
     port: claim.port,
     tags: decodeTags(bytes.slice(metaStart, metaEnd)),
-    protocol: bytes[versionsStart + VERSION_SERF],
+    protocol: bytes[versionsStart + SERF_VERSION_OFFSET],
   }
 }
 

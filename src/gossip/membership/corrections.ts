@@ -24,15 +24,14 @@ import { NODE_STATE } from '../table/protocol-rules.ts'
 import type { Announcer, DownType } from './announcer.ts'
 
 /** Milliseconds between two answers to one member. */
-const ANSWER_INTERVAL = 1_000
-const MOST_ANSWERED = 4_096
+const RESPONSE_INTERVAL_MS = 1_000
+const MAX_THROTTLED_MEMBERS = 4_096
 /** Suspicions of unknown members: beyond this number new ones are dropped. */
-const MOST_UNKNOWN = 1_024
-const KEEP_UNKNOWN = 30_000
+const MAX_EARLY_SUSPICIONS = 1_024
+const EARLY_SUSPICION_TTL_MS = 30_000
 /** Expected number of members that answer where all members could. */
-const ANSWERING_MEMBERS = 8
-/** Longest name that is kept. */
-const LONGEST_NAME = 256
+const EXPECTED_RESPONDERS = 8
+const MAX_NAME_BYTES = 256
 
 /** A suspect or dead message about a member that is unknown here. */
 interface EarlyMessage {
@@ -46,7 +45,7 @@ export class Corrections {
   readonly #context: GossipContext
   readonly #announcer: Announcer
   /** By twice the row, plus 1 for answers to the member that suspects. */
-  readonly #answers = new Throttle<number>(ANSWER_INTERVAL, MOST_ANSWERED)
+  readonly #answers = new Throttle<number>(RESPONSE_INTERVAL_MS, MAX_THROTTLED_MEMBERS)
   readonly #early = new Map<string, EarlyMessage>()
 
   constructor(context: GossipContext, announcer: Announcer) {
@@ -110,10 +109,10 @@ export class Corrections {
 
   /** Keeps a suspect or dead message about an unknown member until that member is added. */
   keepForUnknown(type: DownType, name: Uint8Array, incarnation: number, from: Uint8Array): void {
-    if (name.length > LONGEST_NAME || from.length > LONGEST_NAME) return
+    if (name.length > MAX_NAME_BYTES || from.length > MAX_NAME_BYTES) return
     const key = toLatin(name)
     const known = this.#early.get(key)
-    if (known === undefined && this.#early.size >= MOST_UNKNOWN) return
+    if (known === undefined && this.#early.size >= MAX_EARLY_SUSPICIONS) return
     if (known !== undefined && known.incarnation > incarnation) return
     this.#early.set(key, { type, incarnation, from: from.slice(), receivedAt: this.#context.clock.now })
   }
@@ -148,13 +147,13 @@ export class Corrections {
   /** Drops kept messages after 30 seconds. */
   dropOld(): void {
     for (const [name, { receivedAt }] of this.#early)
-      if (this.#context.clock.now - receivedAt > KEEP_UNKNOWN) this.#early.delete(name)
+      if (this.#context.clock.now - receivedAt > EARLY_SUSPICION_TTL_MS) this.#early.delete(name)
   }
 
   /** Draws whether this node is one of the members that answer. */
   #isAmongAnswering(): boolean {
     const { random, members } = this.#context
-    return random.next() * members.nodeCount <= ANSWERING_MEMBERS
+    return random.next() * members.nodeCount <= EXPECTED_RESPONDERS
   }
 
   #mayAnswer(key: number): boolean {

@@ -8,7 +8,7 @@ import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { longer } from '../../util/columns.ts'
 import type { Log } from '../../util/log-limiter.ts'
 import type { Gauges } from '../../util/metric-names.ts'
-import { SIGN } from '../../wire/messages/claim.ts'
+import { EVIDENCE } from '../../wire/messages/claim.ts'
 
 /** What happened to a member. `refuted`: this node has refuted suspicion of itself. */
 export type Change = 'alive' | 'suspect' | 'confirmed' | 'dead' | 'left' | 'refuted'
@@ -34,18 +34,17 @@ export interface HistoryEntry {
 /** In the order of their numbers. */
 const CHANGES: readonly Change[] = ['alive', 'suspect', 'confirmed', 'dead', 'left', 'refuted']
 
-/** Changes that are kept. */
-export const MOST_ENTRIES = 256
-const FIRST_ENTRIES = 16
+export const MAX_HISTORY_ENTRIES = 256
+const INITIAL_ENTRIES = 16
 /** Members whose suspicions are counted by name. All others are counted together. */
-const MOST_ACCUSERS = 64
+const MAX_ACCUSERS = 64
 const OTHERS = 'other accusers'
 /**
  * From so many refuted suspicions on, a warning names the member that made them, once a
  * minute at most.
  */
-const MANY_REFUTED = 5
-const WARN_INTERVAL = 60_000
+const REFUTED_WARN_THRESHOLD = 5
+const WARN_INTERVAL_MS = 60_000
 
 interface AccuserRecord {
   made: number
@@ -59,10 +58,10 @@ export class History {
   readonly #names: string[] = []
   readonly #accusersOf: string[] = []
   readonly #evidence: string[] = []
-  #changes = new Uint8Array(FIRST_ENTRIES)
-  #confirmations = new Uint16Array(FIRST_ENTRIES)
-  #incarnations = new Uint32Array(FIRST_ENTRIES)
-  #ats = new Float64Array(FIRST_ENTRIES)
+  #changes = new Uint8Array(INITIAL_ENTRIES)
+  #confirmations = new Uint16Array(INITIAL_ENTRIES)
+  #incarnations = new Uint32Array(INITIAL_ENTRIES)
+  #ats = new Float64Array(INITIAL_ENTRIES)
   /** Index of the next entry. */
   #next = 0
   readonly #accusers = new Map<string, AccuserRecord>()
@@ -91,7 +90,7 @@ export class History {
     this.#confirmations[index] = confirmations
     this.#incarnations[index] = incarnation
     this.#ats[index] = at
-    this.#next = (index + 1) % MOST_ENTRIES
+    this.#next = (index + 1) % MAX_HISTORY_ENTRIES
     // Suspicion of this node counts as well, although it never becomes a suspicion here.
     if (change === 'suspect' || change === 'confirmed' || change === 'refuted')
       this.#record(accuser).made += 1
@@ -101,7 +100,7 @@ export class History {
   refuted(accuser: string, now: number): void {
     const record = this.#record(accuser)
     record.refuted += 1
-    if (record.refuted < MANY_REFUTED || now - record.warnedAt < WARN_INTERVAL) return
+    if (record.refuted < REFUTED_WARN_THRESHOLD || now - record.warnedAt < WARN_INTERVAL_MS) return
     record.warnedAt = now
     const counts = `${shown(accuser)} made ${record.made} accusations, ${record.refuted} of them refuted`
     this.#log('warn', `${counts}: it may be half cut off, or overloaded`)
@@ -112,7 +111,7 @@ export class History {
     const wanted = toLatin(new TextEncoder().encode(name))
     const entries: HistoryEntry[] = []
     const { length } = this.#names
-    const oldest = length < MOST_ENTRIES ? 0 : this.#next
+    const oldest = length < MAX_HISTORY_ENTRIES ? 0 : this.#next
     for (let i = 0; i < length; i++) {
       const index = (oldest + i) % length
       if (name !== '' && this.#names[index] !== wanted) continue
@@ -151,7 +150,7 @@ export class History {
   #record(accuser: string): AccuserRecord {
     const known = this.#accusers.get(accuser)
     if (known !== undefined) return known
-    const name = this.#accusers.size < MOST_ACCUSERS ? accuser : OTHERS
+    const name = this.#accusers.size < MAX_ACCUSERS ? accuser : OTHERS
     const record = this.#accusers.get(name) ?? { made: 0, refuted: 0, warnedAt: Number.NEGATIVE_INFINITY }
     this.#accusers.set(name, record)
     return record
@@ -161,7 +160,7 @@ export class History {
 function evidenceText(accuser: string, seen: { sign: number; witness: string } | undefined): string {
   if (seen === undefined) return 'silent'
   const names = [accuser, seen.witness].filter((name) => name !== '').map(shown)
-  if (seen.sign === SIGN.refusal) return `refused, seen by ${names.join(' and ')}`
+  if (seen.sign === EVIDENCE.refusal) return `refused, seen by ${names.join(' and ')}`
   return `its ${names.length > 1 ? 'connections' : 'connection'} to ${names.join(' and ')} ended`
 }
 

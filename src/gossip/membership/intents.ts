@@ -11,12 +11,12 @@ export interface Intent {
 }
 
 /** Names that are kept. Beyond it new names are refused, since only invented names are so many. */
-const MOST_NAMES = 65_536
+const MAX_NAMES = 65_536
 /**
  * Longest name that is kept, which is also the longest name of a member. An intent on a
  * stream can have megabytes.
  */
-const LONGEST_NAME = 1024
+const MAX_NAME_BYTES = 1024
 
 /** Which of two intents with the same Lamport time counts: see `MemberStatuses.applyJoinIntent`. */
 export type Ties = 'to the first' | 'to the join'
@@ -34,7 +34,7 @@ export class RecentIntents {
    */
   keep(name: string, intent: Intent, ties: Ties = 'to the first'): boolean {
     const known = this.#byName.get(name)
-    const isRefused = this.#byName.size >= MOST_NAMES || name.length > LONGEST_NAME
+    const isRefused = this.#byName.size >= MAX_NAMES || name.length > MAX_NAME_BYTES
     if (known === undefined && isRefused) return false
     if (known !== undefined && intent.lamportTime <= known.lamportTime) {
       const isJoinOfATie =

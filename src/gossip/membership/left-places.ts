@@ -8,7 +8,7 @@ import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatIp, formatPlace } from '../../wire/address.ts'
 import type { MemberTable } from '../table/member-table.ts'
 
-const MOST_PLACES = 8_192
+const MAX_ADDRESSES = 8_192
 
 export class LeftPlaces {
   readonly #members: MemberTable
@@ -16,7 +16,7 @@ export class LeftPlaces {
    * `seen`: the leave happened since the actors started. `restored`: it was known before an actor
    * crashed.
    */
-  readonly #places = new BoundedMap<string, 'seen' | 'restored'>(MOST_PLACES)
+  readonly #places = new BoundedMap<string, 'seen' | 'restored'>(MAX_ADDRESSES)
 
   constructor(members: MemberTable) {
     this.#members = members

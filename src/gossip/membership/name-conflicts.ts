@@ -46,29 +46,29 @@ interface Move extends Place {
  * Milliseconds after a move in which messages with the old address are late. For this
  * node they always are.
  */
-const LATE = 60_000
-const MOST_MOVES = 1_024
+const MOVE_GRACE_MS = 60_000
+const MAX_MOVES = 1_024
 /** Milliseconds for which a name is contested. Push/pulls renew that while both members run. */
-const CONTESTED = 60_000
+const CONTESTED_MS = 60_000
 /** Milliseconds between two reports of a conflict over one name. */
-const REPORT_INTERVAL = 10_000
-const MOST_REPORTED = 1_024
+const REPORT_INTERVAL_MS = 10_000
+const MAX_REPORTED_NAMES = 1_024
 /** Pings at once. Beyond it the message is dropped; it comes again. */
-const MOST_PINGS = 32
+const MAX_CONCURRENT_PINGS = 32
 /** Milliseconds between two equal pings. */
-const PING_INTERVAL = 1_000
-const MOST_PINGED = 4_096
+const PING_INTERVAL_MS = 1_000
+const MAX_THROTTLED_PINGS = 4_096
 /** A ping over TCP takes two round trips, one over UDP takes one. */
-const ROUND_TRIPS = 2
+const TCP_PING_ROUND_TRIPS = 2
 
 export class NameConflicts {
   readonly #context: GossipContext
   readonly #streams: TcpStreams
-  readonly #moves = new BoundedMap<number, Move>(MOST_MOVES)
+  readonly #moves = new BoundedMap<number, Move>(MAX_MOVES)
   /** When another address last claimed the name of an active member, by row. */
-  readonly #contests = new BoundedMap<number, Pick<Move, 'instance' | 'at'>>(MOST_MOVES)
-  readonly #reports = new Throttle<string>(REPORT_INTERVAL, MOST_REPORTED)
-  readonly #pings = new Throttle<string>(PING_INTERVAL, MOST_PINGED)
+  readonly #contests = new BoundedMap<number, Pick<Move, 'instance' | 'at'>>(MAX_MOVES)
+  readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, MAX_REPORTED_NAMES)
+  readonly #pings = new Throttle<string>(PING_INTERVAL_MS, MAX_THROTTLED_PINGS)
   readonly #writer = new Writer()
   /** Pings that wait for their answer. */
   running = 0
@@ -110,7 +110,7 @@ export class NameConflicts {
   isContested(row: number): boolean {
     const { members, clock } = this.#context
     const contest = this.#contests.get(row)
-    return contest?.instance === members.instance.get(row) && clock.now - contest.at <= CONTESTED
+    return contest?.instance === members.instance.get(row) && clock.now - contest.at <= CONTESTED_MS
   }
 
   /** Remembers the address of a member that is about to move. */
@@ -141,7 +141,7 @@ export class NameConflicts {
     return (
       move !== undefined &&
       move.instance === members.instance.get(row) &&
-      (row === self.row || clock.now - move.at <= LATE) &&
+      (row === self.row || clock.now - move.at <= MOVE_GRACE_MS) &&
       move.ip === claimed.ip &&
       move.port === claimed.port
     )
@@ -178,10 +178,10 @@ export class NameConflicts {
   #ping(name: Uint8Array, ip: string, port: number, done: (answers: boolean) => void): void {
     const { counters, settings, clock } = this.#context
     if (!this.#pings.allows(`${ip} ${port} ${name.join()}`, clock.now)) return
-    if (this.running >= MOST_PINGS) return counters.add('drop.verify-busy')
+    if (this.running >= MAX_CONCURRENT_PINGS) return counters.add('drop.verify-busy')
     this.running += 1
     counters.add('folkmoot.verified')
-    this.#streams.ping(ip, port, name, ROUND_TRIPS * settings.probeTimeout, (error) => {
+    this.#streams.ping(ip, port, name, TCP_PING_ROUND_TRIPS * settings.probeTimeout, (error) => {
       this.running -= 1
       done(error === '')
     })

@@ -28,7 +28,7 @@ import type { RecentIntents } from './intents.ts'
  */
 const PRUNE_BURST = 256
 const PRUNES_PER_SECOND = 16
-const WARN_INTERVAL = 60_000
+const WARN_INTERVAL_MS = 60_000
 
 /** A member that is to be removed when it is gone. */
 interface Pruning {
@@ -43,7 +43,7 @@ export class Reaper {
   /** By row. All wait equally long, so the first one is due first. */
   readonly #prunings = new Map<number, Pruning>()
   readonly #prunes = new TokenBucket(PRUNE_BURST, PRUNES_PER_SECOND)
-  readonly #warnings = new Throttle<'prunes'>(WARN_INTERVAL, 1)
+  readonly #warnings = new Throttle<'prunes'>(WARN_INTERVAL_MS, 1)
   #reapAt = Number.POSITIVE_INFINITY
 
   constructor(context: GossipContext, intents: RecentIntents) {

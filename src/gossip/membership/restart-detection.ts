@@ -14,9 +14,9 @@ import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 
-const WINDOW = 5_000
+const WINDOW_MS = 5_000
 /** Signs of each kind that are remembered. */
-const MOST_SIGNS = 1_024
+const MAX_HINTS = 1_024
 
 interface Sign {
   /** Recognises the member if another one has got its row. */
@@ -31,8 +31,8 @@ interface Growth extends Sign {
 export class RestartDetection {
   readonly #context: GossipContext
   /** By row. */
-  readonly #grown = new BoundedMap<number, Growth>(MOST_SIGNS)
-  readonly #joined = new BoundedMap<number, Sign>(MOST_SIGNS)
+  readonly #grown = new BoundedMap<number, Growth>(MAX_HINTS)
+  readonly #joined = new BoundedMap<number, Sign>(MAX_HINTS)
 
   constructor(context: GossipContext) {
     this.#context = context
@@ -46,7 +46,7 @@ export class RestartDetection {
     const { members, clock } = this.#context
     const instance = members.instance.get(row)
     const known = this.#grown.get(row)
-    if (known !== undefined && known.instance === instance && clock.now - known.at <= WINDOW) return
+    if (known !== undefined && known.instance === instance && clock.now - known.at <= WINDOW_MS) return
     const previous = {
       ip: formatIp(members.address(row)),
       port: members.port[row],
@@ -72,7 +72,7 @@ export class RestartDetection {
     const [growth, joined] = [this.#grown.get(row), this.#joined.get(row)]
     if (growth === undefined || joined === undefined) return
     const isSame = growth.instance === joined.instance && growth.instance === members.instance.get(row)
-    if (!isSame || Math.abs(growth.at - joined.at) > WINDOW) return
+    if (!isSame || Math.abs(growth.at - joined.at) > WINDOW_MS) return
     this.#grown.delete(row)
     this.#joined.delete(row)
     const restart = {

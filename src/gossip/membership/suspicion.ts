@@ -37,19 +37,19 @@ export type Due =
   | { row: number; what: 'end'; support: 'confirmed' | 'unconfirmed' }
 
 /** Probe intervals between the first ping and the end, and between two pings. */
-const PING_BEFORE = 2
-const PING_EVERY = 0.5
+const PING_LEAD_INTERVALS = 2
+const PING_SPACING_INTERVALS = 0.5
 /** The first ping is not earlier than this part of the shortest timeout. */
-const LATEST_PART = 0.5
+const EARLIEST_PING_FRACTION = 0.5
 /** Probe intervals that a suspect has at least to answer a ping. */
-const SHORT_NOTICE = 0.25
+const MIN_ACK_WAIT_INTERVALS = 0.25
 /** Probe intervals by which answers can extend a suspicion in all. */
-const LONGEST_EXTENSION = 1
+const MAX_EXTENSION_INTERVALS = 1
 /**
  * How often an end that was noticed too late is put off. Without a limit an overloaded machine
  * would declare no member dead.
  */
-const MOST_MISSED = 3
+const MAX_LATE_WAKES = 3
 
 export interface SuspicionRules {
   probeInterval: number
@@ -157,7 +157,7 @@ export class SuspicionTimers {
   extend(row: number, until: number): boolean {
     const suspicion = this.#byRow.get(row)
     if (suspicion === undefined) return false
-    const latest = this.#regularEnd(suspicion) + LONGEST_EXTENSION * this.#rules.probeInterval
+    const latest = this.#regularEnd(suspicion) + MAX_EXTENSION_INTERVALS * this.#rules.probeInterval
     suspicion.extendedUntil = Math.min(until, latest)
     this.#setEnd(row, suspicion, Math.max(suspicion.endsAt, suspicion.extendedUntil))
     return true
@@ -187,25 +187,28 @@ export class SuspicionTimers {
    * pinged again.
    */
   #isMissed(suspicion: Suspicion, now: number): boolean {
-    const isLate = now - suspicion.endsAt > SHORT_NOTICE * this.#rules.probeInterval
+    const isLate = now - suspicion.endsAt > MIN_ACK_WAIT_INTERVALS * this.#rules.probeInterval
     if (isLate) suspicion.missed += 1
-    return isLate && suspicion.missed <= MOST_MISSED
+    return isLate && suspicion.missed <= MAX_LATE_WAKES
   }
 
   /** A suspect that is pinged only when its time is over gets a moment to answer. */
   #planNextPing(row: number, suspicion: Suspicion, now: number): void {
     const { probeInterval } = this.#rules
     suspicion.isPinged = true
-    const least = now + SHORT_NOTICE * probeInterval
+    const least = now + MIN_ACK_WAIT_INTERVALS * probeInterval
     if (suspicion.endsAt <= now) this.#setEnd(row, suspicion, least)
-    this.#setPing(row, suspicion, now + PING_EVERY * probeInterval)
+    this.#setPing(row, suspicion, now + PING_SPACING_INTERVALS * probeInterval)
   }
 
   #setEnd(row: number, suspicion: Suspicion, endsAt: number): void {
     suspicion.endsAt = endsAt
     this.#deadlines.add(endsAt, row)
     if (suspicion.isPinged) return
-    const before = Math.min(PING_BEFORE * this.#rules.probeInterval, LATEST_PART * suspicion.min)
+    const before = Math.min(
+      PING_LEAD_INTERVALS * this.#rules.probeInterval,
+      EARLIEST_PING_FRACTION * suspicion.min,
+    )
     this.#setPing(row, suspicion, endsAt - before)
   }
 

@@ -20,20 +20,20 @@ import type { PushPull } from './push-pull.ts'
 /**
  * Number of new members that cause extra push/pulls, if they come within this many milliseconds.
  */
-const MANY_JOINS = 4
-const JOINS_WINDOW = 2_000
+const JOIN_BURST_MEMBERS = 4
+const JOIN_BURST_WINDOW_MS = 2_000
 /**
  * Number of extra push/pulls, and the milliseconds between two of them. Gossip takes about this
  * time to reach all members.
  */
-const EXTRA_EXCHANGES = 3
-const EXTRA_INTERVAL = 800
+const EXTRA_PUSH_PULLS = 3
+const EXTRA_INTERVAL_MS = 800
 /** After so many probe intervals, a member that has died is no longer alive for this node. */
-const DOUBT_INTERVALS = 5
+const DETECTION_INTERVALS = 5
 /** Milliseconds between two reports, and until a failed push/pull is forgotten. */
-const REPORT_INTERVAL = 600_000
+const REPORT_INTERVAL_MS = 600_000
 /** Members with a failed push/pull that are remembered. Beyond it further ones are not reported. */
-const MOST_FAILED = 64
+const MAX_FAILED_PEERS = 64
 
 /** A push/pull that has failed. */
 interface Failure {
@@ -60,7 +60,7 @@ export class AntiEntropy {
   #periodicAt = Number.POSITIVE_INFINITY
   /** By address. */
   readonly #failures = new Map<string, Failure>()
-  readonly #reports = new Throttle<'tcp'>(REPORT_INTERVAL, 1)
+  readonly #reports = new Throttle<'tcp'>(REPORT_INTERVAL_MS, 1)
 
   constructor(context: GossipContext, pushPull: PushPull) {
     this.#context = context
@@ -80,7 +80,7 @@ export class AntiEntropy {
 
   /** Starts a few push/pulls, the first at once. For a node that may have missed much. */
   runSoon(): void {
-    this.#extras = EXTRA_EXCHANGES
+    this.#extras = EXTRA_PUSH_PULLS
     this.#extraAt = this.#context.clock.now
   }
 
@@ -90,20 +90,20 @@ export class AntiEntropy {
    */
   onJoined(): void {
     this.#joinsSince = this.#context.clock.now
-    this.#joins = MANY_JOINS - 1
+    this.#joins = JOIN_BURST_MEMBERS - 1
   }
 
   /** Gossip has brought a new member. */
   onMemberFound(): void {
     const { now } = this.#context.clock
-    if (now - this.#joinsSince > JOINS_WINDOW) {
+    if (now - this.#joinsSince > JOIN_BURST_WINDOW_MS) {
       this.#joinsSince = now
       this.#joins = 0
     }
     this.#joins += 1
-    if (this.#joins < MANY_JOINS || now < this.#noExtrasBefore || this.#interval === 0) return
+    if (this.#joins < JOIN_BURST_MEMBERS || now < this.#noExtrasBefore || this.#interval === 0) return
     this.#noExtrasBefore = now + this.#period
-    this.#extras = EXTRA_EXCHANGES
+    this.#extras = EXTRA_PUSH_PULLS
     this.#planExtra()
   }
 
@@ -144,8 +144,8 @@ export class AntiEntropy {
   #noteFailure(place: string, name: Uint8Array, error: string): void {
     const { clock, settings } = this.#context
     const before = this.#failures.get(place)
-    if (this.#failures.size >= MOST_FAILED && before === undefined) return
-    const reportAt = before?.reportAt ?? clock.now + DOUBT_INTERVALS * settings.probeInterval
+    if (this.#failures.size >= MAX_FAILED_PEERS && before === undefined) return
+    const reportAt = before?.reportAt ?? clock.now + DETECTION_INTERVALS * settings.probeInterval
     this.#failures.set(place, { name, error, failedAt: clock.now, reportAt })
   }
 
@@ -161,7 +161,7 @@ export class AntiEntropy {
       if (clock.now < reportAt && reportAt !== Number.POSITIVE_INFINITY) continue
       const row = members.find(name, 0, name.length)
       const isAlive = row >= 0 && members.state[row] === NODE_STATE.alive
-      if (!isAlive || clock.now >= failedAt + REPORT_INTERVAL) {
+      if (!isAlive || clock.now >= failedAt + REPORT_INTERVAL_MS) {
         this.#failures.delete(place)
         continue
       }
@@ -197,7 +197,7 @@ export class AntiEntropy {
    */
   #planExtra(): void {
     const { clock, random } = this.#context
-    const wait = EXTRA_INTERVAL * (0.5 + random.next() / 2)
+    const wait = EXTRA_INTERVAL_MS * (0.5 + random.next() / 2)
     this.#extraAt = this.#extras > 0 ? clock.now + wait : Number.POSITIVE_INFINITY
   }
 

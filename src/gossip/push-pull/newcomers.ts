@@ -12,7 +12,7 @@ import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
 import { unusableReason } from '../table/claim-checks.ts'
 
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 export class Newcomers {
   readonly #context: GossipContext
@@ -44,7 +44,7 @@ export class Newcomers {
     let index = from
     while (index < end && this.#addOne(claims, index)) index += 1
     // The claim would keep megabytes in memory until the next state.
-    this.#claim.reset(NOTHING)
+    this.#claim.reset(EMPTY)
     if (index === from) return from
     this.#membership.noteAlive(members.rowCount - (index - from), members.rowCount)
     counters.add('memberlist.msg.alive', index - from)

@@ -7,7 +7,13 @@ import type { UserEvents } from '../events/user-events.ts'
 import type { Admission } from '../membership/admission.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
-import { BUSY, type Exchange, type Findings, type Reason, WORDLESS } from '../streams/exchange.ts'
+import {
+  BUSY_MESSAGE,
+  type Exchange,
+  type Findings,
+  type Reason,
+  SILENT_CLOSE_MESSAGE,
+} from '../streams/exchange.ts'
 import { isFramed, type PeerStream, type RemoteState, type TcpStreams } from '../streams/tcp-streams.ts'
 import { type Merged, StateMerger } from './state-merger.ts'
 import { StateWriter, type WrittenState } from './state-writer.ts'
@@ -16,7 +22,7 @@ import { StateWriter, type WrittenState } from './state-writer.ts'
  * Push/pulls of peers at once, waiting ones included, from which on new ones are refused.
  * memberlist has the same limit, and closes the connection without an answer.
  */
-const TOO_MANY_PUSH_PULLS = 128
+const MAX_INBOUND_PUSH_PULLS = 128
 
 export class PushPull {
   readonly #context: GossipContext
@@ -82,7 +88,7 @@ export class PushPull {
       if (!this.#withKnown.has(number)) return
       if (error === '') this.#withKnown.set(number, this.start(ip, port, { ...exchange, done }))
       // A busy member may close the connection without an answer too.
-      else if (error === WORDLESS) done('another member answers there', { overload: 'possible' })
+      else if (error === SILENT_CLOSE_MESSAGE) done('another member answers there', { overload: 'possible' })
       else done(error, findings)
     })
     return number
@@ -100,8 +106,8 @@ export class PushPull {
 
   /** Answers a push/pull of a peer. `done` gets the result once the peer's state is merged. */
   serve(stream: PeerStream, state: RemoteState, done: (merged: Merged, reason: Reason) => void): void {
-    if (this.#served + 1 >= TOO_MANY_PUSH_PULLS)
-      return this.#streams.refuse(stream, 'too-many-push-pulls', BUSY)
+    if (this.#served + 1 >= MAX_INBOUND_PUSH_PULLS)
+      return this.#streams.refuse(stream, 'too-many-push-pulls', BUSY_MESSAGE)
     this.#served += 1
     this.#context.tasks.add(this.#answer(stream, state, done))
   }

@@ -45,11 +45,10 @@ export interface Merged extends Findings {
 }
 
 /** Members in one slice: about 5 ms of work. */
-const SLICE = 2048
-/** From so many members on a cluster is large. */
-const LARGE_CLUSTER = 512
+const MEMBERS_PER_SLICE = 2048
+const LARGE_CLUSTER_MEMBERS = 512
 const VERSION_BYTES = 6
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 const LISTING = {
   current: 'alive',
   older: 'alive',
@@ -103,14 +102,14 @@ export class StateMerger {
     this.#membership.isKnown = true
     const newcomer = isNewcomer ? rowOfPeer(this.#context, claim) : -1
     // The claim would keep megabytes in memory until the next message.
-    claim.reset(NOTHING)
+    claim.reset(EMPTY)
     yield* this.#mergeUserState(state, reader.at, {
       oldEvents,
       isResponse: source === '',
       isOfCluster: claims.length > 1,
       listing: LISTING[peerEntry.state],
     })
-    while (this.#context.outbox.releaseJoins(SLICE)) yield
+    while (this.#context.outbox.releaseJoins(MEMBERS_PER_SLICE)) yield
     this.#reader.release()
     return { error: '', peerEntry, newcomer }
   }
@@ -126,9 +125,9 @@ export class StateMerger {
   *#applyNodes(claims: ClaimList, forward: Forward, source: string): Generator<void, PeerEntry> {
     const areNew = forward === 'stop' && source === ''
     let peerEntry = ABSENT
-    for (let from = 0; from < claims.length; from += SLICE) {
+    for (let from = 0; from < claims.length; from += MEMBERS_PER_SLICE) {
       if (from > 0) yield
-      const end = Math.min(from + SLICE, claims.length)
+      const end = Math.min(from + MEMBERS_PER_SLICE, claims.length)
       for (let i = from; i < end; i++) {
         if (areNew) i = this.#newcomers.add(claims, i, end)
         if (i < end) peerEntry = this.#applyNode(claims, i, forward, source) ?? peerEntry
@@ -160,7 +159,7 @@ export class StateMerger {
   #reserve(claims: ClaimList): void {
     const { members, outbox } = this.#context
     const nodes = claims.length
-    if (nodes < LARGE_CLUSTER || members.size * 2 > nodes) return
+    if (nodes < LARGE_CLUSTER_MEMBERS || members.size * 2 > nodes) return
     members.reserve(nodes - members.size, claims.factBytes)
     outbox.expected = nodes
   }
@@ -171,7 +170,9 @@ export class StateMerger {
    * are harmless, and help when many nodes join at once.
    */
   #forwardOf(state: RemoteState): Forward {
-    return this.#context.members.nodeCount === 1 && state.nodes >= LARGE_CLUSTER ? 'stop' : 'rebroadcast'
+    return this.#context.members.nodeCount === 1 && state.nodes >= LARGE_CLUSTER_MEMBERS
+      ? 'stop'
+      : 'rebroadcast'
   }
 
   /**
@@ -201,7 +202,7 @@ export class StateMerger {
     range: VersionRange,
   ): Generator<void, Merged | undefined> {
     for (let i = 0; i < state.nodes; i++) {
-      if (i % SLICE === SLICE - 1) yield
+      if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       const found = this.#readNode(reader, claims, range)
       if (found === 'malformed') return refusal(`member ${i} of ${state.nodes} is malformed`, 'other')
       if (found === 'no versions') return refusal(`${nameIn(this.#claim)} has no versions`, 'version')
@@ -237,7 +238,7 @@ export class StateMerger {
     const claim = this.#claim
     const candidates: Candidate[] = []
     for (let i = 0; i < claims.length; i++) {
-      if (i % SLICE === SLICE - 1) yield
+      if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       claims.read(i, claim)
       if (claim.state !== STATE.alive || isAboutSelf(this.#context, claim)) continue
       const objection = this.#admission.objection(claim)
@@ -261,7 +262,7 @@ export class StateMerger {
       this.#mergeClocks(index)
       yield* this.#mergeIntents(state.bytes, index)
       // Join events come before user events.
-      while (this.#context.outbox.releaseJoins(SLICE)) yield
+      while (this.#context.outbox.releaseJoins(MEMBERS_PER_SLICE)) yield
       this.#mergeEvents(state.bytes, index, origin)
     } catch (error) {
       if (!(error instanceof Malformed)) throw error
@@ -285,7 +286,7 @@ export class StateMerger {
     const left = namesAt(bytes, index.leftAt, index.leftCount)
     const reader = new Reader().reset(bytes, Math.max(0, index.statusAt))
     for (let i = 0; i < index.statusCount; i++) {
-      if (i % SLICE === SLICE - 1) yield
+      if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       this.#mergeIntent(reader, left)
     }
     for (const name of left) {

@@ -7,16 +7,16 @@
 import type { Log } from '../../util/log-limiter.ts'
 import { DECODE_LIMITS } from '../../wire/framing/framing.ts'
 
-const { announced: MOST_ANNOUNCED, expandedStream: MOST_EXPANDED } = DECODE_LIMITS
+const { announced: MAX_ANNOUNCED_BYTES, expandedStream: MAX_EXPANDED_BYTES } = DECODE_LIMITS
 /** Leaves room for the header, and for names that are longer than the average. */
-const MARGIN = 0.95
-const WARN_FROM = 0.6
+const USABLE_FRACTION = 0.95
+const WARN_FRACTION = 0.6
 /** A shorter state is never near a limit, even if it does not compress. */
-const LONG = 4 * 1024 * 1024
+const LARGE_STATE_BYTES = 4 * 1024 * 1024
 
 export class StateSize {
   readonly #log: Log
-  #room = MARGIN * MOST_EXPANDED
+  #room = USABLE_FRACTION * MAX_EXPANDED_BYTES
   #hasWarned = false
 
   constructor(log: Log) {
@@ -28,7 +28,7 @@ export class StateSize {
    * and times in the Serf part.
    */
   roomBeside(eventBytes: number): { members: number; times: number } {
-    return { members: this.#room - eventBytes, times: MARGIN * MOST_ANNOUNCED - eventBytes }
+    return { members: this.#room - eventBytes, times: USABLE_FRACTION * MAX_ANNOUNCED_BYTES - eventBytes }
   }
 
   /**
@@ -41,11 +41,11 @@ export class StateSize {
     sealed: number,
     framing: 'compressed or encrypted' | 'plain',
   ): boolean {
-    if (message < LONG && sealed < LONG) return true
-    const limit = framing === 'plain' ? MOST_EXPANDED : MOST_ANNOUNCED
-    this.#room = MARGIN * Math.min(MOST_EXPANDED, (message * limit) / sealed)
-    const share = Math.max(message / MOST_EXPANDED, userState / MOST_ANNOUNCED, sealed / limit)
-    if (share > WARN_FROM && !this.#hasWarned) {
+    if (message < LARGE_STATE_BYTES && sealed < LARGE_STATE_BYTES) return true
+    const limit = framing === 'plain' ? MAX_EXPANDED_BYTES : MAX_ANNOUNCED_BYTES
+    this.#room = USABLE_FRACTION * Math.min(MAX_EXPANDED_BYTES, (message * limit) / sealed)
+    const share = Math.max(message / MAX_EXPANDED_BYTES, userState / MAX_ANNOUNCED_BYTES, sealed / limit)
+    if (share > WARN_FRACTION && !this.#hasWarned) {
       this.#hasWarned = true
       this.#log(
         'warn',

@@ -22,14 +22,14 @@ import { NODE_STATE } from '../table/protocol-rules.ts'
 import { StateSize } from './state-size.ts'
 
 /** Members in one slice: about 5 ms of work. */
-const SLICE = 2048
+const MEMBERS_PER_SLICE = 2048
 /** Extra bytes for the writer, since the state may have grown since the last one. */
-const SPARE = 256
+const SPARE_BYTES = 256
 /** Bytes that Serf's part needs for each member, beside its name. */
 const TIME_BYTES = 20
 /** From so many members on, a state may be too long. */
-const PINNED_FROM = 16_384
-const MOST_PINNED = 64
+const PINNING_THRESHOLD = 16_384
+const MAX_PINNED_MEMBERS = 64
 
 export interface WrittenState {
   message: Uint8Array
@@ -58,18 +58,18 @@ export class StateWriter {
   *write(reason: Reason, ip: string): Generator<void, WrittenState> {
     const { members, counters } = this.#context
     const isKnown = reason === 'sync' ? this.#environment.rowsKnownTo?.(ip) : undefined
-    const body = new Writer(this.#lastLength + SPARE)
+    const body = new Writer(this.#lastLength + SPARE_BYTES)
     const streams = this.#events.starts.summarize(reason)
     const room = this.size.roomBeside(this.#events.seen.stateBytes + maxBytesOf(streams))
     const inSerf: number[] = []
     const { rowCount } = members
     const first = this.#nextPart % Math.max(1, rowCount)
-    const pinned = members.size >= PINNED_FROM ? this.#rowsOfBoth(ip) : []
+    const pinned = members.size >= PINNING_THRESHOLD ? this.#rowsOfBoth(ip) : []
     let count = 0
     let timeBytes = 0
     this.#nextPart = 0
     for (let i = -pinned.length; i < rowCount; i++) {
-      if (i % SLICE === SLICE - 1) yield
+      if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       const row = i < 0 ? pinned[i + pinned.length] : (first + i) % rowCount
       if (!members.isUsed(row) || isKnown?.(row) || (i >= 0 && pinned.includes(row))) continue
       if (body.length + timeBytes > room.members || timeBytes > room.times) {
@@ -113,7 +113,7 @@ export class StateWriter {
     const rows = [self.row]
     const address = parseIp(ip)
     if (address === undefined) return rows
-    for (let row = 0; row < members.rowCount && rows.length < MOST_PINNED; row++) {
+    for (let row = 0; row < members.rowCount && rows.length < MAX_PINNED_MEMBERS; row++) {
       const isThere =
         members.isUsed(row) && members.hasAddress(row, address, 0, address.length, members.port[row])
       if (isThere && row !== self.row) rows.push(row)

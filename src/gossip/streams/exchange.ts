@@ -36,31 +36,30 @@ export interface Exchange {
   done(error: string, findings: Findings): void
 }
 
-/** Most characters of a peer's error that are shown. */
-const LONGEST_TEXT = 200
+const MAX_PEER_ERROR_CHARS = 200
 /** Why a stream is refused when its keys are not those of this node. */
 export const KEY_REASONS: ReadonlySet<string> = new Set(['decrypt', 'encrypted', 'unencrypted'])
 
 /**
  * A peer closes the connection without an answer when it has another label, or too many push/pulls.
  */
-export const WORDLESS = 'the connection was closed without an answer'
+export const SILENT_CLOSE_MESSAGE = 'the connection was closed without an answer'
 /**
  * The error that a peer gets while this node has too many push/pulls. Folkmoot members know
  * this text and try again.
  */
-export const BUSY = 'too many push/pulls at once'
+export const BUSY_MESSAGE = 'too many push/pulls at once'
 
 /**
  * Describes an answer that is no push/pull. Peers word their errors as they like, so the reason is
- * not read out of the text, except for `BUSY`. Otherwise it is `likely`, which the caller chooses
+ * not read out of the text, except for `BUSY_MESSAGE`. Otherwise it is `likely`, which the caller chooses
  * by whether labels or keys are in use.
  */
 export function describeRefusal(step: StreamStep, likely: Refusal): { error: string; findings: Findings } {
   if (step.kind === 'err') {
     const text = readError(step.bytes, step.start, step.end)
-    if (text === BUSY)
-      return { error: `the member has ${BUSY}`, findings: { refusal: 'busy', overload: 'certain' } }
+    if (text === BUSY_MESSAGE)
+      return { error: `the member has ${BUSY_MESSAGE}`, findings: { refusal: 'busy', overload: 'certain' } }
     return { error: `the peer refused the exchange: ${quoted(text)}`, findings: { refusal: likely } }
   }
   if (step.kind !== 'refused') return { error: `answered with ${step.kind}`, findings: { refusal: 'other' } }
@@ -70,5 +69,5 @@ export function describeRefusal(step: StreamStep, likely: Refusal): { error: str
 
 /** The text of a peer's error, quoted and shortened, since it may contain anything. */
 function quoted(text: string | undefined): string {
-  return text === undefined ? 'no readable reason' : JSON.stringify(text.slice(0, LONGEST_TEXT))
+  return text === undefined ? 'no readable reason' : JSON.stringify(text.slice(0, MAX_PEER_ERROR_CHARS))
 }

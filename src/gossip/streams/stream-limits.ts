@@ -27,7 +27,7 @@ export interface Ends {
   isOver: boolean
 }
 
-export const UNENDED: Readonly<Ends> = { ended: 'none', isOver: false }
+export const STILL_OPEN: Readonly<Ends> = { ended: 'none', isOver: false }
 
 /** Notes that one side has ended. */
 export function ended(stream: Ends, side: 'ours' | 'theirs'): void {
@@ -39,12 +39,12 @@ export function ended(stream: Ends, side: 'ours' | 'theirs'): void {
  * Most open streams from peers. At most 128 push/pulls run at once; the others belong to peers
  * that are slow to close.
  */
-export const MOST_INBOUND = 512
+export const MAX_INBOUND_STREAMS = 512
 /**
  * Most open streams from one address. Many members can share one, so it is as many as
  * push/pulls may run.
  */
-export const MOST_PER_SOURCE = 128
+export const MAX_STREAMS_PER_SOURCE = 128
 
 /**
  * The stream to close before a new one from `ip` is added, and the counter for it. `streams` are
@@ -56,8 +56,9 @@ export function streamToClose<Stream extends Inbound>(
 ): { stream: Stream; counter: MetricName } | undefined {
   const all = [...streams]
   const ofSource = all.filter((stream) => stream.ip === ip)
-  if (ofSource.length >= MOST_PER_SOURCE) return chosen(leastWorth(ofSource), 'drop.stream-source-full')
-  if (all.length >= MOST_INBOUND) return chosen(leastWorth(all), 'drop.stream-full')
+  if (ofSource.length >= MAX_STREAMS_PER_SOURCE)
+    return chosen(leastWorth(ofSource), 'drop.stream-source-full')
+  if (all.length >= MAX_INBOUND_STREAMS) return chosen(leastWorth(all), 'drop.stream-full')
   return undefined
 }
 

@@ -18,7 +18,7 @@ import { FramingWarnings } from '../../util/log-limiter.ts'
 import type { MetricName } from '../../util/metric-names.ts'
 import { labelBytes, outgoingEncryption } from '../../wire/framing/framing.ts'
 import {
-  LARGE_STREAM,
+  LARGE_STREAM_BYTES,
   StreamReader,
   type StreamSide,
   type StreamStep,
@@ -27,9 +27,15 @@ import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
 import { readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
-import { describeRefusal, type Exchange, type Findings, KEY_REASONS, WORDLESS } from './exchange.ts'
-import { type Ends, ended, type Inbound, streamToClose, UNENDED } from './stream-limits.ts'
-import { FAREWELL, MOST_WATCHED, type WatchEnd, WatchedStreams } from './watched-streams.ts'
+import {
+  describeRefusal,
+  type Exchange,
+  type Findings,
+  KEY_REASONS,
+  SILENT_CLOSE_MESSAGE,
+} from './exchange.ts'
+import { type Ends, ended, type Inbound, STILL_OPEN, streamToClose } from './stream-limits.ts'
+import { CLOSE_REASON, MAX_WATCHED_STREAMS, type WatchEnd, WatchedStreams } from './watched-streams.ts'
 
 export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
 
@@ -84,7 +90,7 @@ export type PeerStream = Pick<Stream, 'id' | 'ip'>
 /**
  * Most bytes of incomplete messages on all streams together. The stream that exceeds it is closed.
  */
-const MOST_UNFINISHED = 256 * 1024 * 1024
+const MAX_BUFFERED_BYTES = 256 * 1024 * 1024
 
 export class TcpStreams {
   readonly #context: GossipContext
@@ -223,14 +229,14 @@ export class TcpStreams {
   }
 
   #onData(id: number, bytes: Uint8Array): void {
-    if (this.watched.has(id) && bytes[0] === FAREWELL.restart) return this.#endWatched(id, 'restart')
+    if (this.watched.has(id) && bytes[0] === CLOSE_REASON.restart) return this.#endWatched(id, 'restart')
     // The member says that others watch it now, and that it is about to close this stream.
     if (this.watched.remove(id) !== undefined) return this.#environment.destroy(id)
     const stream = this.#open.get(id)
     if (stream?.reader === undefined || stream.isSettled) return
     stream.reader.push(bytes)
     stream.received = stream.reader.received
-    if (this.#unfinishedBytes() <= MOST_UNFINISHED) this.#advance(stream, stream.reader)
+    if (this.#unfinishedBytes() <= MAX_BUFFERED_BYTES) this.#advance(stream, stream.reader)
     else this.#giveUp(stream, 'drop.stream-memory', 'too many bytes are on their way')
   }
 
@@ -277,7 +283,8 @@ export class TcpStreams {
     if (stream === undefined) return
     this.#close(stream)
     if (stream.request !== undefined) {
-      if (error === '') stream.request.failed(WORDLESS, { refusal: 'label', overload: 'possible' })
+      if (error === '')
+        stream.request.failed(SILENT_CLOSE_MESSAGE, { refusal: 'label', overload: 'possible' })
       // Members close streams when one address has too many, so a broken connection may
       // have this cause.
       else stream.request.failed(error, stream.isConnected ? { overload: 'possible' } : {})
@@ -296,7 +303,7 @@ export class TcpStreams {
 
   #add(id: number, request: Stream['request'], ip: string, deadlineAt: number): void {
     const reader = new StreamReader(this.#context.framing, request === undefined ? 'opener' : 'reply')
-    const state = { received: 0, isConnected: false, isSettled: false, ...UNENDED }
+    const state = { received: 0, isConnected: false, isSettled: false, ...STILL_OPEN }
     this.#open.set(id, { id, reader, request, ip, deadlineAt, ...state })
   }
 
@@ -334,7 +341,7 @@ export class TcpStreams {
     const bytes = reader?.sealedLength ?? 0
     if (bytes === 0) return
     counters.observe('memberlist.size.remote', bytes)
-    if (bytes > LARGE_STREAM) log('warn', `a stream of ${bytes} bytes from ${ip} is near the limit`)
+    if (bytes > LARGE_STREAM_BYTES) log('warn', `a stream of ${bytes} bytes from ${ip} is near the limit`)
   }
 
   /** Handles a message on a stream that a peer has opened. */
@@ -381,7 +388,7 @@ export class TcpStreams {
    */
   #watch({ id, ip }: Stream, name: string): boolean {
     const before = this.watched.find(name, ip)
-    if (before === undefined && this.watched.size >= MOST_WATCHED) return false
+    if (before === undefined && this.watched.size >= MAX_WATCHED_STREAMS) return false
     if (before !== undefined) {
       this.watched.remove(before)
       this.#environment.destroy(before)

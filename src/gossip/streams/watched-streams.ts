@@ -1,11 +1,11 @@
 /**
  * The streams by which this node watches other members. Each is held by the process of its member.
- * It may say a `FAREWELL` before its end. A member is known by its name and its own address, so
+ * It may say a `CLOSE_REASON` before its end. A member is known by its name and its own address, so
  * nobody can hold a stream in the name of another.
  */
 
 /** The one byte that a member can say to a watcher before it closes their connection. */
-export const FAREWELL = {
+export const CLOSE_REASON = {
   /** The end means nothing. Unknown bytes say the same. */
   released: 0,
   /** The process ends, and the member will be back in a moment. */
@@ -19,7 +19,7 @@ export type WatchEnd = 'unannounced' | 'restart'
  * Most streams of this kind. A member is watched by three others, so a node has about three. More
  * if many members share one host.
  */
-export const MOST_WATCHED = 512
+export const MAX_WATCHED_STREAMS = 512
 
 interface WatchedMember {
   /** One character for each byte. */

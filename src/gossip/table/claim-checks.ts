@@ -9,11 +9,11 @@ import { FORBIDDEN_INCARNATION } from './protocol-rules.ts'
 
 /**
  * Longest name and encoded tags that are accepted. This is far above what members may send
- * (`META_LIMIT`), since memberlist accepts any length.
+ * (`MAX_TAGS_BYTES`), since memberlist accepts any length.
  */
-const LONGEST_NAME = 1024
-const LONGEST_META = 16_384
-const MAPPED_PREFIX = 12
+const MAX_NAME_BYTES = 1024
+const MAX_META_BYTES = 16_384
+const MAPPED_PREFIX_BYTES = 12
 const VERSION_BYTES = 6
 
 /** Why an alive message is dropped, as the name of its counter; empty when it can be used. */
@@ -21,8 +21,8 @@ export function unusableReason(claim: Claim): `drop.${string}` | '' {
   const addressLength = claim.addressEnd - claim.addressStart
   const { bytes, versionsStart } = claim
   if (claim.nodeEnd === claim.nodeStart) return 'drop.alive-no-name'
-  if (claim.nodeEnd - claim.nodeStart > LONGEST_NAME) return 'drop.alive-long-name'
-  if (claim.metaEnd - claim.metaStart > LONGEST_META) return 'drop.alive-long-meta'
+  if (claim.nodeEnd - claim.nodeStart > MAX_NAME_BYTES) return 'drop.alive-long-name'
+  if (claim.metaEnd - claim.metaStart > MAX_META_BYTES) return 'drop.alive-long-meta'
   if (claim.incarnation === FORBIDDEN_INCARNATION) return 'drop.incarnation'
   if (addressLength !== 4 && addressLength !== 16) return 'drop.alive-address'
   // memberlist would store missing versions as zeros, and then refuse every push/pull of
@@ -38,7 +38,7 @@ export function unusableReason(claim: Claim): `drop.${string}` | '' {
  */
 export function addressStart(claim: Claim): number {
   const { bytes, addressStart: start, addressEnd: end } = claim
-  return end - start === 16 && isMapped(bytes, start) ? start + MAPPED_PREFIX : start
+  return end - start === 16 && isMapped(bytes, start) ? start + MAPPED_PREFIX_BYTES : start
 }
 
 /** Old versions of memberlist leave the port out. Then the port of this node is meant. */

@@ -33,11 +33,11 @@ import { NodeList } from './node-list.ts'
 import { NODE_STATE } from './protocol-rules.ts'
 import { VersionSets } from './protocol-versions.ts'
 
-const FIRST_ROWS = 16
+const INITIAL_ROWS = 16
 const NO_ROW = -1
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 /** Stands in the column for all Lamport times from this one on. */
-const LATE = 0xffff_ffff
+const OVERFLOW_TIME = 0xffff_ffff
 const LONG_AGO = Number.NEGATIVE_INFINITY
 
 export class MemberTable {
@@ -45,25 +45,25 @@ export class MemberTable {
   /** Seeds the hash of names, so that no attacker can choose names that collide. */
   readonly #seed: number
 
-  readonly incarnation = new NumberColumn(FIRST_ROWS)
+  readonly incarnation = new NumberColumn(INITIAL_ROWS)
   /** State in memberlist: one of `NODE_STATE`. */
-  state = new Uint8Array(FIRST_ROWS)
+  state = new Uint8Array(INITIAL_ROWS)
   /** Status in Serf: one of `STATUS`. `none` when Serf does not know the member. */
-  status = new Uint8Array(FIRST_ROWS)
-  port = new Uint16Array(FIRST_ROWS)
-  readonly instance = new NumberColumn(FIRST_ROWS)
+  status = new Uint8Array(INITIAL_ROWS)
+  port = new Uint16Array(INITIAL_ROWS)
+  readonly instance = new NumberColumn(INITIAL_ROWS)
   /** Number of the version set of each row. */
-  readonly versionSet = new NumberColumn(FIRST_ROWS)
+  readonly versionSet = new NumberColumn(INITIAL_ROWS)
 
-  readonly #record = new NumberColumn(FIRST_ROWS)
-  #isUsed = new Uint8Array(FIRST_ROWS)
+  readonly #record = new NumberColumn(INITIAL_ROWS)
+  #isUsed = new Uint8Array(INITIAL_ROWS)
   readonly #free: number[] = []
   /**
    * Hash table with open addressing: row + 1, or 0 for an empty slot. At least a quarter is empty.
    */
-  #slots = columnBelow(FIRST_ROWS * 2, FIRST_ROWS * 2)
+  #slots = columnBelow(INITIAL_ROWS * 2, INITIAL_ROWS * 2)
   readonly #slab: MemberSlab
-  readonly #statusTime = new NumberColumn(FIRST_ROWS)
+  readonly #statusTime = new NumberColumn(INITIAL_ROWS)
   /** Lamport times that do not fit in the column. */
   readonly #lateTimes = new Map<number, number>()
   // Few members have one of these two times, so there are no columns for them.
@@ -108,13 +108,13 @@ export class MemberTable {
   /** Lamport time of the last intent about the member. */
   statusTime(row: number): number {
     const time = this.#statusTime.get(row)
-    return time === LATE ? (this.#lateTimes.get(row) ?? LATE) : time
+    return time === OVERFLOW_TIME ? (this.#lateTimes.get(row) ?? OVERFLOW_TIME) : time
   }
 
   setStatusTime(row: number, time: number): void {
     if (this.#lateTimes.size > 0) this.#lateTimes.delete(row)
-    if (time >= LATE) this.#lateTimes.set(row, time)
-    this.#statusTime.set(row, Math.min(time, LATE))
+    if (time >= OVERFLOW_TIME) this.#lateTimes.set(row, time)
+    this.#statusTime.set(row, Math.min(time, OVERFLOW_TIME))
   }
 
   /** When memberlist's state became dead or left; `-Infinity` for other states. */
@@ -167,8 +167,8 @@ export class MemberTable {
     bytes: Uint8Array,
     start: number,
     end: number,
-    address: Uint8Array = NOTHING,
-    meta: Uint8Array = NOTHING,
+    address: Uint8Array = EMPTY,
+    meta: Uint8Array = EMPTY,
   ): number {
     return this.addFrom(bytes, start, end, address, 0, address.length, meta, 0, meta.length)
   }
@@ -495,7 +495,7 @@ function isSameIpv4(one: Uint8Array, other: Uint8Array): boolean {
 
 /** Number of hash slots for so many rows: a power of two, at least a quarter of it empty. */
 function slotsFor(rows: number): number {
-  let slots = FIRST_ROWS * 2
+  let slots = INITIAL_ROWS * 2
   while (rows * 4 > slots * 3) slots *= 2
   return slots
 }

@@ -7,7 +7,7 @@
 import { grownLength, longer } from '../../util/columns.ts'
 import type { Random } from '../../util/random.ts'
 
-const FIRST_ROWS = 16
+const INITIAL_ROWS = 16
 
 export class NodeList {
   /** Empty while the list is 0, 1, 2 and so on. */
@@ -55,7 +55,7 @@ export class NodeList {
   }
 
   #writeOut(): void {
-    this.#rows = new Uint32Array(grownLength(this.#size, FIRST_ROWS))
+    this.#rows = new Uint32Array(grownLength(this.#size, INITIAL_ROWS))
     this.#places = new Uint32Array(this.#rows.length)
     for (let row = 0; row < this.#size; row++) {
       this.#rows[row] = row

@@ -34,7 +34,7 @@ export const FORBIDDEN_INCARNATION = 0xffff_ffff
  * The highest incarnation of a member. A suspicion with it cannot be refuted, so it is
  * not believed.
  */
-const LAST_INCARNATION = FORBIDDEN_INCARNATION - 1
+const MAX_INCARNATION = FORBIDDEN_INCARNATION - 1
 
 /**
  * A suspicion may not lift a member so close to the last incarnation, where it soon could
@@ -48,8 +48,8 @@ const INCARNATION_MARGIN = 65_536
  * its current incarnation.
  */
 export function isBelievable(suspected: number, known: number): boolean {
-  if (suspected >= LAST_INCARNATION) return false
-  return suspected <= known || suspected < LAST_INCARNATION - INCARNATION_MARGIN
+  if (suspected >= MAX_INCARNATION) return false
+  return suspected <= known || suspected < MAX_INCARNATION - INCARNATION_MARGIN
 }
 
 export function aliveOverrules(incarnation: number, known: number): boolean {
@@ -76,7 +76,7 @@ export function refutingIncarnation(own: number, suspected: number): number {
 
 /** The incarnation for new tags or a new address of this node. The last one is not exceeded. */
 export function nextIncarnation(own: number): number {
-  return Math.min(refutingIncarnation(own, 0), LAST_INCARNATION)
+  return Math.min(refutingIncarnation(own, 0), MAX_INCARNATION)
 }
 
 /** How often a broadcast is sent in a cluster of `count` members (memberlist `retransmitLimit`). */

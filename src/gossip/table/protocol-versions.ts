@@ -8,7 +8,7 @@
 import { NODE_STATE } from './protocol-rules.ts'
 
 /** Distinct sets that are stored. Members with yet another set are refused. */
-const MOST_SETS = 4096
+const MAX_VERSION_SETS = 4096
 
 interface VersionSet {
   /** pmin, pmax, pcur, dmin, dmax, dcur. */
@@ -36,7 +36,7 @@ export class VersionSets {
       this.#last = known
       return known
     }
-    if (this.#sets.length >= MOST_SETS) return 0
+    if (this.#sets.length >= MAX_VERSION_SETS) return 0
     this.#sets.push({ bytes: bytes.slice(start, start + 6), nodes: 0, alive: 0 })
     this.#numbers.set(key, this.#sets.length - 1)
     return this.#sets.length - 1

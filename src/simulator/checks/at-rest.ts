@@ -29,7 +29,7 @@ export const BOUND_RULES: Readonly<Record<string, (world: World, node: Simulated
     return depths.some(([, depth]) => depth > most) ? JSON.stringify(depths) : ''
   },
   'mailboxes stay within their bounds': (_world, node) =>
-    node.backlogs.some((weight) => weight > MOST_WAITING) ? node.backlogs.join(' ') : '',
+    node.backlogs.some((weight) => weight > MAX_QUEUED_MESSAGES) ? node.backlogs.join(' ') : '',
   'a table holds no more than were ever started': (world, node) => {
     const size = node.inside?.gossip.context.members.size ?? 0
     return size > world.nodes.length ? `${size} of ${world.nodes.length}` : ''
@@ -39,7 +39,7 @@ export const BOUND_RULES: Readonly<Record<string, (world: World, node: Simulated
 /** The names of the queue lengths among the metrics of a node. */
 export const QUEUES = ['membership_queue', 'intent_queue', 'query_queue', 'event_queue']
 /** Two hand-off queues of 1,024, and the limit for dispatch. */
-const MOST_WAITING = 65_536 + 2 * 1_024
+const MAX_QUEUED_MESSAGES = 65_536 + 2 * 1_024
 
 /** The first check that fails, with its error. */
 export function firstBroken(

@@ -10,7 +10,7 @@ import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
 
 /** Probe intervals for which a process must have been healthy. */
-const PROBES = 10
+const HEALTHY_INTERVALS = 10
 
 export class FalseFailures {
   readonly #network: Network
@@ -54,6 +54,6 @@ export class FalseFailures {
 
   #isHealthy(node: SimulatedNode, at: number): boolean {
     const illAt = this.#illAt.get(node) ?? Number.POSITIVE_INFINITY
-    return at - illAt >= PROBES * node.settings.probeInterval
+    return at - illAt >= HEALTHY_INTERVALS * node.settings.probeInterval
   }
 }

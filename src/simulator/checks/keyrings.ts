@@ -12,8 +12,8 @@ import { InvariantBroken } from './events.ts'
  * In small clusters, one query in ten does not reach all members, although each is sent
  * three times.
  */
-const TRIES = 6
-const LONGEST_QUERY = 60_000
+const MAX_ATTEMPTS = 6
+const QUERY_TIMEOUT_MS = 60_000
 
 /** Throws InvariantBroken. All nodes must run, and see each other as alive. */
 export function keyringsFollow(world: World, nodes: readonly SimulatedNode[], key: Uint8Array): void {
@@ -27,9 +27,9 @@ export function keyringsFollow(world: World, nodes: readonly SimulatedNode[], ke
 
 function follow(world: World, nodes: readonly SimulatedNode[], name: string, key: Uint8Array): void {
   const [asker] = nodes
-  for (let i = 0; i < TRIES; i++) {
+  for (let i = 0; i < MAX_ATTEMPTS; i++) {
     const query = asker.queries.ask({ name, payload: writeKeyRequest(key), requestAck: true })
-    world.runUntil(() => query.ended !== undefined, LONGEST_QUERY)
+    world.runUntil(() => query.ended !== undefined, QUERY_TIMEOUT_MS)
     if (new Set(query.answers.map(({ from }) => from)).size === nodes.length) return
   }
 }

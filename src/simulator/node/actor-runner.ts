@@ -15,7 +15,7 @@ export interface AnyMail {
 }
 
 /** The longest delay of mail between two actors in milliseconds, as on a busy machine. */
-const LONGEST_HOP = 0.3
+const MAX_HOP_MS = 0.3
 
 export type Handling = 'clone' | 'pass' | 'share'
 
@@ -110,7 +110,7 @@ export class ActorRunner<Mail extends AnyMail> {
     const lane = mail.lane ?? 'others'
     const weight = mail.weight ?? 1
     this.#counts[lane] += weight
-    this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * LONGEST_HOP)
+    this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * MAX_HOP_MS)
     const sent = this.#handling === 'clone' ? structuredClone(mail) : mail
     this.#schedule.at(this.#lastAt, () => {
       this.#counts[lane] -= weight

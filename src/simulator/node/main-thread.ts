@@ -56,7 +56,7 @@ export class SimulatedMainThread {
 }
 
 /** The longest delay between the main thread and an actor in milliseconds. */
-const LONGEST_HOP = 0.3
+const MAX_HOP_MS = 0.3
 
 /** The actors of a node for its `Cluster`. */
 export class SimulatedActors implements Actors {
@@ -81,7 +81,7 @@ export class SimulatedActors implements Actors {
       const id = this.#node.expectReply((reply) => {
         const copy = structuredClone(reply)
         // Replies arrive in order, as through a port.
-        this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * LONGEST_HOP)
+        this.#lastAt = Math.max(this.#lastAt, this.#schedule.now + this.#random.next() * MAX_HOP_MS)
         this.#schedule.at(this.#lastAt, () => this.#thread.run(() => resolve(copy)))
       })
       if (isFor('detector', command)) detector?.send({ type: 'command', id, command })

@@ -7,8 +7,8 @@ import type { Schedule } from '../schedule.ts'
 import type { SimulatedMainThread } from './main-thread.ts'
 
 /** As in Node, any other delay counts as 1 ms. */
-const LEAST = 1
-const MOST = 2 ** 31 - 1
+const MIN_DELAY_MS = 1
+const MAX_DELAY_MS = 2 ** 31 - 1
 
 /**
  * The object that `setTimeout` returns, with the methods of Node's. It never keeps a
@@ -75,7 +75,7 @@ export class VirtualTimers {
 
   /** Runs a task after a delay in milliseconds, once or repeatedly. */
   start(thread: SimulatedMainThread, how: 'once' | 'again', delay: number, task: () => void): VirtualTimer {
-    const after = delay >= LEAST && delay <= MOST ? Math.floor(delay) : LEAST
+    const after = delay >= MIN_DELAY_MS && delay <= MAX_DELAY_MS ? Math.floor(delay) : MIN_DELAY_MS
     return this.#make((timer) => this.#plan(timer, thread, after, how, task))
   }
 

@@ -42,12 +42,12 @@ export interface SimulationOptions {
 }
 
 const DEFAULT_START = Date.UTC(2026, 0, 1)
-const DEFAULT_LIMIT = 300_000
+const DEFAULT_LIMIT_MS = 300_000
 /**
  * Tasks after which the real event loop gets a turn, for example for the heartbeat of a
  * test runner.
  */
-const BREATH = 10_000
+const TASKS_PER_YIELD = 10_000
 /** The real function, also while virtual time is installed. */
 const { setImmediate: nextRealTurn } = globalThis
 
@@ -182,7 +182,7 @@ export class Simulation {
    * `advance()`, and with SimulationTimeout, whose message shows the last virtual minute. The
    * default limit is five minutes.
    */
-  async until(condition: () => boolean, limit: Duration = DEFAULT_LIMIT): Promise<number> {
+  async until(condition: () => boolean, limit: Duration = DEFAULT_LIMIT_MS): Promise<number> {
     const from = this.now
     let holds = false
     await this.#pass(from + millisecondsOf(limit), () => {
@@ -196,7 +196,7 @@ export class Simulation {
   /**
    * Lets time pass until a promise is settled, and settles in the same way. Rejects like `until()`.
    */
-  async settled<Value>(promise: PromiseLike<Value>, limit: Duration = DEFAULT_LIMIT): Promise<Value> {
+  async settled<Value>(promise: PromiseLike<Value>, limit: Duration = DEFAULT_LIMIT_MS): Promise<Value> {
     let isSettled = false
     const noted = () => {
       isSettled = true
@@ -359,7 +359,7 @@ export class Simulation {
     try {
       await this.#settle()
       for (let events = 1; !isOver() && this.#step(until); events++) {
-        if (this.#hasRun || events % BREATH === 0) await this.#settle()
+        if (this.#hasRun || events % TASKS_PER_YIELD === 0) await this.#settle()
       }
     } finally {
       this.#isPassing = false

@@ -1,21 +1,20 @@
 /** The last events of a simulation, for the error of a condition that was not met in time. */
 import type { Transition } from '../node/application.ts'
 
-/** Entries that are kept. */
-const MOST_KEPT = 1_000
+const MAX_ENTRIES = 1_000
 /** Virtual milliseconds that the text shows. */
-const SHOWN = 60_000
+const SHOWN_WINDOW_MS = 60_000
 /**
  * With fewer lines than this, older ones are shown too. An old cut can be the reason for
  * a long wait.
  */
-const LEAST_LINES = 10
-const MOST_LINES = 50
+const MIN_LINES = 10
+const MAX_LINES = 50
 /** Members that see the same within this many milliseconds share a line. */
-const TOGETHER = 1_000
-const MOST_NAMES = 8
+const GROUP_WINDOW_MS = 1_000
+const MAX_NAMES = 8
 
-const SEEN: Partial<Record<Transition['kind'], string>> = {
+const EVENT_VERBS: Partial<Record<Transition['kind'], string>> = {
   join: 'join',
   leave: 'leave',
   failed: 'fail',
@@ -38,18 +37,18 @@ export class Timeline {
 
   /** Adds a transition that a member saw. */
   seen({ at, observer, kind, name }: Transition): void {
-    const verb = SEEN[kind]
+    const verb = EVENT_VERBS[kind]
     if (verb === undefined || observer === name) return
     const text = `${name} ${verb}`
-    const same = this.#entries.findLast((entry) => entry.text === text || at - entry.at > TOGETHER)
-    if (same?.text === text && at - same.at <= TOGETHER) same.observers.push(observer)
+    const same = this.#entries.findLast((entry) => entry.text === text || at - entry.at > GROUP_WINDOW_MS)
+    if (same?.text === text && at - same.at <= GROUP_WINDOW_MS) same.observers.push(observer)
     else this.#push({ at, text, observers: [observer] })
   }
 
   /** The last virtual minute, with one line for each event. */
   text(now: number): string {
-    const recent = this.#entries.filter(({ at }) => now - at <= SHOWN).length
-    const shown = this.#entries.slice(-Math.min(MOST_LINES, Math.max(LEAST_LINES, recent)))
+    const recent = this.#entries.filter(({ at }) => now - at <= SHOWN_WINDOW_MS).length
+    const shown = this.#entries.slice(-Math.min(MAX_LINES, Math.max(MIN_LINES, recent)))
     const lines = shown.map((entry) => `${secondsOf(entry.at)}  ${lineOf(entry)}`)
     return [
       'What happened last, by seconds of virtual time:',
@@ -62,7 +61,7 @@ export class Timeline {
     this.#entries.push(entry)
     // Many entries are removed at a time, since removing from the front of an array moves
     // all others.
-    if (this.#entries.length > 2 * MOST_KEPT) this.#entries = this.#entries.slice(-MOST_KEPT)
+    if (this.#entries.length > 2 * MAX_ENTRIES) this.#entries = this.#entries.slice(-MAX_ENTRIES)
   }
 }
 
@@ -73,8 +72,8 @@ function lineOf({ text, observers }: Entry): string {
 
 /** A list of names that stays short in large clusters. */
 export function namesOf(names: readonly string[]): string {
-  const more = names.length - MOST_NAMES
-  return more > 0 ? `${names.slice(0, MOST_NAMES).join(', ')} and ${more} more` : names.join(', ')
+  const more = names.length - MAX_NAMES
+  return more > 0 ? `${names.slice(0, MAX_NAMES).join(', ')} and ${more} more` : names.join(', ')
 }
 
 function secondsOf(milliseconds: number): string {

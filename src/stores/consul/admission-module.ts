@@ -17,7 +17,7 @@ export interface OwnNode {
   readonly id: string
 }
 
-const RULES = `
+const RULES_SOURCE = `
 const objectionTo = ({ name, tags }) => {
   const isConsul = tags.role === 'node' || tags.role === 'consul'
   if (isConsul && tags.dc !== own.dc) return 'it is of the datacenter ' + tags.dc + ', not ' + own.dc
@@ -39,6 +39,6 @@ export default {
 `
 
 export function admissionModule(own: OwnNode): { url: string } {
-  const text = `const own = ${JSON.stringify(own)}\n${RULES}`
+  const text = `const own = ${JSON.stringify(own)}\n${RULES_SOURCE}`
   return { url: `data:text/javascript,${encodeURIComponent(text)}` }
 }

@@ -41,9 +41,9 @@ export interface CatalogService {
 export type Operation = { Service: object } | { Check: object }
 
 /** The mark of services that this package has written. Others on the node are left alone. */
-const SOURCE = { 'external-source': 'folkmoot' }
+const SOURCE_META = { 'external-source': 'folkmoot' }
 const STATUSES: readonly string[] = ['passing', 'warning', 'critical']
-const LAST_PORT = 65_535
+const MAX_PORT = 65_535
 
 /** Checks services and fills in what they leave out. Throws InvalidArgument. */
 export function servicesOf(call: string, services: unknown): CatalogService[] {
@@ -55,21 +55,21 @@ export function servicesOf(call: string, services: unknown): CatalogService[] {
   throw new InvalidArgument(`${call}: two services have the id ${JSON.stringify(twice)}`)
 }
 
-const KNOWN = ['name', 'id', 'port', 'address', 'tags', 'meta']
+const SERVICE_KEYS = ['name', 'id', 'port', 'address', 'tags', 'meta']
 
 function serviceOf(call: string, service: unknown): CatalogService {
   const name = textAt(service, 'name')
   if (name === '') throw new InvalidArgument(`${call}: each service needs a name`)
   const refuse = (property: string, bound: string) =>
     new InvalidArgument(`${call}: the ${property} of the service ${name} must be ${bound}`)
-  const unknown = Object.keys(Object(service)).find((key) => !KNOWN.includes(key))
-  if (unknown !== undefined) throw refuse(unknown, `left out: there are only ${KNOWN.join(', ')}`)
-  const [id = name, port = 0, address = '', tags = [], meta = {}] = KNOWN.slice(1).map((key) =>
+  const unknown = Object.keys(Object(service)).find((key) => !SERVICE_KEYS.includes(key))
+  if (unknown !== undefined) throw refuse(unknown, `left out: there are only ${SERVICE_KEYS.join(', ')}`)
+  const [id = name, port = 0, address = '', tags = [], meta = {}] = SERVICE_KEYS.slice(1).map((key) =>
     valueAt(service, key),
   )
   if (typeof id !== 'string' || id === '') throw refuse('id', 'a string')
-  if (typeof port !== 'number' || !Number.isInteger(port) || port < 0 || port > LAST_PORT)
-    throw refuse('port', `a whole number up to ${LAST_PORT}`)
+  if (typeof port !== 'number' || !Number.isInteger(port) || port < 0 || port > MAX_PORT)
+    throw refuse('port', `a whole number up to ${MAX_PORT}`)
   if (typeof address !== 'string') throw refuse('address', 'a string')
   if (!Array.isArray(tags) || tags.some((tag) => typeof tag !== 'string'))
     throw refuse('tags', 'a list of texts')
@@ -79,17 +79,17 @@ function serviceOf(call: string, service: unknown): CatalogService {
     Port: port,
     Address: address,
     Tags: [...tags],
-    Meta: { ...texts('meta', meta), ...SOURCE },
+    Meta: { ...texts('meta', meta), ...SOURCE_META },
   }
 }
 
 /** A part of a name in DNS, which has at most 63 letters, digits and hyphens. */
-const LABEL = /^[a-z\d-]{1,63}$/i
+const DNS_LABEL = /^[a-z\d-]{1,63}$/i
 
 /** What operators should know about services that Consul takes. Its own agent warns of the same. */
 export function warningsOf(services: readonly CatalogService[]): string[] {
   return services
-    .filter(({ Service }) => !LABEL.test(Service))
+    .filter(({ Service }) => !DNS_LABEL.test(Service))
     .map(
       ({ Service }) =>
         `consul: DNS will not find the service ${JSON.stringify(Service)}. Names there have up to 63 letters, digits and hyphens`,
@@ -121,7 +121,7 @@ export function corrections(
   const ids = new Set(wanted.map(({ ID }) => ID))
   const stale = present.filter(
     ([id, service]) =>
-      !ids.has(id) && textAt(service, 'Meta', 'external-source') === SOURCE['external-source'],
+      !ids.has(id) && textAt(service, 'Meta', 'external-source') === SOURCE_META['external-source'],
   )
   return [
     ...stale.map(([ID, service]) => ({

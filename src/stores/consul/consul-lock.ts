@@ -28,10 +28,10 @@ import {
  * Longest wait for a change of the key, after which it is read again. Consul answers up to a
  * sixteenth later. Many proxies, and Consul 1.22.4, cut what lasts 30 s.
  */
-const LONGEST_WAIT = 25_000
-const WAIT_SLACK = 5_000
+const MAX_WAIT_MS = 25_000
+const WAIT_SLACK_MS = 5_000
 /** The longest lock delay that Consul allows (`MaxLockDelay`). */
-const MOST_DELAY = 60_000
+const MAX_LOCK_DELAY_MS = 60_000
 
 export interface ConsulLockOptions {
   readonly name: string
@@ -67,7 +67,7 @@ export class ConsulLock implements Lock {
         `lead: Consul cannot have the name ${JSON.stringify(options.name)}. Its parts between slashes must not be empty, "." or ".."`,
       )
     this.name = options.name
-    this.ttl = Math.min(options.ttl, MOST_DELAY)
+    this.ttl = Math.min(options.ttl, MAX_LOCK_DELAY_MS)
     this.#ask = ask
     this.#options = options
     this.#key = `folkmoot/lead/${options.name}`
@@ -137,8 +137,8 @@ export class ConsulLock implements Lock {
   async whenFree(signal: AbortSignal): Promise<void> {
     const { body, index } = await this.#get(this.#key)
     if (textAt(body, 0, 'Session') === '') return
-    const timeout = LONGEST_WAIT + WAIT_SLACK
-    await this.#get(this.#key, `?index=${index}&wait=${LONGEST_WAIT}ms`, { timeout, signal, waits: true })
+    const timeout = MAX_WAIT_MS + WAIT_SLACK_MS
+    await this.#get(this.#key, `?index=${index}&wait=${MAX_WAIT_MS}ms`, { timeout, signal, waits: true })
   }
 
   #get(key: string, query = '', options: Partial<StoreRequest> = {}): Promise<StoreAnswer> {

@@ -31,12 +31,12 @@ import { ConsulLock } from './consul-lock.ts'
 import { Registration, type RegistrationState } from './registration.ts'
 
 /** The interval of Consul's agents. */
-const COORDINATE_INTERVAL = 15_000
-const COORDINATE_RETRY = 1_000
-const COORDINATE_TIMEOUT = 5_000
-const TTL = { least: 10_000, most: 3_600_000, usual: 15_000 }
+const COORDINATE_INTERVAL_MS = 15_000
+const COORDINATE_RETRY_MS = 1_000
+const COORDINATE_TIMEOUT_MS = 5_000
+const TTL_MS = { least: 10_000, most: 3_600_000, usual: 15_000 }
 /** Longest wait at the end, until the services are out of the catalog and the locks are free. */
-const END_TIMEOUT = 3_000
+const CLOSE_TIMEOUT_MS = 3_000
 const NEW_LEADER = 'consul:new-leader'
 
 export interface ConsulNodeParts {
@@ -77,7 +77,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
     this.#leads = new Leads({
       lockOf: (lead, ttl) =>
         new ConsulLock(ask, { name: lead, holder: name, ttl, node: isNode ? name : undefined }),
-      ttl: TTL,
+      ttl: TTL_MS,
       clock: CLOCK,
       random: Math.random,
       logger,
@@ -171,7 +171,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
     const registration = this.#registration
     const withdrawn = this.#cluster.state === 'alive' ? registration?.setServices([]) : undefined
     const ended = this.#leads.end(new InvalidArgument('consul: it was disposed of'))
-    const timeout = sleep(END_TIMEOUT, { ref: false })
+    const timeout = sleep(CLOSE_TIMEOUT_MS, { ref: false })
     await Promise.race([Promise.allSettled([withdrawn, ended]), timeout])
     registration?.end()
     this.#close()
@@ -208,7 +208,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
           method: 'PUT',
           path: '/v1/coordinate/update',
           body,
-          timeout: COORDINATE_TIMEOUT,
+          timeout: COORDINATE_TIMEOUT_MS,
         } as const
         await this.#ask(request).catch((refusal: unknown) => {
           if (!(refusal instanceof StoreRefused) || refusal.message === problem) return
@@ -216,7 +216,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
           this.#logger?.warn(problem)
         })
       }
-      const pause = coordinate === undefined ? COORDINATE_RETRY : COORDINATE_INTERVAL
+      const pause = coordinate === undefined ? COORDINATE_RETRY_MS : COORDINATE_INTERVAL_MS
       await BACKGROUND_CLOCK.sleep(pause, this.#ending)
     }
   }

@@ -22,16 +22,16 @@ export interface ConsulPoolOptions {
   tags?: Record<string, string>
 }
 
-const HOUR = 3_600_000
-const KNOWN = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
-const LONGEST = 365 * 24 * HOUR
+const HOUR_MS = 3_600_000
+const OPTION_NAMES = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
+const MAX_FORGET_AFTER_MS = 365 * 24 * HOUR_MS
 
 /** `digest` gives the SHA-256 of a text in hexadecimal digits. */
 export function consulPoolOptions(
   given: ConsulPoolOptions,
   digest: (text: string) => string,
 ): ClusterOptions & { nodeName: string; fixedTags: Record<string, string> } {
-  refuseUnknown('consulPool', given, KNOWN)
+  refuseUnknown('consulPool', given, OPTION_NAMES)
   const { nodeName, forgetAfter } = given
   if (typeof nodeName !== 'string' || nodeName === '')
     throw new InvalidOption('nodeName', nodeName, 'a name that no other node of the datacenter has')
@@ -63,8 +63,8 @@ export function consulPoolOptions(
     ignoreOldEvents: true,
     leavePropagateDelay: 3_000,
     // A failed node loses its sessions and locks, so it fails no sooner than for Consul's agents.
-    restartGrace: HOUR,
-    reconnectTimeout: 72 * HOUR,
+    restartGrace: HOUR_MS,
+    reconnectTimeout: 72 * HOUR_MS,
     ...(forgetAfter !== undefined && {
       reapRules: [{ tags: { rc_tm: `${forgetAfter}ms` }, after: forgetAfter }],
     }),
@@ -87,9 +87,13 @@ function checkedTime(forgetAfter: unknown): number {
     typeof forgetAfter === 'number' &&
     Number.isInteger(forgetAfter) &&
     forgetAfter >= 1 &&
-    forgetAfter <= LONGEST
+    forgetAfter <= MAX_FORGET_AFTER_MS
   if (isFit) return forgetAfter
-  throw new InvalidOption('forgetAfter', forgetAfter, `a whole number of milliseconds from 1 to ${LONGEST}`)
+  throw new InvalidOption(
+    'forgetAfter',
+    forgetAfter,
+    `a whole number of milliseconds from 1 to ${MAX_FORGET_AFTER_MS}`,
+  )
 }
 
 /**

@@ -17,7 +17,7 @@ export interface ConsulAccess {
 
 const DEFAULT_ADDRESS = '127.0.0.1:8500'
 /** Texts that Go reads as true. */
-const TRUE = ['1', 't', 'T', 'TRUE', 'true', 'True']
+const TRUE_VALUES = ['1', 't', 'T', 'TRUE', 'true', 'True']
 
 /** `given`: the option `url`, which replaces the address of the environment. */
 export function consulAccess(
@@ -25,7 +25,7 @@ export function consulAccess(
   given: readonly string[] | undefined,
 ): ConsulAccess {
   const { CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL = '' } = env
-  const isSecure = TRUE.includes(CONSUL_HTTP_SSL)
+  const isSecure = TRUE_VALUES.includes(CONSUL_HTTP_SSL)
   // With the variable, Consul's tools use TLS also for an address that begins with http://.
   const fromEnvironment = (CONSUL_HTTP_ADDR || DEFAULT_ADDRESS).replace(
     /^http:/i,

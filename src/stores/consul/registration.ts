@@ -38,25 +38,25 @@ interface Waiting {
   reject(error: unknown): void
 }
 
-const REQUEST_TIMEOUT = 10_000
-const MINUTE = 60_000
+const REQUEST_TIMEOUT_MS = 10_000
+const MINUTE_MS = 60_000
 /** Pauses while the node is not in the catalog yet. It takes half a second after a join. */
-const FIRST_LOOK = 100
-const LONGEST_LOOK = 5_000
+const MIN_POLL_MS = 100
+const MAX_POLL_MS = 5_000
 /** Pauses while no server answers. */
-const FIRST_RETRY = 1_000
-const LONGEST_RETRY = 30_000
+const MIN_RETRY_MS = 1_000
+const MAX_RETRY_MS = 30_000
 /** After this time in the pool of the servers, the node should be in the catalog. */
-const LISTED_WITHIN = 10_000
+const CATALOG_TIMEOUT_MS = 10_000
 /**
  * After this time the servers should show this member in their pool. They give the name of a dead
  * node free after 40 s.
  */
-const SHOWN_WITHIN = 60_000
+const POOL_TIMEOUT_MS = 60_000
 /** Operations in one transaction of Consul. */
-const MOST_OPERATIONS = 64
-const ALIVE = 1n
-const MISSING = 'Missing node registration'
+const MAX_TXN_OPERATIONS = 64
+const STATUS_ALIVE = 1n
+const MISSING_NODE_ERROR = 'Missing node registration'
 
 export class Registration {
   readonly #options: RegistrationOptions
@@ -143,7 +143,7 @@ export class Registration {
       this.#nap = new AbortController()
       const waiting = this.#waiting.splice(0)
       this.#state = await this.#compared(waiting)
-      const [first, longest] = PAUSES[this.#state]
+      const [first, longest] = BACKOFF_MS[this.#state]
       pause = this.#state === before ? Math.min(Math.max(2 * pause, first), longest) : first
       before = this.#state
       if (!this.#isOver) await clock.sleep(pause, this.#nap.signal).catch(() => undefined)
@@ -187,8 +187,8 @@ export class Registration {
     this.#unlistedSince = Number.POSITIVE_INFINITY
     this.#unshownSince = Number.POSITIVE_INFINITY
     const operations = corrections(node, this.#services, this.#wantedHealth(), found, checks)
-    for (let i = 0; i < operations.length; i += MOST_OPERATIONS)
-      if (!(await this.#transact(operations.slice(i, i + MOST_OPERATIONS)))) return false
+    for (let i = 0; i < operations.length; i += MAX_TXN_OPERATIONS)
+      if (!(await this.#transact(operations.slice(i, i + MAX_TXN_OPERATIONS)))) return false
     return true
   }
 
@@ -202,23 +202,23 @@ export class Registration {
     const { node, clock, address, isJoined } = this.#options
     const members = listAt(await this.#get('/v1/agent/members'))
     const own = members.find((member) => textAt(member, 'Name') === node)
-    const isListed = integerAt(own, 'Status') === ALIVE && textAt(own, 'Addr') === address()
+    const isListed = integerAt(own, 'Status') === STATUS_ALIVE && textAt(own, 'Addr') === address()
     const since = (holds: boolean, before: number) =>
       holds ? Math.min(before, clock.now()) : Number.POSITIVE_INFINITY
     this.#unlistedSince = since(isListed, this.#unlistedSince)
     this.#unshownSince = since(own === undefined && isJoined(), this.#unshownSince)
-    if (clock.now() - this.#unlistedSince >= LISTED_WITHIN)
+    if (clock.now() - this.#unlistedSince >= CATALOG_TIMEOUT_MS)
       throw new NotListed(
         node,
         'its servers have it in their pool, and their log says why they do not list it',
       )
-    if (clock.now() - this.#unshownSince >= SHOWN_WITHIN)
+    if (clock.now() - this.#unshownSince >= POOL_TIMEOUT_MS)
       throw new NotListed(node, 'its servers do not show it. Has the token the right to read the node?')
   }
 
   async #get(path: string): Promise<unknown> {
     const isAnswer = ({ body }: StoreAnswer) => typeof body === 'object'
-    return (await this.#options.ask({ method: 'GET', path, timeout: REQUEST_TIMEOUT, isAnswer })).body
+    return (await this.#options.ask({ method: 'GET', path, timeout: REQUEST_TIMEOUT_MS, isAnswer })).body
   }
 
   /** False if the node has left the catalog meanwhile. */
@@ -228,12 +228,12 @@ export class Registration {
       method: 'PUT',
       path,
       body: operations,
-      timeout: REQUEST_TIMEOUT,
+      timeout: REQUEST_TIMEOUT_MS,
       isAnswer: isOfTransaction,
     })
     if (status === 200) return true
     const reason = wordsOf(body)
-    if (reason.includes(MISSING)) return false
+    if (reason.includes(MISSING_NODE_ERROR)) return false
     throw new StoreRefused('consul', 'the services', status, reason)
   }
 
@@ -245,9 +245,9 @@ export class Registration {
 }
 
 /** First and longest pause in each state. */
-const PAUSES: Readonly<Record<RegistrationState, readonly [number, number]>> = {
-  registered: [MINUTE, MINUTE],
-  waiting: [FIRST_LOOK, LONGEST_LOOK],
-  unreachable: [FIRST_RETRY, LONGEST_RETRY],
-  refused: [MINUTE, MINUTE],
+const BACKOFF_MS: Readonly<Record<RegistrationState, readonly [number, number]>> = {
+  registered: [MINUTE_MS, MINUTE_MS],
+  waiting: [MIN_POLL_MS, MAX_POLL_MS],
+  unreachable: [MIN_RETRY_MS, MAX_RETRY_MS],
+  refused: [MINUTE_MS, MINUTE_MS],
 }

@@ -15,9 +15,10 @@ export interface EtcdClientOptions {
   readonly logger: Logger | undefined
 }
 
-const EXAMPLE = 'http://10.0.0.10:2379'
-const TIMEOUT = 5_000
-const GATEWAY = 'it has no JSON interface at /v3. Set enable-grpc-gateway: true in its configuration file'
+const EXAMPLE_URL = 'http://10.0.0.10:2379'
+const REQUEST_TIMEOUT_MS = 5_000
+const NO_GATEWAY_MESSAGE =
+  'it has no JSON interface at /v3. Set enable-grpc-gateway: true in its configuration file'
 
 export class EtcdClient {
   readonly #client: HttpClient
@@ -27,7 +28,7 @@ export class EtcdClient {
     this.#client = new HttpClient({
       rules: ETCD,
       urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
-      example: EXAMPLE,
+      example: EXAMPLE_URL,
       tls,
       logger,
     })
@@ -41,7 +42,8 @@ export class EtcdClient {
       return await this.#ask(request)
     } catch (error) {
       const isNowhere = error instanceof StoreUnavailable && error.endpoints.every(hasNoPath)
-      if (isNowhere && (await this.#isEtcd())) throw new StoreRefused('etcd', request.path, 404, GATEWAY)
+      if (isNowhere && (await this.#isEtcd()))
+        throw new StoreRefused('etcd', request.path, 404, NO_GATEWAY_MESSAGE)
       throw error
     }
   }
@@ -53,7 +55,12 @@ export class EtcdClient {
   /** Whether it is etcd that answers. This path also works without the JSON interface. */
   async #isEtcd(): Promise<boolean> {
     const isAnswer = ({ body }: { body: unknown }) => textAt(body, 'etcdserver') !== ''
-    const version = this.#client.ask({ method: 'GET', path: '/version', timeout: TIMEOUT, isAnswer })
+    const version = this.#client.ask({
+      method: 'GET',
+      path: '/version',
+      timeout: REQUEST_TIMEOUT_MS,
+      isAnswer,
+    })
     return version.then(
       () => true,
       () => false,

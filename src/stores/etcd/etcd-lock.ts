@@ -24,7 +24,7 @@ import { isOfEtcd, isOfLease } from './answers.ts'
  * Longest wait for a change of the key, after which it is read again: a connection can go silent,
  * and many proxies cut what is silent for 30 s.
  */
-const LONGEST_WATCH = 25_000
+const MAX_WATCH_MS = 25_000
 
 export interface EtcdLockOptions {
   readonly name: string
@@ -120,7 +120,7 @@ export class EtcdLock implements Lock {
     await this.#ask({
       path: '/v3/watch',
       body: { create_request: { key, start_revision: String(after), filters: ['NOPUT'] } },
-      timeout: LONGEST_WATCH,
+      timeout: MAX_WATCH_MS,
       signal,
       waits: true,
       isAnswer: isOfEtcd,

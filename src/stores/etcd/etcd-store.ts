@@ -21,10 +21,10 @@ import type { EtcdClient } from './etcd-client.ts'
 import { EtcdLock } from './etcd-lock.ts'
 import { addressesOf, Meeting } from './meeting.ts'
 
-const TTL = { least: 2_000, most: 3_600_000, usual: 10_000 }
-const LONGEST_NAME = 128
+const TTL_MS = { least: 2_000, most: 3_600_000, usual: 10_000 }
+const MAX_NAME_CHARS = 128
 /** Longest wait at the end, until locks are free and addresses are out of etcd. */
-const END_TIMEOUT = 3_000
+const CLOSE_TIMEOUT_MS = 3_000
 
 /** The connection of a process with etcd. `etcd()` makes it. */
 export class Etcd implements Leading, AsyncDisposable {
@@ -43,7 +43,7 @@ export class Etcd implements Leading, AsyncDisposable {
     this.#logger = logger
     this.#leads = new Leads({
       lockOf: (name, ttl) => new EtcdLock(client.ask, { name, holder: this.#holder, ttl }),
-      ttl: TTL,
+      ttl: TTL_MS,
       clock: CLOCK,
       random: Math.random,
       logger,
@@ -85,7 +85,7 @@ export class Etcd implements Leading, AsyncDisposable {
     const reason = new InvalidArgument('etcd: it was disposed of')
     this.#over.abort(reason)
     const ended = Promise.allSettled([...this.#meetings, this.#leads.end(reason)])
-    await Promise.race([ended, sleep(END_TIMEOUT, { ref: false })])
+    await Promise.race([ended, sleep(CLOSE_TIMEOUT_MS, { ref: false })])
     this.#client.close()
   }
 
@@ -129,8 +129,8 @@ function addressOf({ address, port }: Member): string {
 }
 
 function checkedName(call: string, name: unknown): string {
-  if (typeof name === 'string' && /^[^/]+$/.test(name) && name.length <= LONGEST_NAME) return name
+  if (typeof name === 'string' && /^[^/]+$/.test(name) && name.length <= MAX_NAME_CHARS) return name
   throw new InvalidArgument(
-    `${call}: the name of the cluster must be a string of 1 to ${LONGEST_NAME} characters without a slash`,
+    `${call}: the name of the cluster must be a string of 1 to ${MAX_NAME_CHARS} characters without a slash`,
   )
 }

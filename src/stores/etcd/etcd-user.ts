@@ -11,8 +11,8 @@ export interface EtcdUser {
   password: string
 }
 
-const AUTHENTICATE = '/v3/auth/authenticate'
-const TIMEOUT = 5_000
+const AUTHENTICATE_PATH = '/v3/auth/authenticate'
+const REQUEST_TIMEOUT_MS = 5_000
 
 export class EtcdCredentials implements Credentials {
   readonly #ask: AskStore
@@ -42,10 +42,10 @@ export class EtcdCredentials implements Credentials {
   async #authenticate({ name, password }: EtcdUser): Promise<Authorization> {
     try {
       const { status, body } = await this.#ask({
-        path: AUTHENTICATE,
+        path: AUTHENTICATE_PATH,
         body: { name, password },
         secret: password,
-        timeout: TIMEOUT,
+        timeout: REQUEST_TIMEOUT_MS,
         isAnswer: ({ status, body }) => status !== 200 || textAt(body, 'token') !== '',
       })
       // Without users etcd has no tokens either.

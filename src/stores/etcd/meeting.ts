@@ -47,19 +47,17 @@ export interface MeetingOptions {
 }
 
 /** Members of one cluster that keep their address in etcd. */
-const KEEPERS = 8
+const MAX_REGISTERED_MEMBERS = 8
 /** The time that the address of a dead member stays, in seconds. */
 const LEASE_SECONDS = 30
-const RENEWAL = 10_000
-/** Renewals between two looks at the list. */
-const LOOK_EVERY = 3
-const FIRST_PAUSE = 500
-const LONGEST_PAUSE = 4_000
-const TIMEOUT = 5_000
+const RENEW_INTERVAL_MS = 10_000
+const RENEWALS_PER_POLL = 3
+const MIN_RETRY_MS = 500
+const MAX_RETRY_MS = 4_000
+const REQUEST_TIMEOUT_MS = 5_000
 /** Addresses that a member joins at once. */
-const MOST_JOINED = 16
-/** Refusals that do not pass by themselves. */
-const FINAL: readonly Refusal[] = ['key', 'version', 'rule', 'name']
+const MAX_JOIN_ADDRESSES = 16
+const PERMANENT_REFUSALS: readonly Refusal[] = ['key', 'version', 'rule', 'name']
 
 export class Meeting {
   readonly #options: MeetingOptions
@@ -75,11 +73,11 @@ export class Meeting {
   /** Resolves when this member has joined others, or begins the cluster. */
   async meet(clock: Clock, signal: AbortSignal): Promise<void> {
     const { random } = this.#options
-    let pause = FIRST_PAUSE
+    let pause = MIN_RETRY_MS
     try {
       while (!(await this.#met(signal))) {
         await clock.sleep(pause * (0.5 + random() / 2), signal)
-        pause = Math.min(2 * pause, LONGEST_PAUSE)
+        pause = Math.min(2 * pause, MAX_RETRY_MS)
       }
     } catch (error) {
       await this.#withdraw()
@@ -92,11 +90,11 @@ export class Meeting {
     const { ending, member, logger } = this.#options
     let logged = ''
     for (let round = 1; !ending.aborted; round++) {
-      await clock.sleep(RENEWAL, ending).catch(() => undefined)
+      await clock.sleep(RENEW_INTERVAL_MS, ending).catch(() => undefined)
       if (ending.aborted) break
       try {
         await this.#renew()
-        if (this.#lease === '' || round % LOOK_EVERY !== 0) continue
+        if (this.#lease === '' || round % RENEWALS_PER_POLL !== 0) continue
         const known = member.alive()
         const strangers = (await this.#others()).filter((address) => !known.has(address))
         if (strangers.length > 0) await member.join(this.#some(strangers), ending)
@@ -131,14 +129,14 @@ export class Meeting {
     const mixed = addresses.map((address) => ({ address, order: random() }))
     return mixed
       .sort((a, b) => a.order - b.order)
-      .slice(0, MOST_JOINED)
+      .slice(0, MAX_JOIN_ADDRESSES)
       .map(({ address }) => address)
   }
 
   async #renew(): Promise<void> {
     const { member } = this.#options
     const names = [...member.alive().values()].sort()
-    if (names.indexOf(member.name) >= KEEPERS) return this.#withdraw()
+    if (names.indexOf(member.name) >= MAX_REGISTERED_MEMBERS) return this.#withdraw()
     if (this.#lease !== '' && this.#written === member.address()) {
       const { body } = await this.#call('lease/keepalive', { ID: this.#lease }, isOfLease(this.#lease))
       if (integerAt(body, 'result', 'TTL') > 0n) return
@@ -182,7 +180,7 @@ export class Meeting {
     body: unknown,
     isAnswer: (answer: StoreAnswer) => boolean = isOfEtcd,
   ): Promise<StoreAnswer> {
-    return this.#options.ask({ path: `/v3/${path}`, body, timeout: TIMEOUT, isAnswer })
+    return this.#options.ask({ path: `/v3/${path}`, body, timeout: REQUEST_TIMEOUT_MS, isAnswer })
   }
 }
 
@@ -192,13 +190,18 @@ export async function addressesOf(ask: AskStore, clusterName: string): Promise<s
   // The end of a range of keys with one prefix is that prefix with its last byte increased.
   const end = `${prefix.slice(0, -1)}${String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)}`
   const request = { key: toBase64(prefix), range_end: toBase64(end) }
-  const { body } = await ask({ path: '/v3/kv/range', body: request, timeout: TIMEOUT, isAnswer: isOfEtcd })
+  const { body } = await ask({
+    path: '/v3/kv/range',
+    body: request,
+    timeout: REQUEST_TIMEOUT_MS,
+    isAnswer: isOfEtcd,
+  })
   return listAt(body, 'kvs').map((entry) => fromBase64(textAt(entry, 'value')))
 }
 
 /** True for errors that may be gone soon: etcd or the other members do not answer. */
 function isPassing(error: unknown): boolean {
-  if (error instanceof JoinRefused) return !FINAL.includes(error.reason)
+  if (error instanceof JoinRefused) return !PERMANENT_REFUSALS.includes(error.reason)
   return error instanceof StoreUnavailable || error instanceof JoinFailed || error instanceof JoinUnconfirmed
 }
 

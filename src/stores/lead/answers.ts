@@ -36,20 +36,20 @@ export interface AnswerRules {
   readonly rows: readonly AnswerRow[]
 }
 
-const ANY = /^/
+const ANY_TEXT = /^/
 
 const HTTP: readonly AnswerRow[] = [
-  [200, ANY, 'done'],
+  [200, ANY_TEXT, 'done'],
   // Both say that the address is wrong for good. Other redirections are for now.
-  [301, ANY, 'refused'],
-  [308, ANY, 'refused'],
+  [301, ANY_TEXT, 'refused'],
+  [308, ANY_TEXT, 'refused'],
   // Proxies say so while no server is behind them.
-  [404, ANY, 'foreign'],
-  [408, ANY, 'later'],
-  [425, ANY, 'later'],
-  [429, ANY, 'later'],
-  ['4xx', ANY, 'refused'],
-  ['5xx', ANY, 'later'],
+  [404, ANY_TEXT, 'foreign'],
+  [408, ANY_TEXT, 'later'],
+  [425, ANY_TEXT, 'later'],
+  [429, ANY_TEXT, 'later'],
+  ['4xx', ANY_TEXT, 'refused'],
+  ['5xx', ANY_TEXT, 'later'],
 ]
 
 /** The token is unknown or old. Whoever has another one can ask again, see `withCredentials`. */

@@ -4,7 +4,7 @@ import { performance, sleep } from '../../../workers/runtime/timers.ts'
 import type { Clock } from './lock.ts'
 
 /** Some systems tell their uptime in whole seconds. */
-const COARSE = 1_500
+const UPTIME_TOLERANCE_MS = 1_500
 
 /**
  * Milliseconds that the machine has slept. The clock of the process stands still then, and the
@@ -16,7 +16,7 @@ const first = uptime() * 1_000 - performance.now()
 function now(): number {
   const running = performance.now()
   const behind = uptime() * 1_000 - running - first
-  if (behind - slept > COARSE) slept = behind
+  if (behind - slept > UPTIME_TOLERANCE_MS) slept = behind
   return running + slept
 }
 

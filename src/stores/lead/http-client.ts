@@ -48,17 +48,17 @@ interface Endpoint {
 }
 
 /** A longer answer is an error. Consul and etcd send values of up to 1.5 MB. */
-const LONGEST_ANSWER = 33_554_432
-const LONGEST_SHOWN = 300
-const REPORT_INTERVAL = 60_000
+const MAX_RESPONSE_BYTES = 33_554_432
+const MAX_QUOTED_CHARS = 300
+const REPORT_INTERVAL_MS = 60_000
 /** With several servers, the time that one has to answer, as a share of the whole. */
-const FIRST_SHARE = 0.5
+const ATTEMPT_TIMEOUT_FRACTION = 0.5
 /**
  * A request that waits and is cut after this time has waited in vain. If the server is away, the
  * next request says so.
  */
-const LEAST_WAIT = 2_000
-const NOTHING_NEW: StoreAnswer = { status: 200, body: undefined, index: 0 }
+const MIN_LONG_POLL_MS = 2_000
+const NO_CHANGE: StoreAnswer = { status: 200, body: undefined, index: 0 }
 
 /** Reads the certificates for each connection, so that renewed ones are used. */
 class RenewingAgent extends TlsAgent {
@@ -120,14 +120,14 @@ export class HttpClient {
       try {
         const answer = await this.#askOne(endpoint, {
           ...request,
-          timeout: isLast ? left : left * FIRST_SHARE,
+          timeout: isLast ? left : left * ATTEMPT_TIMEOUT_FRACTION,
         })
         this.#note('reachable', endpoint.shown)
         return answer
       } catch (error) {
         request.signal?.throwIfAborted()
         if (error instanceof StoreRefused || error instanceof Unauthenticated) throw error
-        if (request.waits === true && performance.now() - from > LEAST_WAIT) return NOTHING_NEW
+        if (request.waits === true && performance.now() - from > MIN_LONG_POLL_MS) return NO_CHANGE
         outcomes.push({ url: endpoint.shown, error: reasonOf(error) })
         this.#current = (this.#current + 1) % this.#endpoints.length
       }
@@ -148,7 +148,7 @@ export class HttpClient {
     if (state === 'reachable') {
       if (this.#isReported) logger?.info(`${rules.store}: ${detail} answers again`)
       this.#isReported = false
-    } else if (performance.now() - this.#reportedAt > REPORT_INTERVAL) {
+    } else if (performance.now() - this.#reportedAt > REPORT_INTERVAL_MS) {
       logger?.warn(detail)
       this.#isReported = true
       this.#reportedAt = performance.now()
@@ -171,7 +171,7 @@ export class HttpClient {
       const sent = send({ ...endpoint.place, method, path: `${endpoint.prefix}${path}`, headers, agent })
       const abort = () => sent.destroy(new Error('the request was given up'))
       const timer = setTimeout(() => {
-        if (waits === true) resolve(NOTHING_NEW)
+        if (waits === true) resolve(NO_CHANGE)
         sent.destroy(new Error(`no answer within ${Math.round(timeout)} ms`))
       }, timeout)
       signal?.addEventListener('abort', abort, { once: true })
@@ -185,7 +185,7 @@ export class HttpClient {
       })
       sent.end(text)
     })
-    if (answer === NOTHING_NEW) return answer
+    if (answer === NO_CHANGE) return answer
     const hidden = [...Object.values(authorization), request.secret ?? '', endpoint.credentials]
     return judged(this.#options.rules, request, answer, (words) => shortened(withoutSecrets(words, hidden)))
   }
@@ -197,7 +197,7 @@ async function read(response: IncomingMessage, until: StoreRequest['until']): Pr
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) {
     text += chunk
-    if (text.length > LONGEST_ANSWER) throw new Error('the answer is too long')
+    if (text.length > MAX_RESPONSE_BYTES) throw new Error('the answer is too long')
     if (until === undefined) continue
     const lines = text.split('\n')
     text = lines.pop() ?? ''
@@ -254,7 +254,7 @@ function decoded(text: string): string {
 /** Messages are lines of a log. */
 function shortened(text: string): string {
   const line = text.replace(/\s+/g, ' ')
-  return line.length > LONGEST_SHOWN ? `${line.slice(0, LONGEST_SHOWN)}…` : line
+  return line.length > MAX_QUOTED_CHARS ? `${line.slice(0, MAX_QUOTED_CHARS)}…` : line
 }
 
 /** A proxy may repeat the headers of a request in its answer. */

@@ -46,10 +46,10 @@ export interface Candidacy {
 }
 
 /** Pauses after an error of the store. */
-const FIRST_PAUSE = 250
-const LONGEST_PAUSE = 5_000
+const MIN_RETRY_MS = 250
+const MAX_RETRY_MS = 5_000
 /** Pause while the store holds a free lock back. */
-const LATER = 1_000
+const LOCK_DELAY_POLL_MS = 1_000
 
 export function ttlOf(ttl: unknown, { least, most, usual }: TtlBounds): number {
   if (ttl === undefined) return usual
@@ -85,21 +85,21 @@ export async function lead<Value>(candidacy: Candidacy, work: Work<Value>): Prom
 
 async function elected(candidacy: Candidacy): Promise<{ term: ActiveTerm; session: string }> {
   const { lock, clock, signal, random } = candidacy
-  let pause = FIRST_PAUSE
+  let pause = MIN_RETRY_MS
   for (;;) {
     signal.throwIfAborted()
     try {
       await lock.whenFree(signal)
       const elect = await tried(candidacy)
       if (elect !== undefined) return elect
-      pause = FIRST_PAUSE
+      pause = MIN_RETRY_MS
       // Another one was faster.
       await clock.sleep(pause * random(), signal)
     } catch (error) {
       signal.throwIfAborted()
       if (!(error instanceof StoreUnavailable)) throw error
       await clock.sleep(pause * (0.5 + random() / 2), signal).catch(() => undefined)
-      pause = Math.min(2 * pause, LONGEST_PAUSE)
+      pause = Math.min(2 * pause, MAX_RETRY_MS)
     }
   }
 }
@@ -118,7 +118,7 @@ async function tried(candidacy: Candidacy): Promise<{ term: ActiveTerm; session:
         return { term, session }
       }
       if (holding === 'held') break
-      await clock.sleep(LATER, signal)
+      await clock.sleep(LOCK_DELAY_POLL_MS, signal)
       const sentAt = clock.now()
       if ((await lock.renew(session)) === 'ended') break
       renewedAt = sentAt

@@ -33,7 +33,7 @@ export interface LeadsOptions {
   readonly logger: Logger | undefined
 }
 
-const LONGEST_NAME = 128
+const MAX_NAME_CHARS = 128
 
 /** All leads of a process that are under way. */
 export class Leads implements Leading {
@@ -46,8 +46,8 @@ export class Leads implements Leading {
   }
 
   async lead<Value>(name: string, work: Work<Value>, options: LeadOptions = {}): Promise<Value> {
-    if (typeof name !== 'string' || name === '' || name.length > LONGEST_NAME)
-      throw new InvalidArgument(`lead: the name must be a string of 1 to ${LONGEST_NAME} characters`)
+    if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_CHARS)
+      throw new InvalidArgument(`lead: the name must be a string of 1 to ${MAX_NAME_CHARS} characters`)
     if (typeof work !== 'function') throw new InvalidArgument('lead: the work must be a function')
     refuseUnknown('lead', options, ['ttl', 'signal'])
     const { lockOf, clock, random, logger } = this.#options

@@ -36,13 +36,12 @@ export interface Term {
 }
 
 /** The share of the time to live after which a term ends by itself. */
-const OWN_SHARE = 0.9
-/** Renewals within the time to live. */
-const RENEWALS = 3
+const TERM_TTL_FRACTION = 0.9
+const RENEWALS_PER_TTL = 3
 /** Pause before a request is repeated, as a share of the time to live. */
-const RETRY = 1 / 20
+const RETRY_TTL_FRACTION = 1 / 20
 /** Keys of one write. Consul takes 64 operations in one transaction, and the lock needs some. */
-const MOST_CHANGES = 60
+const MAX_KEYS_PER_WRITE = 60
 
 export class ActiveTerm {
   readonly #lock: Lock
@@ -62,7 +61,7 @@ export class ActiveTerm {
     this.#clock = clock
     this.#ttl = lock.ttl
     this.#holding = holding
-    this.#endsAt = renewedAt + OWN_SHARE * lock.ttl
+    this.#endsAt = renewedAt + TERM_TTL_FRACTION * lock.ttl
     this.#renew(renewedAt).catch(() => undefined)
     this.#watch().catch(() => undefined)
   }
@@ -121,14 +120,14 @@ export class ActiveTerm {
         if (holding !== 'over') return
       } catch (error) {
         if (!(error instanceof StoreUnavailable)) throw error
-        await this.#clock.sleep(this.#ttl * RETRY, this.#over.signal).catch(() => undefined)
+        await this.#clock.sleep(this.#ttl * RETRY_TTL_FRACTION, this.#over.signal).catch(() => undefined)
       }
     }
   }
 
   async #renew(renewedAt: number): Promise<void> {
     const { signal } = this.#over
-    let pause = renewedAt + this.#ttl / RENEWALS - this.#clock.now()
+    let pause = renewedAt + this.#ttl / RENEWALS_PER_TTL - this.#clock.now()
     for (;;) {
       await this.#clock.sleep(Math.max(0, pause), signal)
       const sentAt = this.#clock.now()
@@ -136,12 +135,12 @@ export class ActiveTerm {
       try {
         if ((await this.#lock.renew(this.#holding.session)) === 'ended')
           return this.end('the store has ended the session')
-        this.#endsAt = sentAt + OWN_SHARE * this.#ttl
-        pause = sentAt + this.#ttl / RENEWALS - this.#clock.now()
+        this.#endsAt = sentAt + TERM_TTL_FRACTION * this.#ttl
+        pause = sentAt + this.#ttl / RENEWALS_PER_TTL - this.#clock.now()
       } catch (error) {
         // A store without a leader answers with an error, and keeps the session.
         if (!(error instanceof FolkmootError)) throw error
-        pause = this.#ttl * RETRY
+        pause = this.#ttl * RETRY_TTL_FRACTION
       }
     }
   }
@@ -156,14 +155,14 @@ export class ActiveTerm {
   }
 
   #expire(): void {
-    this.end(`the session was not renewed within ${OWN_SHARE * this.#ttl} ms`)
+    this.end(`the session was not renewed within ${TERM_TTL_FRACTION * this.#ttl} ms`)
   }
 }
 
 function checked(changes: unknown): Changes {
   const entries = typeof changes === 'object' && changes !== null ? Object.entries(changes) : []
-  if (entries.length < 1 || entries.length > MOST_CHANGES)
-    throw new InvalidArgument(`write: the changes must be an object of 1 to ${MOST_CHANGES} keys`)
+  if (entries.length < 1 || entries.length > MAX_KEYS_PER_WRITE)
+    throw new InvalidArgument(`write: the changes must be an object of 1 to ${MAX_KEYS_PER_WRITE} keys`)
   const wrong = entries.find(([key, value]) => key === '' || (typeof value !== 'string' && value !== null))
   if (wrong !== undefined)
     throw new InvalidArgument(`write: the value of ${JSON.stringify(wrong[0])} must be a string or null`)

@@ -61,7 +61,7 @@ export const COMPOUND = { overhead: 2, perPart: 2, maxParts: 127 } as const
 /** Type byte and checksum. */
 export const CRC_BYTES = 5
 /** Type byte and length in front of a label. */
-export const LABEL_OVERHEAD = 2
+export const LABEL_OVERHEAD_BYTES = 2
 
 /** The keyring that encrypts sent messages; undefined if they are sent plain. */
 export function outgoingEncryption({ encryption }: Framing): Encryption | undefined {
@@ -75,7 +75,7 @@ export function incomingEncryption({ encryption }: Framing): Encryption | undefi
 
 /** Bytes of the label header; 0 without a label. */
 export function labelBytes({ label }: Framing): number {
-  return label.length > 0 ? LABEL_OVERHEAD + label.length : 0
+  return label.length > 0 ? LABEL_OVERHEAD_BYTES + label.length : 0
 }
 
 /** Writes the label header at the start of `bytes`, if there is a label. */
@@ -83,7 +83,7 @@ export function writeLabel(bytes: Uint8Array, { label }: Framing): void {
   if (label.length === 0) return
   bytes[0] = MESSAGE.label
   bytes[1] = label.length
-  bytes.set(label, LABEL_OVERHEAD)
+  bytes.set(label, LABEL_OVERHEAD_BYTES)
 }
 
 /**
@@ -108,9 +108,9 @@ export function compoundRoom(udpBufferSize: number, framing: Framing): number {
 export type Checksum = 'crc' | 'plain'
 
 /** Members with this memberlist protocol or a later one read checksums. */
-const READS_CRC = 5
+const MIN_CRC_PROTOCOL = 5
 
 /** Whether packets to a member get a checksum, by the latest memberlist protocol that it speaks. */
 export function checksumFor(protocolMax: number): Checksum {
-  return protocolMax >= READS_CRC ? 'crc' : 'plain'
+  return protocolMax >= MIN_CRC_PROTOCOL ? 'crc' : 'plain'
 }

@@ -27,7 +27,7 @@ export type KeyRefusal = 'size' | 'absent' | 'primary' | 'empty' | 'full'
  * Most keys of one keyring. Serf has no limit, but a packet that no key decrypts costs
  * one try per key.
  */
-export const MOST_KEYS = 256
+export const MAX_KEYS = 256
 
 /**
  * Messages for peers, as Serf 0.9.4 writes them where it has one. Newer releases begin
@@ -38,22 +38,22 @@ export const KEY_REFUSALS: Readonly<Record<KeyRefusal, string>> = {
   absent: 'Requested key is not in the keyring',
   primary: 'Removing the primary key is not allowed',
   empty: 'No keyring to modify (encryption not enabled)',
-  full: `the keyring holds ${MOST_KEYS} keys already`,
+  full: `the keyring holds ${MAX_KEYS} keys already`,
 }
 
 /** Version byte and nonce in front of the ciphertext. */
-export const SEAL_HEAD = 13
+export const SEAL_HEADER_BYTES = 13
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
-const BLOCK = 16
+const BLOCK_BYTES = 16
 
 /**
  * Most bytes that encryption adds, with a whole block of padding in version 0. It is also the
  * shortest encrypted message.
  */
 export const SEAL_OVERHEAD: Readonly<Record<SealVersion, number>> = {
-  0: SEAL_HEAD + BLOCK + TAG_BYTES,
-  1: SEAL_HEAD + TAG_BYTES,
+  0: SEAL_HEADER_BYTES + BLOCK_BYTES + TAG_BYTES,
+  1: SEAL_HEADER_BYTES + TAG_BYTES,
 }
 
 /** Cipher option: no shortened tags. */
@@ -75,7 +75,7 @@ interface Held {
 
 /** Length of an encrypted message whose plaintext has `plain` bytes. */
 export function sealedLength(plain: number, version: SealVersion): number {
-  return SEAL_HEAD + plain + (version === 0 ? paddingOf(plain) : 0) + TAG_BYTES
+  return SEAL_HEADER_BYTES + plain + (version === 0 ? paddingOf(plain) : 0) + TAG_BYTES
 }
 
 /** Whether a key may have this length. */
@@ -154,7 +154,7 @@ export class Keyring {
   seal(bytes: Uint8Array, at: number, length: number, version: SealVersion, extra: Uint8Array): void {
     const key = this.primary
     const end = this.prepare(bytes, at, length, version)
-    const start = at + SEAL_HEAD
+    const start = at + SEAL_HEADER_BYTES
     const cipher = createCipheriv(key.algorithm, key.object, bytes.subarray(at + 1, start), SEAL_TAG)
     if (extra.length > 0) cipher.setAAD(extra)
     bytes.set(cipher.update(bytes.subarray(start, end)), start)
@@ -166,9 +166,9 @@ export class Keyring {
   open(sealed: Uint8Array, extra: Uint8Array): Uint8Array | undefined {
     if (!looksSealed(sealed)) return undefined
     const end = sealed.length - TAG_BYTES
-    const nonce = sealed.subarray(1, SEAL_HEAD)
+    const nonce = sealed.subarray(1, SEAL_HEADER_BYTES)
     const tag = sealed.subarray(end)
-    const text = sealed.subarray(SEAL_HEAD, end)
+    const text = sealed.subarray(SEAL_HEADER_BYTES, end)
     for (const { key } of this.#keys) {
       const decipher = createDecipheriv(key.algorithm, key.object, nonce, SEAL_TAG)
       decipher.setAuthTag(tag)
@@ -185,7 +185,7 @@ export class Keyring {
   prepare(bytes: Uint8Array, at: number, length: number, version: SealVersion): number {
     bytes[at] = version
     bytes.set(this.#nonce(), at + 1)
-    const end = at + SEAL_HEAD + length
+    const end = at + SEAL_HEADER_BYTES + length
     if (version === 1) return end
     const padding = paddingOf(length)
     bytes.fill(padding, end, end + padding)
@@ -196,7 +196,7 @@ export class Keyring {
   #add(key: Uint8Array, made: readonly Held[]): KeyRefusal | undefined {
     if (!isKeySize(key.length)) return 'size'
     if (this.#find(key) >= 0) return undefined
-    if (this.#keys.length === MOST_KEYS) return 'full'
+    if (this.#keys.length === MAX_KEYS) return 'full'
     const held = made.find(({ bytes }) => isEqual(bytes, key))
     this.#keys.push(held ?? { key: keyOf(key, ALGORITHMS[key.length]), bytes: key.slice() })
     return undefined
@@ -245,14 +245,14 @@ export function isGenuine(decipher: { final(): Uint8Array }): boolean {
  */
 export function withoutPadding(plain: Uint8Array): Uint8Array | undefined {
   const padding = plain[plain.length - 1]
-  if (!(padding >= 1 && padding <= BLOCK && padding <= plain.length)) return undefined
+  if (!(padding >= 1 && padding <= BLOCK_BYTES && padding <= plain.length)) return undefined
   const end = plain.length - padding
   for (let i = end; i < plain.length; i++) if (plain[i] !== padding) return undefined
   return plain.subarray(0, end)
 }
 
 function paddingOf(plain: number): number {
-  return BLOCK - (plain % BLOCK)
+  return BLOCK_BYTES - (plain % BLOCK_BYTES)
 }
 
 function keyOf(bytes: Uint8Array, algorithm: Key['algorithm']): Key {

@@ -4,21 +4,21 @@
  * because the state of a large cluster takes a tenth of a second.
  */
 
-const CLEAR = 256
-const END = 257
-const FIRST_WIDTH = 9
-const LAST_WIDTH = 12
-const MOST_CODES = 4096
+const CLEAR_CODE = 256
+const END_CODE = 257
+const MIN_WIDTH = 9
+const MAX_WIDTH = 12
+const MAX_CODES = 4096
 /** Code at which the compressor clears its table. 4095 is never used. */
-const FULL = 4095
+const TABLE_FULL_CODE = 4095
 
 /** Slots of the compressor's hash table. Four for each code keep the chains short. */
 const SLOTS = 1 << 14
 /** Multiplier that spreads (code, byte) pairs over the slots. */
-const SPREAD = 0x9e3779b1
+const HASH_MULTIPLIER = 0x9e3779b1
 /** Bits of a code in a slot. The pair is above them. */
 const CODE_BITS = 12
-const CODE_MASK = MOST_CODES - 1
+const CODE_MASK = MAX_CODES - 1
 
 export class Compressor {
   readonly #input: Uint8Array
@@ -27,8 +27,8 @@ export class Compressor {
   #used = 0
   #pending = 0
   #pendingBits = 0
-  #width = FIRST_WIDTH
-  #high = END
+  #width = MIN_WIDTH
+  #high = END_CODE
   #code = -1
   /**
    * For each slot a pair of 20 bits, code and byte, with the 12 bits of the code that stands for
@@ -42,12 +42,12 @@ export class Compressor {
    */
   readonly #latest: Uint32Array
 
-  constructor(input: Uint8Array, table = new Uint32Array(SLOTS), latest = new Uint32Array(MOST_CODES)) {
+  constructor(input: Uint8Array, table = new Uint32Array(SLOTS), latest = new Uint32Array(MAX_CODES)) {
     this.#input = input
     this.#table = table
     this.#latest = latest
     this.#output = new Uint8Array(64 + (input.length >> 1))
-    this.#emit(CLEAR)
+    this.#emit(CLEAR_CODE)
   }
 
   /** Compresses up to `bytes` more of the input; true once everything is done. */
@@ -82,7 +82,7 @@ export class Compressor {
         continue
       }
       const pair = (code << 8) | byte
-      let slot = Math.imul(pair, SPREAD) >>> 18
+      let slot = Math.imul(pair, HASH_MULTIPLIER) >>> 18
       let entry = table[slot]
       while (entry !== 0 && entry >>> CODE_BITS !== pair) {
         slot = (slot + 1) & (SLOTS - 1)
@@ -108,12 +108,12 @@ export class Compressor {
   #advance(): boolean {
     this.#high += 1
     if (this.#high === 1 << this.#width) this.#width += 1
-    if (this.#high !== FULL) return false
-    this.#emit(CLEAR)
+    if (this.#high !== TABLE_FULL_CODE) return false
+    this.#emit(CLEAR_CODE)
     this.#table.fill(0)
     this.#latest.fill(0)
-    this.#width = FIRST_WIDTH
-    this.#high = END
+    this.#width = MIN_WIDTH
+    this.#high = END_CODE
     return true
   }
 
@@ -123,7 +123,7 @@ export class Compressor {
       this.#advance()
       this.#code = -1
     }
-    this.#emit(END)
+    this.#emit(END_CODE)
     if (this.#pendingBits > 0) this.#put(this.#pending & 255)
     this.#pendingBits = 0
   }
@@ -150,7 +150,7 @@ export class Compressor {
 
 export type Expansion = 'more' | 'done' | 'malformed' | 'too large'
 
-const FIRST_OUTPUT = 4096
+const INITIAL_OUTPUT_BYTES = 4096
 
 export class Decompressor {
   readonly #input: Uint8Array
@@ -160,9 +160,9 @@ export class Decompressor {
   #used = 0
   #pending = 0
   #pendingBits = 0
-  #width = FIRST_WIDTH
+  #width = MIN_WIDTH
   /** The highest code defined so far, including the one being defined. */
-  #high = END
+  #high = END_CODE
   /** Where the string of the last code begins in the output, and its length; -1 after a clear. */
   #lastStart = -1
   #lastLength = 0
@@ -174,14 +174,14 @@ export class Decompressor {
   constructor(
     input: Uint8Array,
     limit: number,
-    starts = new Int32Array(MOST_CODES),
-    lengths = new Int32Array(MOST_CODES),
+    starts = new Int32Array(MAX_CODES),
+    lengths = new Int32Array(MAX_CODES),
   ) {
     this.#starts = starts
     this.#lengths = lengths
     this.#input = input
     this.#limit = limit
-    this.#output = new Uint8Array(Math.min(limit, Math.max(FIRST_OUTPUT, input.length * 3)))
+    this.#output = new Uint8Array(Math.min(limit, Math.max(INITIAL_OUTPUT_BYTES, input.length * 3)))
   }
 
   /** Writes about `bytes` more of output. */
@@ -189,11 +189,11 @@ export class Decompressor {
     const until = this.#used + bytes
     while (this.#used < until) {
       const code = this.#next()
-      if (code === END) return 'done'
+      if (code === END_CODE) return 'done'
       if (code < 0) return 'malformed'
-      if (code === CLEAR) {
-        this.#width = FIRST_WIDTH
-        this.#high = END
+      if (code === CLEAR_CODE) {
+        this.#width = MIN_WIDTH
+        this.#high = END_CODE
         this.#lastStart = -1
         continue
       }
@@ -245,11 +245,11 @@ export class Decompressor {
    * first byte of its own.
    */
   #define(start: number, length: number): void {
-    if (this.#lastStart >= 0 && this.#high < MOST_CODES - 1) {
+    if (this.#lastStart >= 0 && this.#high < MAX_CODES - 1) {
       this.#high += 1
       this.#starts[this.#high] = this.#lastStart
       this.#lengths[this.#high] = this.#lastLength + 1
-      if (this.#high + 1 >= 1 << this.#width && this.#width < LAST_WIDTH) this.#width += 1
+      if (this.#high + 1 >= 1 << this.#width && this.#width < MAX_WIDTH) this.#width += 1
     }
     this.#lastStart = start
     this.#lastLength = length
@@ -267,9 +267,9 @@ export class Decompressor {
 // Shared by all calls of the two functions below, which run to their end at once. Each packet would
 // need 80 KiB otherwise.
 const TABLE = new Uint32Array(SLOTS)
-const LATEST = new Uint32Array(MOST_CODES)
-const STARTS = new Int32Array(MOST_CODES)
-const LENGTHS = new Int32Array(MOST_CODES)
+const LATEST = new Uint32Array(MAX_CODES)
+const STARTS = new Int32Array(MAX_CODES)
+const LENGTHS = new Int32Array(MAX_CODES)
 
 /** Compresses at once. */
 export function compress(input: Uint8Array): Uint8Array {

@@ -15,12 +15,12 @@ import {
   DECODE_LIMITS,
   type Framing,
   incomingEncryption,
-  LABEL_OVERHEAD,
+  LABEL_OVERHEAD_BYTES,
   labelBytes,
   outgoingEncryption,
   writeLabel,
 } from './framing.ts'
-import { SEAL_HEAD, sealedLength } from './keyring.ts'
+import { SEAL_HEADER_BYTES, sealedLength } from './keyring.ts'
 import { compress, expand } from './lzw.ts'
 
 const { Algo, Buf } = keysOf(COMPRESS)
@@ -39,7 +39,7 @@ export function writePacket(message: Uint8Array, crc: Checksum, framing: Framing
   const crcBytes = crc === 'crc' ? CRC_BYTES : 0
   if (label + crcBytes === 0 && encryption === undefined) return inner
   const plain = crcBytes + inner.length
-  const plainAt = encryption === undefined ? label : label + SEAL_HEAD
+  const plainAt = encryption === undefined ? label : label + SEAL_HEADER_BYTES
   const length = encryption === undefined ? plain : sealedLength(plain, encryption.version)
   const packet = new Uint8Array(label + length)
   packet.set(inner, plainAt + crcBytes)
@@ -109,8 +109,8 @@ interface Layer {
 
 /** The label of a received packet; empty if it has none or is cut off. */
 export function labelOf(packet: Uint8Array): Uint8Array {
-  const end = packet[0] === MESSAGE.label && packet.length >= 2 ? LABEL_OVERHEAD + packet[1] : 0
-  return packet.subarray(Math.min(LABEL_OVERHEAD, end), end)
+  const end = packet[0] === MESSAGE.label && packet.length >= 2 ? LABEL_OVERHEAD_BYTES + packet[1] : 0
+  return packet.subarray(Math.min(LABEL_OVERHEAD_BYTES, end), end)
 }
 
 /**
@@ -179,10 +179,11 @@ export class PacketReader {
     if (skipInboundLabelCheck) return hasLabel ? -1 : 0
     const length = hasLabel ? packet[1] : 0
     const isWhole =
-      !hasLabel || (packet.length >= 2 && length > 0 && packet.length >= LABEL_OVERHEAD + length)
-    const isOurs = length === label.length && label.every((byte, i) => packet[LABEL_OVERHEAD + i] === byte)
+      !hasLabel || (packet.length >= 2 && length > 0 && packet.length >= LABEL_OVERHEAD_BYTES + length)
+    const isOurs =
+      length === label.length && label.every((byte, i) => packet[LABEL_OVERHEAD_BYTES + i] === byte)
     if (!isWhole || !isOurs) return -1
-    return hasLabel ? LABEL_OVERHEAD + length : 0
+    return hasLabel ? LABEL_OVERHEAD_BYTES + length : 0
   }
 
   #hasRightCrc(packet: Uint8Array, start: number): boolean {

@@ -8,25 +8,25 @@ import {
   type Key,
   type Keyring,
   looksSealed,
-  SEAL_HEAD,
+  SEAL_HEADER_BYTES,
   SEAL_TAG,
   type SealVersion,
   withoutPadding,
 } from './keyring.ts'
 
 /** Bytes encrypted or decrypted in one slice, which takes about a millisecond. */
-export const SEAL_SLICE = 1024 * 1024
+export const SEAL_SLICE_BYTES = 1024 * 1024
 /** Type byte and length in front of an encrypted message on a stream. */
-export const SEALED_HEAD = 5
+export const SEALED_HEADER_BYTES = 5
 
 /**
  * The additional data of an encrypted message on a stream: its header, which begins at
  * `at`, and the label.
  */
 export function sealedExtra(bytes: Uint8Array, at: number, label: Uint8Array): Uint8Array {
-  const extra = new Uint8Array(SEALED_HEAD + label.length)
-  extra.set(bytes.subarray(at, at + SEALED_HEAD))
-  extra.set(label, SEALED_HEAD)
+  const extra = new Uint8Array(SEALED_HEADER_BYTES + label.length)
+  extra.set(bytes.subarray(at, at + SEALED_HEADER_BYTES))
+  extra.set(label, SEALED_HEADER_BYTES)
   return extra
 }
 
@@ -49,7 +49,7 @@ export class SlicedEncryption {
     const { algorithm, object } = keyring.primary
     this.#bytes = bytes
     this.#end = keyring.prepare(bytes, at, length, version)
-    this.#at = at + SEAL_HEAD
+    this.#at = at + SEAL_HEADER_BYTES
     this.#cipher = createCipheriv(algorithm, object, bytes.subarray(at + 1, this.#at), SEAL_TAG)
     this.#cipher.setAAD(extra)
   }
@@ -81,7 +81,9 @@ export class SlicedDecryption {
     this.#extra = extra
     const isLongEnough = looksSealed(sealed)
     this.#keys = isLongEnough ? keyring.tried.reverse() : []
-    this.#plain = new Uint8Array(isLongEnough ? sealed.length - SEAL_HEAD - SEAL_TAG.authTagLength : 0)
+    this.#plain = new Uint8Array(
+      isLongEnough ? sealed.length - SEAL_HEADER_BYTES - SEAL_TAG.authTagLength : 0,
+    )
   }
 
   /** Decrypts up to `bytes` more, if need be with several keys. */
@@ -89,12 +91,15 @@ export class SlicedDecryption {
     for (let left = bytes; left > 0; ) {
       this.#decipher ??= this.#next()
       if (this.#decipher === undefined) return 'failed'
-      const slice = this.#sealed.subarray(SEAL_HEAD + this.#at, SEAL_HEAD + this.#plain.length)
+      const slice = this.#sealed.subarray(
+        SEAL_HEADER_BYTES + this.#at,
+        SEAL_HEADER_BYTES + this.#plain.length,
+      )
       const taken = slice.subarray(0, left)
       this.#plain.set(this.#decipher.update(taken), this.#at)
       this.#at += taken.length
       // Each key costs something, however short the message is.
-      left -= Math.max(taken.length, LEAST_WORK)
+      left -= Math.max(taken.length, SETUP_COST_BYTES)
       if (this.#at === this.#plain.length && this.#isOpen(this.#decipher)) return this.#outcome()
     }
     return 'working'
@@ -108,9 +113,9 @@ export class SlicedDecryption {
   #next(): DecipherGCM | undefined {
     const key = this.#keys.pop()
     if (key === undefined) return undefined
-    const nonce = this.#sealed.subarray(1, SEAL_HEAD)
+    const nonce = this.#sealed.subarray(1, SEAL_HEADER_BYTES)
     const decipher = createDecipheriv(key.algorithm, key.object, nonce, SEAL_TAG)
-    decipher.setAuthTag(this.#sealed.subarray(SEAL_HEAD + this.#plain.length))
+    decipher.setAuthTag(this.#sealed.subarray(SEAL_HEADER_BYTES + this.#plain.length))
     decipher.setAAD(this.#extra)
     this.#at = 0
     return decipher
@@ -128,4 +133,4 @@ export class SlicedDecryption {
 }
 
 /** Setting up a cipher takes about as long as decrypting these many bytes: ten microseconds. */
-const LEAST_WORK = 16 * 1024
+const SETUP_COST_BYTES = 16 * 1024

@@ -13,7 +13,7 @@ import { DECODE_LIMITS, type Framing, incomingEncryption } from './framing.ts'
 import { type Keyring, SEAL_OVERHEAD } from './keyring.ts'
 import { Decompressor } from './lzw.ts'
 import { readCompressed } from './packet.ts'
-import { SEAL_SLICE, SEALED_HEAD, SlicedDecryption, sealedExtra } from './sliced-cipher.ts'
+import { SEAL_SLICE_BYTES, SEALED_HEADER_BYTES, SlicedDecryption, sealedExtra } from './sliced-cipher.ts'
 
 /** Which side of a stream sends: the one that opened it, or the one that replies. */
 export type StreamSide = 'opener' | 'reply'
@@ -43,27 +43,31 @@ export type StreamStep =
   | { kind: 'user'; payload: Uint8Array }
   | Refusal
 
-const { announced: MOST_ANNOUNCED, expandedStream: MOST_EXPANDED, members: MOST_NODES } = DECODE_LIMITS
+const {
+  announced: MAX_ANNOUNCED_BYTES,
+  expandedStream: MAX_EXPANDED_BYTES,
+  members: MAX_NODES,
+} = DECODE_LIMITS
 /**
  * Encrypted messages above this size are logged: peers refuse them above `DECODE_LIMITS.announced`.
  */
-export const LARGE_STREAM = 0.6 * MOST_ANNOUNCED
+export const LARGE_STREAM_BYTES = 0.6 * MAX_ANNOUNCED_BYTES
 /** Bytes of a whole stream: the most members, with 40 bytes each, and Serf's part behind them. */
-const MOST_RECEIVED = 64 * 1024 * 1024
+const MAX_STREAM_BYTES = 64 * 1024 * 1024
 /** Bytes decompressed in one slice, which takes a few milliseconds. */
-const SLICE = 256 * 1024
+const SLICE_BYTES = 256 * 1024
 /**
  * The buffer is made for the whole push/pull, estimated from the members received so far. Growing
  * it step by step would leave twice its length as garbage. It is never more than this many times
  * longer than what was received, or a peer could reserve memory for nothing.
  */
-const MOST_AHEAD = 16
+const MAX_PREALLOCATION_FACTOR = 16
 /** Members that have to be received before the length is estimated. */
-const ENOUGH_NODES = 64
+const MIN_SAMPLE_NODES = 64
 /** Later members may have longer names. */
-const SPARE = 1.02
+const ESTIMATE_MARGIN = 1.02
 /** Longest body of a ping, an ack or an err. */
-const SMALL = 65_536
+const MAX_SMALL_BODY_BYTES = 65_536
 
 const PUSH_PULL = recordReader(PUSH_PULL_HEADER)
 const USER = recordReader(USER_HEADER)
@@ -117,15 +121,18 @@ export class StreamReader {
   }
 
   push(chunk: Uint8Array): void {
-    if (this.#length + chunk.length > MOST_RECEIVED) {
+    if (this.#length + chunk.length > MAX_STREAM_BYTES) {
       // These bytes are not kept. The next step refuses the stream.
-      this.#length = MOST_RECEIVED + 1
+      this.#length = MAX_STREAM_BYTES + 1
       return
     }
     const needed = this.#length + chunk.length
     if (needed > this.#bytes.length) {
-      const likely = Math.max(this.#bytes.length * 2, Math.min(this.#announced(), needed * MOST_AHEAD))
-      const grown = new Uint8Array(Math.max(needed, Math.min(MOST_RECEIVED, likely)))
+      const likely = Math.max(
+        this.#bytes.length * 2,
+        Math.min(this.#announced(), needed * MAX_PREALLOCATION_FACTOR),
+      )
+      const grown = new Uint8Array(Math.max(needed, Math.min(MAX_STREAM_BYTES, likely)))
       grown.set(this.#bytes.subarray(0, this.#length))
       this.#bytes = grown
     }
@@ -138,15 +145,15 @@ export class StreamReader {
    * enough of them were received.
    */
   #announced(): number {
-    if (this.#head === undefined || this.#nodesPassed < ENOUGH_NODES) return 0
+    if (this.#head === undefined || this.#nodesPassed < MIN_SAMPLE_NODES) return 0
     const { nodes, nodesStart, userStateLength } = this.#head
     const perNode = (this.#passedAt - nodesStart) / this.#nodesPassed
-    return Math.ceil(nodesStart + nodes * perNode * SPARE + userStateLength)
+    return Math.ceil(nodesStart + nodes * perNode * ESTIMATE_MARGIN + userStateLength)
   }
 
   /** Reads as far as possible. Must not be called again after a message or a refusal. */
   step(): StreamStep {
-    if (this.#length > MOST_RECEIVED) return refused('too-large')
+    if (this.#length > MAX_STREAM_BYTES) return refused('too-large')
     if (this.#decompressor !== undefined) return this.#decompress(this.#decompressor)
     if (this.#decryption !== undefined) return this.#decrypt(this.#decryption)
     if (this.#length < this.#wanted) return MORE
@@ -196,21 +203,21 @@ export class StreamReader {
   }
 
   #sealed(keyring: Keyring): StreamStep {
-    const start = this.#start + SEALED_HEAD
+    const start = this.#start + SEALED_HEADER_BYTES
     if (this.#length < start) return this.#want(start)
     const length = new DataView(this.#bytes.buffer).getUint32(start - 4)
-    if (length > MOST_ANNOUNCED) return refused('too-large', 'the encrypted message is too large')
+    if (length > MAX_ANNOUNCED_BYTES) return refused('too-large', 'the encrypted message is too large')
     if (length < SEAL_OVERHEAD[1]) return refused('decrypt', CANNOT_DECRYPT)
     this.sealedLength = length
     if (this.#length < start + length) return this.#want(start + length)
     const { label } = this.#framing
-    const extra = sealedExtra(this.#bytes, start - SEALED_HEAD, label)
+    const extra = sealedExtra(this.#bytes, start - SEALED_HEADER_BYTES, label)
     this.#decryption = new SlicedDecryption(keyring, this.#bytes.subarray(start, start + length), extra)
     return this.#decrypt(this.#decryption)
   }
 
   #decrypt(decryption: SlicedDecryption): StreamStep {
-    const outcome = decryption.step(SEAL_SLICE)
+    const outcome = decryption.step(SEAL_SLICE_BYTES)
     if (outcome === 'working') return WORKING
     if (outcome === 'failed') return refused('decrypt', CANNOT_DECRYPT)
     const plain = decryption.result()
@@ -267,7 +274,7 @@ export class StreamReader {
     layer: Layer,
   ): StreamStep {
     return this.#read(bytes, start, end, layer, (reader): StreamStep => {
-      if (end - start > SMALL) return refused('too-large')
+      if (end - start > MAX_SMALL_BODY_BYTES) return refused('too-large')
       reader.skip()
       return { kind, bytes: bytes.subarray(0, reader.at), start, end: reader.at }
     })
@@ -278,7 +285,7 @@ export class StreamReader {
       let length = 0
       USER.begin(reader)
       while (USER.next(reader) >= 0) length = Number(reader.int64())
-      if (length < 0 || length > MOST_ANNOUNCED) return refused('user-message-length')
+      if (length < 0 || length > MAX_ANNOUNCED_BYTES) return refused('user-message-length')
       if (reader.at + length <= end)
         return { kind: 'user', payload: bytes.slice(reader.at, reader.at + length) }
       return layer === 'stream' ? this.#want(reader.at + length) : refused('malformed')
@@ -308,8 +315,8 @@ export class StreamReader {
       else if (field === 1) nodes = Number(reader.int64())
       else userStateLength = Number(reader.int64())
     }
-    if (nodes < 0 || nodes > MOST_NODES) return refused('node-count')
-    if (userStateLength < 0 || userStateLength > MOST_ANNOUNCED) return refused('user-state-length')
+    if (nodes < 0 || nodes > MAX_NODES) return refused('node-count')
+    if (userStateLength < 0 || userStateLength > MAX_ANNOUNCED_BYTES) return refused('user-state-length')
     this.#head = { join, nodes, userStateLength, nodesStart: reader.at }
     this.#passedAt = reader.at
     return WORKING
@@ -333,7 +340,8 @@ export class StreamReader {
 
   #compressed(bytes: Uint8Array, start: number, end: number, layer: Layer): StreamStep {
     const step = this.#read(bytes, start, end, layer, (reader): StreamStep => {
-      if (end - start > MOST_ANNOUNCED + SMALL) return refused('too-large', 'compressed message is too large')
+      if (end - start > MAX_ANNOUNCED_BYTES + MAX_SMALL_BODY_BYTES)
+        return refused('too-large', 'compressed message is too large')
       reader.skip()
       return WORKING
     })
@@ -343,14 +351,14 @@ export class StreamReader {
     const data = readCompressed(bytes, start, this.#reader.at)
     if (data === undefined) return refused('compress', 'cannot decompress the message')
     if (data.length === 0) return refused('compress', 'compressed message is empty')
-    this.#decompressor = new Decompressor(data, MOST_EXPANDED)
+    this.#decompressor = new Decompressor(data, MAX_EXPANDED_BYTES)
     return this.#decompress(this.#decompressor)
   }
 
   #decompress(decompressor: Decompressor): StreamStep {
     if (this.#expanded !== undefined)
       return this.#message(this.#expanded, 0, this.#expanded.length, 'expanded')
-    const expansion = decompressor.step(SLICE)
+    const expansion = decompressor.step(SLICE_BYTES)
     if (expansion === 'more') return WORKING
     if (expansion !== 'done') return refused('compress', 'cannot decompress the message')
     this.#expanded = decompressor.result()

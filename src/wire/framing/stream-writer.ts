@@ -4,14 +4,14 @@
  */
 import { MESSAGE } from '../message-types.ts'
 import { type Framing, labelBytes, outgoingEncryption, writeLabel } from './framing.ts'
-import { SEAL_HEAD, sealedLength } from './keyring.ts'
+import { SEAL_HEADER_BYTES, sealedLength } from './keyring.ts'
 import { Compressor } from './lzw.ts'
 import { wrapCompressed } from './packet.ts'
-import { SEAL_SLICE, SEALED_HEAD, SlicedEncryption, sealedExtra } from './sliced-cipher.ts'
+import { SEAL_SLICE_BYTES, SEALED_HEADER_BYTES, SlicedEncryption, sealedExtra } from './sliced-cipher.ts'
 import type { StreamSide } from './stream-reader.ts'
 
 /** Bytes compressed in one slice, which takes a few milliseconds. */
-const SLICE = 256 * 1024
+const SLICE_BYTES = 256 * 1024
 
 /** Unlike packets, streams are compressed even if that makes them longer, as memberlist does it. */
 export class StreamWriter {
@@ -31,10 +31,10 @@ export class StreamWriter {
 
   /** Does one slice of the work; true once the message is complete. */
   step(): boolean {
-    if (this.#output !== undefined) return this.#encryption?.step(SEAL_SLICE) ?? true
-    if (this.#compressor?.step(SLICE) === false) return false
+    if (this.#output !== undefined) return this.#encryption?.step(SEAL_SLICE_BYTES) ?? true
+    if (this.#compressor?.step(SLICE_BYTES) === false) return false
     this.#lay(this.#compressor === undefined ? this.#message : wrapCompressed(this.#compressor.result()))
-    return this.#encryption?.step(SEAL_SLICE) ?? true
+    return this.#encryption?.step(SEAL_SLICE_BYTES) ?? true
   }
 
   /** The bytes to send. */
@@ -47,11 +47,11 @@ export class StreamWriter {
     const framing = this.#framing
     const encryption = outgoingEncryption(framing)
     const label = this.#side === 'opener' ? labelBytes(framing) : 0
-    const at = label + SEALED_HEAD
+    const at = label + SEALED_HEADER_BYTES
     const length = encryption === undefined ? 0 : sealedLength(body.length, encryption.version)
     const bytes = new Uint8Array(encryption === undefined ? label + body.length : at + length)
     if (label > 0) writeLabel(bytes, framing)
-    bytes.set(body, encryption === undefined ? label : at + SEAL_HEAD)
+    bytes.set(body, encryption === undefined ? label : at + SEAL_HEADER_BYTES)
     this.#output = bytes
     if (encryption === undefined) return
     const { keyring, version } = encryption

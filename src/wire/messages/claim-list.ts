@@ -4,13 +4,12 @@
  */
 import type { Claim } from './claim.ts'
 
-/** Numbers for each claim. */
-const FIELDS = 11
+const FIELDS_PER_CLAIM = 11
 /**
  * The shortest member that is accepted: six versions with their key. So a short message cannot
  * reserve memory for many members.
  */
-const LEAST_BYTES = 12
+const MIN_CLAIM_BYTES = 12
 const OTHER_STATE = 255
 
 export class ClaimList {
@@ -24,7 +23,9 @@ export class ClaimList {
 
   constructor(bytes: Uint8Array, members: number) {
     this.#bytes = bytes
-    this.#numbers = new Uint32Array(FIELDS * Math.min(members, Math.ceil(bytes.length / LEAST_BYTES)))
+    this.#numbers = new Uint32Array(
+      FIELDS_PER_CLAIM * Math.min(members, Math.ceil(bytes.length / MIN_CLAIM_BYTES)),
+    )
   }
 
   get length(): number {
@@ -33,7 +34,7 @@ export class ClaimList {
 
   add(claim: Claim): void {
     const numbers = this.#numbers
-    const at = this.#length * FIELDS
+    const at = this.#length * FIELDS_PER_CLAIM
     numbers[at] = claim.incarnation
     numbers[at + 1] = claim.state >= 0 && claim.state < OTHER_STATE ? claim.state : OTHER_STATE
     numbers[at + 2] = claim.port
@@ -59,7 +60,7 @@ export class ClaimList {
   /** Fills a claim with the one at an index. */
   read(index: number, claim: Claim): void {
     const numbers = this.#numbers
-    const at = index * FIELDS
+    const at = index * FIELDS_PER_CLAIM
     claim.bytes = this.#copies.size === 0 ? this.#bytes : (this.#copies.get(index) ?? this.#bytes)
     claim.incarnation = numbers[at]
     claim.state = numbers[at + 1]

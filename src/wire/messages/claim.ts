@@ -12,14 +12,14 @@ const U8 = 0xff
 const U16 = 0xffff
 const U32 = 0xffff_ffff
 const EMPTY = new Uint8Array(0)
-const LARGEST_PACKET = 65_536
-const LIST = new Malformed('bytes as a list of numbers')
+const MAX_PACKET_BYTES = 65_536
+const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
 
 /**
  * What shows the accuser of a suspect or dead message that the process has ended: its connection to
  * the accuser has ended, or its port refuses connections. `none` means that it was silent.
  */
-export const SIGN = { none: 0, connection: 1, refusal: 2 } as const
+export const EVIDENCE = { none: 0, connection: 1, refusal: 2 } as const
 
 /** Starts and ends are offsets into `bytes`. */
 export class Claim {
@@ -33,7 +33,7 @@ export class Claim {
   fromStart = 0
   fromEnd = 0
   /**
-   * One of `SIGN`. Only suspect and dead messages have one, and a witness: another member
+   * One of `EVIDENCE`. Only suspect and dead messages have one, and a witness: another member
    * that saw it.
    */
   sign = 0
@@ -175,7 +175,7 @@ function placed(claim: Claim, reader: Reader): number {
   if (reader.rawBytes === reader.bytes) return 0
   const shift = claim.bytes.length
   // No known peer writes this form. In a push/pull, one copy per member would be an attack.
-  if (shift > LARGEST_PACKET) throw LIST
+  if (shift > MAX_PACKET_BYTES) throw BYTES_AS_LIST
   const longer = new Uint8Array(shift + reader.rawEnd)
   longer.set(claim.bytes)
   longer.set(reader.rawBytes.subarray(0, reader.rawEnd), shift)
@@ -218,7 +218,7 @@ export function writeAlive(writer: Writer, fields: AliveFields): void {
  * for nobody.
  */
 export interface Evidence {
-  /** One of `SIGN`. */
+  /** One of `EVIDENCE`. */
   readonly sign: number
   readonly witness: Uint8Array
 }

@@ -12,7 +12,7 @@ const VERSION = 1
  * Largest accepted number, in seconds: 11 days. Serf accepts any finite number, and one near the
  * maximum makes the next distance infinite.
  */
-const FARTHEST = 1e6
+const MAX_SECONDS = 1e6
 
 /** Why a payload was refused. */
 export type CoordinateRefusal = 'version' | 'malformed' | 'dimensions' | 'range'
@@ -26,7 +26,7 @@ export interface WireCoordinate {
 
 const FIELDS = recordReader(COORDINATE)
 const { Adjustment, Error: ErrorKey, Height, Vec } = keysOf(COORDINATE)
-const DIMENSIONS = new Malformed('a coordinate of another dimension')
+const WRONG_DIMENSIONS = new Malformed('a coordinate of another dimension')
 const READER = new Reader()
 const WRITER = new Writer()
 
@@ -61,7 +61,7 @@ export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoo
       else coordinate.vector = readVector(reader, dimensions)
     }
   } catch (error) {
-    if (error === DIMENSIONS) return 'dimensions'
+    if (error === WRONG_DIMENSIONS) return 'dimensions'
     if (error instanceof Malformed) return 'malformed'
     throw error
   }
@@ -71,7 +71,7 @@ export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoo
 
 function readVector(reader: Reader, dimensions: number): number[] {
   const count = reader.array()
-  if (count !== dimensions) throw DIMENSIONS
+  if (count !== dimensions) throw WRONG_DIMENSIONS
   // Made at its final length, since one is kept for each peer.
   const vector = new Array<number>(count)
   for (let axis = 0; axis < count; axis++) vector[axis] = reader.float()
@@ -83,7 +83,7 @@ function readVector(reader: Reader, dimensions: number): number[] {
  * reverse the forces of Vivaldi.
  */
 export function isPlace({ vector, error, adjustment, height }: WireCoordinate): boolean {
-  const isNear = (value: number) => Math.abs(value) <= FARTHEST
+  const isNear = (value: number) => Math.abs(value) <= MAX_SECONDS
   return (
     vector.every(isNear) && isNear(error) && isNear(adjustment) && isNear(height) && error >= 0 && height >= 0
   )

@@ -11,8 +11,7 @@ import { keysOf, NEWEST, recordReader, SERF_MESSAGES, STREAM } from './fields.ts
 const U32 = 0xffff_ffff
 const EMPTY = new Uint8Array(0)
 const WRITER = new Writer()
-/** Most numbers in a question. */
-const MOST_NUMBERS = 1_024
+const MAX_REQUESTED_SEQS = 1_024
 /** Streams that are read from a state. Further ones are skipped. */
 const MAX_STREAMS = 4_096
 const MAX_MARKS = 64
@@ -132,7 +131,7 @@ function questionFields(asked: EventQuestion, reader: Reader): void {
 
 function numbersIn(reader: Reader): number[] {
   const count = reader.array()
-  if (count > MOST_NUMBERS) throw WRONG_NUMBERS
+  if (count > MAX_REQUESTED_SEQS) throw WRONG_NUMBERS
   const numbers: number[] = []
   for (let i = 0; i < count; i++) numbers.push(reader.lamport() + (numbers[i - 1] ?? 0))
   return numbers

@@ -29,7 +29,7 @@ export interface MemberFields {
 }
 
 /** Values of one message: more than the largest keyring has keys. */
-const MOST_VALUES = 4_096
+const MAX_VALUES = 4_096
 
 export function writeKeyRequest(key: Uint8Array): Uint8Array {
   return write('keyRequest', { Key: key })
@@ -104,7 +104,7 @@ function read(name: InternalMessage, payload: Uint8Array): Body | null | undefin
   if (payload[0] !== SERF[name]) return undefined
   try {
     const reader = new Reader().reset(payload, 1)
-    return decodeBody(SERF_MESSAGES[name], reader, { values: MOST_VALUES, payloads: 'bytes' })
+    return decodeBody(SERF_MESSAGES[name], reader, { values: MAX_VALUES, payloads: 'bytes' })
   } catch (error) {
     if (error instanceof Malformed) return undefined
     throw error

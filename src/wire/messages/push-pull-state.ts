@@ -84,7 +84,7 @@ function skipMany(reader: Reader, count: number): void {
 
 const SLOT_READER = recordReader(SLOT)
 const EVENT_READER = recordReader(SLOT_EVENT)
-const LISTED = new Malformed('a payload as a list of numbers')
+const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /**
  * A user event as offsets into the bytes of the reader. Without a number it is of a Serf agent, or
@@ -131,7 +131,7 @@ function slotEvent(reader: Reader, lamportTime: number): SlotEvent {
 
 function slotText(event: SlotEvent, field: number, reader: Reader): void {
   reader.raw()
-  if (reader.rawBytes !== reader.bytes) throw LISTED
+  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
   const { rawStart, rawEnd } = reader
   if (field === 0) {
     event.nameStart = rawStart

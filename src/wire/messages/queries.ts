@@ -8,8 +8,8 @@ import type { Writer } from '../msgpack/writer.ts'
 import { DESTINATION, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 
 const EMPTY = new Uint8Array(0)
-const LISTED = new Malformed('bytes as a list of numbers')
-const NANOSECONDS = 1_000_000
+const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
+const NS_PER_MS = 1_000_000
 const U8 = 0xff
 const U16 = 0xffff
 const U32 = 0xffff_ffff
@@ -99,7 +99,7 @@ function queryNumber(cursor: QueryCursor, field: number, reader: Reader): void {
   else if (field === 4) cursor.lamportTime = reader.lamport()
   else if (field === 7) cursor.port = reader.uint(U16)
   else if (field === 8) cursor.relayFactor = reader.uint(U8)
-  else cursor.timeout = Number(reader.int64()) / NANOSECONDS
+  else cursor.timeout = Number(reader.int64()) / NS_PER_MS
 }
 
 /** A response to a query, or an ack. */
@@ -249,7 +249,7 @@ export function writeQuery(writer: Writer, query: QueryFields): void {
   writer.key(SourceNode)
   writer.raw(query.source)
   writer.key(Timeout)
-  writer.uint(Math.round(query.timeout * NANOSECONDS))
+  writer.uint(Math.round(query.timeout * NS_PER_MS))
 }
 
 export interface ResponseFields {
@@ -301,5 +301,5 @@ function raw(reader: Reader): void {
   reader.raw()
   // Go also accepts a list of numbers. No known peer writes one, and offsets into the message
   // could not describe it.
-  if (reader.rawBytes !== reader.bytes) throw LISTED
+  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
 }

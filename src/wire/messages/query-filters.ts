@@ -9,8 +9,8 @@ import { keysOf, recordReader, TAG_FILTER } from './fields.ts'
 
 const KIND = { names: 0, tag: 1 } as const
 /** Most filters of one query, and most names of one filter. No valid message has room for more. */
-const MOST_FILTERS = 256
-const MOST_NAMES = 4_096
+const MAX_FILTERS = 256
+const MAX_NAMES = 4_096
 
 const UTF8 = new TextDecoder()
 const READER = new Reader()
@@ -52,7 +52,7 @@ export function readFilters(bytes: Uint8Array): readonly Filter[] | undefined {
     if (bytes.length === 0) return []
     const list = READER.reset(bytes)
     const count = list.array()
-    if (count > MOST_FILTERS) return undefined
+    if (count > MAX_FILTERS) return undefined
     const items: Uint8Array[] = []
     for (let i = 0; i < count; i++) {
       list.raw()
@@ -65,19 +65,19 @@ export function readFilters(bytes: Uint8Array): readonly Filter[] | undefined {
   }
 }
 
-const UNKNOWN = new Malformed('an empty or unknown filter')
+const UNKNOWN_FILTER = new Malformed('an empty or unknown filter')
 
 function readFilter(item: Uint8Array): Filter {
   const reader = READER.reset(item, 1)
   // An empty filter crashes Serf 0.9.
   if (item[0] === KIND.names) return { kind: 'names', names: readNames(reader) }
   if (item[0] === KIND.tag) return readTagFilter(reader)
-  throw UNKNOWN
+  throw UNKNOWN_FILTER
 }
 
 function readNames(reader: Reader): string[] {
   const count = reader.array()
-  if (count > MOST_NAMES) throw TOO_MANY
+  if (count > MAX_NAMES) throw TOO_MANY
   return Array.from({ length: count }, () => text(reader))
 }
 

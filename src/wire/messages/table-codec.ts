@@ -40,9 +40,9 @@ export interface DecodeBudget {
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const TOO_MANY = new Malformed('more values than may be unfolded')
-const SIGNED = new Malformed('a number out of range')
-const LARGEST = { u8: 0xff, u16: 0xffff, u32: 0xffff_ffff } as const
-const MOST_I64 = 2n ** 63n - 1n
+const OUT_OF_RANGE = new Malformed('a number out of range')
+const MAX_UNSIGNED = { u8: 0xff, u16: 0xffff, u32: 0xffff_ffff } as const
+const MAX_I64 = 2n ** 63n - 1n
 const NIL = 0xc0
 
 interface Prepared {
@@ -122,7 +122,7 @@ function decodeValue(kind: Kind, reader: Reader, budget: DecodeBudget): Value {
     case 'u8':
     case 'u16':
     case 'u32':
-      return reader.uint(LARGEST[kind])
+      return reader.uint(MAX_UNSIGNED[kind])
     default: {
       const raw = bytes(reader)
       return budget.payloads === 'serf' ? decodeNested(kind, raw, budget) : raw
@@ -171,7 +171,7 @@ function bytes(reader: Reader): Uint8Array {
 
 function int64(reader: Reader): number | bigint {
   const value = reader.int64()
-  if (value > MOST_I64) throw SIGNED
+  if (value > MAX_I64) throw OUT_OF_RANGE
   return value
 }
 
@@ -206,9 +206,9 @@ function encodeValue(name: string, kind: Kind, value: Value, writer: Writer): vo
   else if (kind === 'texts-by-text') encodeTable(name, 'text', value, writer)
   else if (kind === 'times-by-text') encodeTable(name, 'u64', value, writer)
   else if (kind === 'u8' || kind === 'u16' || kind === 'u32')
-    writeWhole(name, value, 0n, BigInt(LARGEST[kind]), writer)
+    writeWhole(name, value, 0n, BigInt(MAX_UNSIGNED[kind]), writer)
   else if (kind === 'u64') writeWhole(name, value, 0n, 2n ** 64n - 1n, writer)
-  else if (kind === 'i64') writeWhole(name, value, -(2n ** 63n), MOST_I64, writer)
+  else if (kind === 'i64') writeWhole(name, value, -(2n ** 63n), MAX_I64, writer)
   else if (value instanceof Uint8Array) writer.raw(value)
   else if (kind === 'bytes') throw wrong(name, value, 'a Uint8Array')
   else writer.raw(encodeNested(kind, value))
@@ -303,17 +303,17 @@ export function written(write: (writer: Writer) => void): Uint8Array {
 // anything there, so they are only decoded if encoding gives the same bytes again.
 
 /** First byte of a table of tags. */
-const TABLE = 255
+const TAGS_MAGIC_BYTE = 255
 /** First byte of a coordinate. */
 const COORDINATE_VERSION = 1
 const FILTER = { names: 0, tag: 1 } as const
 /** Messages inside queries and responses. */
-const INSIDE = new Map<number, string>([
+const NESTED_MESSAGES = new Map<number, string>([
   [SERF.conflictResponse, 'conflictResponse'],
   [SERF.keyRequest, 'keyRequest'],
   [SERF.keyResponse, 'keyResponse'],
 ])
-const OTHER = new Malformed('nothing that Serf writes here')
+const UNEXPECTED_CONTENT = new Malformed('nothing that Serf writes here')
 
 /** The decoded message, or the bytes if it is none. */
 export function decodeNested(kind: Nested, bytes: Uint8Array, budget: DecodeBudget): Value {
@@ -334,16 +334,16 @@ function readNested(kind: Nested, bytes: Uint8Array, budget: DecodeBudget): Valu
   const reader = new Reader().reset(bytes, 1)
   switch (kind) {
     case 'tags':
-      if (bytes[0] !== TABLE) throw OTHER
+      if (bytes[0] !== TAGS_MAGIC_BYTE) throw UNEXPECTED_CONTENT
       return decodeTable('text', reader, budget)
     case 'coordinate':
-      if (bytes[0] !== COORDINATE_VERSION) throw OTHER
+      if (bytes[0] !== COORDINATE_VERSION) throw UNEXPECTED_CONTENT
       return { version: COORDINATE_VERSION, coordinate: decodeBody(COORDINATE, reader, budget) }
     case 'filter':
       return readFilter(bytes[0], reader, budget)
     case 'serf': {
-      const name = INSIDE.get(bytes[0])
-      if (name === undefined) throw OTHER
+      const name = NESTED_MESSAGES.get(bytes[0])
+      if (name === undefined) throw UNEXPECTED_CONTENT
       return { type: 'message', name, fields: decodeBody(SERF_SPECS[name], reader, budget) }
     }
   }
@@ -351,10 +351,10 @@ function readNested(kind: Nested, bytes: Uint8Array, budget: DecodeBudget): Valu
 
 function readFilter(type: number, reader: Reader, budget: DecodeBudget): Value {
   if (type === FILTER.tag) return { tag: decodeBody(TAG_FILTER, reader, budget) }
-  if (type !== FILTER.names) throw OTHER
+  if (type !== FILTER.names) throw UNEXPECTED_CONTENT
   const names = decodeList<Text>(reader, budget, () => {
     budget.values -= 1
-    if (budget.values < 0) throw OTHER
+    if (budget.values < 0) throw UNEXPECTED_CONTENT
     reader.raw()
     return textOf(reader.rawBytes.subarray(reader.rawStart, reader.rawEnd))
   })
@@ -366,7 +366,7 @@ export function encodeNested(kind: Nested, value: Value): Uint8Array {
   if (value instanceof Uint8Array) return value
   return written((writer) => {
     if (kind === 'tags') {
-      writer.byte(TABLE)
+      writer.byte(TAGS_MAGIC_BYTE)
       encodeTable('tags', 'text', value, writer)
       return
     }
@@ -382,10 +382,10 @@ export function encodeNested(kind: Nested, value: Value): Uint8Array {
       writer.byte(FILTER.tag)
       encodeBody(TAG_FILTER, recordIn(body, 'tag'), writer)
     } else {
-      const [type] = [...INSIDE].find(([, name]) => name === body.name) ?? []
-      if (type === undefined) throw wrong('name', body.name, [...INSIDE.values()].join(', '))
+      const [type] = [...NESTED_MESSAGES].find(([, name]) => name === body.name) ?? []
+      if (type === undefined) throw wrong('name', body.name, [...NESTED_MESSAGES.values()].join(', '))
       writer.byte(type)
-      encodeBody(SERF_SPECS[INSIDE.get(type) ?? ''], recordIn(body, 'fields'), writer)
+      encodeBody(SERF_SPECS[NESTED_MESSAGES.get(type) ?? ''], recordIn(body, 'fields'), writer)
     }
   })
 }

@@ -65,7 +65,7 @@ export class UserEventCursor {
 }
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
-const LISTED = new Malformed('a payload as a list of numbers')
+const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /** Reads the body of a user event; false if it is malformed. */
 export function readUserEvent(
@@ -100,7 +100,7 @@ function eventText(cursor: UserEventCursor, field: number, reader: Reader): void
   reader.raw()
   // Go also accepts a list of numbers. No known peer writes one, and offsets into the message
   // could not describe it.
-  if (reader.rawBytes !== reader.bytes) throw LISTED
+  if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
   if (field === 2) {
     cursor.nameStart = reader.rawStart
     cursor.nameEnd = reader.rawEnd
@@ -118,7 +118,7 @@ function eventText(cursor: UserEventCursor, field: number, reader: Reader): void
  * Where Serf and Folkmoot write the Lamport time: behind `CC` and its own name, of which the first
  * three bytes are compared.
  */
-const TIME_AT = 11
+const TIME_OFFSET = 11
 const TIME_KEY = [0xa5, 'L'.charCodeAt(0), 'T'.charCodeAt(0)]
 const TIME = { lamportTime: 0 }
 const OTHER_FORM = new UserEventCursor()
@@ -128,7 +128,7 @@ const OTHER_FORM = new UserEventCursor()
  * event is not checked.
  */
 export function lamportTimeOfEvent(bytes: Uint8Array, start: number, end: number): number {
-  const at = start + TIME_AT
+  const at = start + TIME_OFFSET
   if (bytes[at - 6] === TIME_KEY[0] && bytes[at - 5] === TIME_KEY[1] && bytes[at - 4] === TIME_KEY[2])
     return readMessage(TIME, bytes, at, end, timeField) ? TIME.lamportTime : 0
   const time = readUserEvent(OTHER_FORM, bytes, start, end) ? OTHER_FORM.lamportTime : 0

@@ -22,16 +22,16 @@ export class Malformed extends Error {
 /** The reason if the bytes end too soon. On a stream more may follow. */
 export const UNFINISHED = 'bytes end too soon'
 
-const SHORT = new Malformed(UNFINISHED)
-const TYPE = new Malformed('another type than expected')
-const RANGE = new Malformed('a number out of range')
-const LAMPORT = new Malformed('a Lamport time beyond 2^53')
-const DEPTH = new Malformed('values nested too deep')
-const EXTENSION = new Malformed('an extension that is no timestamp')
+const TRUNCATED = new Malformed(UNFINISHED)
+const WRONG_TYPE = new Malformed('another type than expected')
+const OUT_OF_RANGE = new Malformed('a number out of range')
+const LAMPORT_OVERFLOW = new Malformed('a Lamport time beyond 2^53')
+const TOO_DEEP = new Malformed('values nested too deep')
+const UNKNOWN_EXTENSION = new Malformed('an extension that is no timestamp')
 const EMPTY = new Uint8Array(0)
 
 /** Deepest nesting that `skip` follows; legal messages have four levels. */
-const DEEPEST = 32
+const MAX_DEPTH = 32
 
 export class Reader {
   bytes: Uint8Array = EMPTY
@@ -76,7 +76,7 @@ export class Reader {
       this.at -= 1
       return -1
     }
-    throw TYPE
+    throw WRONG_TYPE
   }
 
   /** Number of items; 0 for nil. */
@@ -86,7 +86,7 @@ export class Reader {
     if (type === 0xdc) return this.#u16()
     if (type === 0xdd) return this.#u32()
     if (type === 0xc0) return 0
-    throw TYPE
+    throw WRONG_TYPE
   }
 
   /** Text or bytes. Sets `rawBytes`, `rawStart`, `rawEnd` and `rawNil`. */
@@ -107,7 +107,7 @@ export class Reader {
       return
     }
     const start = this.at
-    if (start + length > this.end) throw SHORT
+    if (start + length > this.end) throw TRUNCATED
     this.#setRaw(this.bytes, start, start + length)
     this.at = start + length
   }
@@ -115,15 +115,15 @@ export class Reader {
   /** A whole number from 0 to `max`, which is at most 2^53. */
   uint(max: number): number {
     const value = this.#whole()
-    if (typeof value === 'bigint' || value < 0 || value > max) throw RANGE
+    if (typeof value === 'bigint' || value < 0 || value > max) throw OUT_OF_RANGE
     return value
   }
 
   /** A Lamport time. Refused from 2^53 on, where two different times could be the same number. */
   lamport(): number {
     const value = this.#whole()
-    if (typeof value === 'bigint') throw LAMPORT
-    if (value < 0) throw RANGE
+    if (typeof value === 'bigint') throw LAMPORT_OVERFLOW
+    if (value < 0) throw OUT_OF_RANGE
     return value
   }
 
@@ -133,14 +133,14 @@ export class Reader {
    */
   lamportOrEndless(): number {
     const value = this.#whole()
-    if (value < 0) throw RANGE
+    if (value < 0) throw OUT_OF_RANGE
     return typeof value === 'bigint' ? Number.POSITIVE_INFINITY : value
   }
 
   /** Any unsigned number; bigint only beyond 2^53. */
   u64(): number | bigint {
     const value = this.#whole()
-    if (value < 0) throw RANGE
+    if (value < 0) throw OUT_OF_RANGE
     return value
   }
 
@@ -153,7 +153,7 @@ export class Reader {
     const type = this.#next()
     if (type === 0xc3 || type === 1) return true
     if (type === 0xc2 || type === 0 || type === 0xc0) return false
-    throw TYPE
+    throw WRONG_TYPE
   }
 
   float(): number {
@@ -191,7 +191,7 @@ export class Reader {
       if (extensions === 'timestamps') this.#refuseExtension()
       const inside = this.#skipOne()
       if (inside === 0) continue
-      if (around.length + 1 >= DEEPEST) throw DEPTH
+      if (around.length + 1 >= MAX_DEPTH) throw TOO_DEEP
       around.push(left)
       left = inside
     }
@@ -203,7 +203,7 @@ export class Reader {
     const isFixed = type >= 0xd4 && type <= 0xd8
     if (!isFixed && !(type >= 0xc7 && type <= 0xc9)) return
     const lengthBytes = isFixed ? 0 : 2 ** (type - 0xc7)
-    if (this.bytes[this.at + 1 + lengthBytes] !== 0xff) throw EXTENSION
+    if (this.bytes[this.at + 1 + lengthBytes] !== 0xff) throw UNKNOWN_EXTENSION
   }
 
   /** Reads past one header or simple value, and returns how many values follow inside it. */
@@ -242,7 +242,7 @@ export class Reader {
       case 0xdf:
         return 2 * this.#u32()
       case 0xc1:
-        throw TYPE
+        throw WRONG_TYPE
       default:
         return this.#over(FIXED_LENGTHS[type - 0xca])
     }
@@ -279,7 +279,7 @@ export class Reader {
       case 0xd3:
         return this.#wide('signed')
       default:
-        throw TYPE
+        throw WRONG_TYPE
     }
   }
 
@@ -295,7 +295,7 @@ export class Reader {
   /** A byte string written as a list of numbers, which Go accepts too. */
   #rawList(): void {
     const count = this.array()
-    if (count > this.end - this.at) throw SHORT
+    if (count > this.end - this.at) throw TRUNCATED
     const bytes = new Uint8Array(count)
     for (let i = 0; i < count; i++) bytes[i] = this.uint(255)
     this.#setRaw(bytes, 0, count)
@@ -309,12 +309,12 @@ export class Reader {
   }
 
   #next(): number {
-    if (this.at >= this.end) throw SHORT
+    if (this.at >= this.end) throw TRUNCATED
     return this.bytes[this.at++]
   }
 
   #need(length: number): void {
-    if (this.at + length > this.end) throw SHORT
+    if (this.at + length > this.end) throw TRUNCATED
   }
 
   #u16(): number {

@@ -13,7 +13,7 @@ export interface Shape {
   declared: readonly number[]
 }
 
-const NAMELESS = new Malformed('a key that is no text')
+const NON_STRING_KEY = new Malformed('a key that is no text')
 
 /**
  * The shape of a record from its field names: in the order of the map form, and in that
@@ -70,7 +70,7 @@ export class RecordReader {
     }
     const type = reader.bytes[reader.at]
     reader.raw()
-    if (type === 0xc0 || reader.rawBytes !== reader.bytes) throw NAMELESS
+    if (type === 0xc0 || reader.rawBytes !== reader.bytes) throw NON_STRING_KEY
     for (let i = 0; i < keys.length; i++) {
       if (!isNamed(reader, keys[i])) continue
       this.#position = i + 1

@@ -3,7 +3,7 @@
  * specification, which has one type for text and bytes.
  */
 
-const FIRST_SIZE = 256
+const INITIAL_BYTES = 256
 const UTF8 = new TextEncoder()
 
 /** The encoded name of a field, for `Writer.key`. */
@@ -19,7 +19,7 @@ export class Writer {
   #view: DataView
 
   /** `size` is the expected number of bytes. */
-  constructor(size = FIRST_SIZE) {
+  constructor(size = INITIAL_BYTES) {
     this.bytes = new Uint8Array(size)
     this.#view = new DataView(this.bytes.buffer)
   }

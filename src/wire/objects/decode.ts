@@ -6,7 +6,7 @@
 import { crc32 } from 'node:zlib'
 import { CRC_BYTES, DECODE_LIMITS } from '../framing/framing.ts'
 import { expand } from '../framing/lzw.ts'
-import { SEALED_HEAD } from '../framing/sliced-cipher.ts'
+import { SEALED_HEADER_BYTES } from '../framing/sliced-cipher.ts'
 import { MESSAGE, SERF } from '../message-types.ts'
 import {
   COMPRESS,
@@ -55,9 +55,9 @@ export const MESSAGE_NAMES: Readonly<Record<number, string>> = {
 /** Names of Serf's messages by type byte. */
 export const SERF_NAMES = new Map<number, string>(Object.entries(SERF).map(([name, type]) => [type, name]))
 
-const { depth: DEEPEST, announced: MOST_ANNOUNCED, members: MOST_NODES } = DECODE_LIMITS
+const { depth: MAX_DEPTH, announced: MAX_ANNOUNCED_BYTES, members: MAX_NODES } = DECODE_LIMITS
 /** Values of one packet or stream. A push/pull of 100,000 members has a million. */
-const MOST_VALUES = 1 << 22
+const MAX_VALUES = 1 << 22
 
 const PACKET_MESSAGES = new Set<number>([
   ...[MESSAGE.ping, MESSAGE.indirectPing, MESSAGE.ack, MESSAGE.nack],
@@ -92,7 +92,7 @@ export function decodeSerf(
   bytes: Uint8Array,
   { payloads = 'serf' }: Pick<DecodeOptions, 'payloads'> = {},
 ): SerfTree {
-  return serf(bytes, 0, { values: MOST_VALUES, payloads })
+  return serf(bytes, 0, { values: MAX_VALUES, payloads })
 }
 
 function serf(bytes: Uint8Array, depth: number, budget: DecodeBudget): SerfTree {
@@ -104,7 +104,7 @@ function serf(bytes: Uint8Array, depth: number, budget: DecodeBudget): SerfTree 
   try {
     const body = decodeBody(SERF_SPECS[name], reader, budget, fields)
     if (bytes[0] !== SERF.relay) return { type: 'message', name, fields: body, ...restOf(bytes, reader.at) }
-    if (depth === DEEPEST) return stopped(name, bytes, reader.at, 'nested too deep')
+    if (depth === MAX_DEPTH) return stopped(name, bytes, reader.at, 'nested too deep')
     return { type: 'relay', fields: body, inner: serf(bytes.subarray(reader.at), depth + 1, budget) }
   } catch (error) {
     return stopped(name, bytes, reader.at, reasonOf(error), { type: 'message', name, fields })
@@ -123,7 +123,7 @@ class Decoding {
     this.#carrier = carrier
     this.#decryptors = decryptorsOf(keys)
     this.#label = textBytes('label', label)
-    this.#budget = { values: MOST_VALUES, payloads }
+    this.#budget = { values: MAX_VALUES, payloads }
     this.#expandable = carrier === 'packet' ? DECODE_LIMITS.expandedPacket : DECODE_LIMITS.expandedStream
   }
 
@@ -152,17 +152,17 @@ class Decoding {
   }
 
   #sealedStream(bytes: Uint8Array): Tree {
-    if (bytes.length < SEALED_HEAD) return stopped('encrypt', bytes, bytes.length, UNFINISHED)
+    if (bytes.length < SEALED_HEADER_BYTES) return stopped('encrypt', bytes, bytes.length, UNFINISHED)
     const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
-    const end = SEALED_HEAD + length
-    if (length > MOST_ANNOUNCED) return stopped('encrypt', bytes, 1, 'too large')
+    const end = SEALED_HEADER_BYTES + length
+    if (length > MAX_ANNOUNCED_BYTES) return stopped('encrypt', bytes, 1, 'too large')
     if (bytes.length < end) return stopped('encrypt', bytes, bytes.length, UNFINISHED)
-    const extra = new Uint8Array(SEALED_HEAD + this.#label.length)
-    extra.set(bytes.subarray(0, SEALED_HEAD))
-    extra.set(this.#label, SEALED_HEAD)
-    const opened = this.#open(bytes.subarray(SEALED_HEAD, end), extra)
+    const extra = new Uint8Array(SEALED_HEADER_BYTES + this.#label.length)
+    extra.set(bytes.subarray(0, SEALED_HEADER_BYTES))
+    extra.set(this.#label, SEALED_HEADER_BYTES)
+    const opened = this.#open(bytes.subarray(SEALED_HEADER_BYTES, end), extra)
     if (opened !== undefined) return opened
-    return stopped('encrypt', bytes, SEALED_HEAD, `none of ${this.#decryptors.length} keys opens it`)
+    return stopped('encrypt', bytes, SEALED_HEADER_BYTES, `none of ${this.#decryptors.length} keys opens it`)
   }
 
   #open(sealed: Uint8Array, extra: Uint8Array): Tree | undefined {
@@ -184,7 +184,7 @@ class Decoding {
 
   /** Behind label and encryption. Packets may have a checksum here. */
   #readPlain(bytes: Uint8Array): Tree {
-    if (this.#carrier === 'stream') return this.#readLayer(bytes, DEEPEST - 1)
+    if (this.#carrier === 'stream') return this.#readLayer(bytes, MAX_DEPTH - 1)
     if (bytes[0] !== MESSAGE.crc) return this.#readLayer(bytes, 0)
     if (bytes.length < CRC_BYTES) return stopped('hasCrc', bytes, bytes.length, UNFINISHED)
     const announced = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
@@ -221,7 +221,7 @@ class Decoding {
   }
 
   #compressed(bytes: Uint8Array, depth: number): Tree {
-    if (depth >= DEEPEST) return stopped('compress', bytes, 0, 'nested too deep')
+    if (depth >= MAX_DEPTH) return stopped('compress', bytes, 0, 'nested too deep')
     const reader = new Reader().reset(bytes, 1)
     const body: Body = {}
     try {
@@ -245,7 +245,7 @@ class Decoding {
   }
 
   #compound(bytes: Uint8Array, depth: number): Tree {
-    if (depth >= DEEPEST) return stopped('compound', bytes, 0, 'nested too deep')
+    if (depth >= MAX_DEPTH) return stopped('compound', bytes, 0, 'nested too deep')
     const count = bytes[1] ?? 0
     let at = 2 + 2 * count
     if (at > bytes.length) return stopped('compound', bytes, bytes.length, UNFINISHED)
@@ -279,7 +279,7 @@ class Decoding {
     if ('type' in head) return head
     const { header, at } = head
     const length = Number(header?.UserMsgLen ?? 0)
-    if (length < 0 || length > MOST_ANNOUNCED)
+    if (length < 0 || length > MAX_ANNOUNCED_BYTES)
       return stopped('userStream', bytes, 1, `a message of ${length} bytes`)
     const end = at + length
     const payload = this.#payload(bytes.subarray(at, end))
@@ -293,8 +293,8 @@ class Decoding {
     const { header, at } = head
     const count = Number(header?.Nodes ?? 0)
     const stateLength = Number(header?.UserStateLen ?? 0)
-    if (count < 0 || count > MOST_NODES) return stopped('pushPull', bytes, 1, `${count} members`)
-    if (stateLength < 0 || stateLength > MOST_ANNOUNCED)
+    if (count < 0 || count > MAX_NODES) return stopped('pushPull', bytes, 1, `${count} members`)
+    if (stateLength < 0 || stateLength > MAX_ANNOUNCED_BYTES)
       return stopped('pushPull', bytes, 1, `a user state of ${stateLength} bytes`)
     const reader = new Reader().reset(bytes, at)
     const nodes: (Body | null)[] = []

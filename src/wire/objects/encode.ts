@@ -22,8 +22,8 @@ import type { SerfTree, Tree } from './types.ts'
 /** The keys and the label to encrypt with, as for decoding. */
 export type EncodeOptions = Pick<DecodeOptions, 'keys' | 'label'>
 
-const MOST_PARTS = 255
-const MOST_PART = 65_535
+const MAX_PARTS = 255
+const MAX_PART_BYTES = 65_535
 const NONCE_BYTES = 12
 const EMPTY = new Uint8Array(0)
 const TYPES = new Map(Object.entries(MESSAGE_NAMES).map(([type, name]) => [name, Number(type)]))
@@ -128,12 +128,12 @@ function typeIn(tree: unknown): unknown {
  * release of Serf reads.
  */
 function compound(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length > MOST_PARTS) throw wrong('parts', parts.length, `at most ${MOST_PARTS} parts`)
+  if (parts.length > MAX_PARTS) throw wrong('parts', parts.length, `at most ${MAX_PARTS} parts`)
   const head = new Uint8Array(2 + 2 * parts.length)
   head[0] = MESSAGE.compound
   head[1] = parts.length
   for (const [i, { length }] of parts.entries()) {
-    if (length > MOST_PART) throw wrong(`parts[${i}]`, length, `at most ${MOST_PART} bytes`)
+    if (length > MAX_PART_BYTES) throw wrong(`parts[${i}]`, length, `at most ${MAX_PART_BYTES} bytes`)
     head[2 + 2 * i] = length >> 8
     head[3 + 2 * i] = length & 255
   }

@@ -7,7 +7,7 @@ import {
   isKeySize,
   Keyring,
   looksSealed,
-  SEAL_HEAD,
+  SEAL_HEADER_BYTES,
   type SealVersion,
   sealedLength,
 } from '../framing/keyring.ts'
@@ -29,7 +29,7 @@ export function decryptorsOf(keys: readonly (Uint8Array | string)[]): Decryptor[
       if (!looksSealed(sealed)) return undefined
       const plain = ring.open(sealed, extra)
       if (plain === undefined) return undefined
-      return { version: sealed[0] === 0 ? 0 : 1, nonce: sealed.slice(1, SEAL_HEAD), plain }
+      return { version: sealed[0] === 0 ? 0 : 1, nonce: sealed.slice(1, SEAL_HEADER_BYTES), plain }
     }
   })
 }
@@ -50,7 +50,7 @@ export function encryptWith(
   // The keyring takes its first nonce from the random bytes, so these begin with the given one.
   const ring = new Keyring([keyBytes(key, keyIndex)], (bytes) => bytes.set(nonce))
   const sealed = new Uint8Array(sealedLength(plain.length, version))
-  sealed.set(plain, SEAL_HEAD)
+  sealed.set(plain, SEAL_HEADER_BYTES)
   ring.seal(sealed, 0, plain.length, version, extra(sealed.length))
   return sealed
 }

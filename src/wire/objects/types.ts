@@ -61,7 +61,7 @@ export interface Stop {
 }
 
 /** A hostile packet can have tens of thousands. */
-const MOST_STOPS = 100
+const MAX_STOPS = 100
 
 /** The first 100 places where decoding stopped; none if every byte was decoded. */
 export function stopsIn(tree: Tree | SerfTree): Stop[] {
@@ -71,7 +71,7 @@ export function stopsIn(tree: Tree | SerfTree): Stop[] {
 }
 
 function walk(tree: Tree | SerfTree, outer: readonly string[], stops: Stop[]): void {
-  if (stops.length >= MOST_STOPS) return
+  if (stops.length >= MAX_STOPS) return
   if (tree.type === 'malformed') {
     const layers = [...outer, tree.layer]
     if (tree.partial !== undefined) walk(tree.partial, outer, stops)

@@ -5,7 +5,7 @@ import type { Command, SharedState } from '../../../src/actors/commands.ts'
 import type { Self, ToDispatch } from '../../../src/actors/mail.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
-import { HostState, OWN } from '../../../workers/share/host-state.ts'
+import { HOST_ID, HostState } from '../../../workers/share/host-state.ts'
 import type { Readiness, ToAttached } from '../../../workers/share/mail.ts'
 import { crashMemoryOf } from '../../../workers/share/member-state.ts'
 import type { Tags } from '../../../workers/share/processes.ts'
@@ -68,7 +68,7 @@ export class LoneHost {
   /** Sends a command of a process. The returned list gets the reply of the host process's own command. */
   command(id: number, command: Command): Reply<unknown>[] {
     const replies: Reply<unknown>[] = []
-    if (id === OWN) this.state.command(OWN, command, (reply) => replies.push(reply))
+    if (id === HOST_ID) this.state.command(HOST_ID, command, (reply) => replies.push(reply))
     else this.state.receive(id, { type: 'command', number: 1, command })
     return replies
   }

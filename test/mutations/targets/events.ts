@@ -79,7 +79,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'the largest cluster that allows a fan-out gets none',
     source: 'src/gossip/broadcast/fan-out.ts',
-    changes: [['others <= MOST_FANNED_OUT', 'others < MOST_FANNED_OUT']],
+    changes: [['others <= MAX_FAN_OUT', 'others < MAX_FAN_OUT']],
     test: 'test/unit/gossip/broadcast/fan-out.test.ts',
   },
 ]

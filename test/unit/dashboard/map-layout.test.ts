@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EDGE, MapLayout, type Point } from '../../../src/dashboard/page/map-layout.ts'
+import { EDGE_RADIUS, MapLayout, type Point } from '../../../src/dashboard/page/map-layout.ts'
 import type { PathRecord } from '../../../src/dashboard/records.ts'
 
 /** A member in the plane of two of its eight dimensions. */
@@ -19,7 +19,7 @@ test('puts this member in the centre, near ones around it, and those without a c
   const of = (name: string) => radius(points.get(name) ?? { x: 9, y: 9 })
   assert.equal(of('self'), 0)
   assert.ok(of('near') < of('far') && of('far') < of('lost'))
-  assert.ok(Math.abs(of('lost') - EDGE) < 1e-9)
+  assert.ok(Math.abs(of('lost') - EDGE_RADIUS) < 1e-9)
   assert.deepEqual(
     rings.map(({ rtt }) => rtt),
     [1, 10, 100],

@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import type { ToGossip } from '../../../src/actors/mail.ts'
 import { eachMessage } from '../../../src/actors/message-batches.ts'
 import {
-  DUPLICATES_GATHER,
+  BURST_BATCH_DELAY_MS,
+  DUPLICATE_BATCH_DELAY_MS,
   HandoffQueue,
-  LONG_BURST,
-  LONG_GATHER,
+  LONG_BURST_BATCHES,
 } from '../../../src/detector/handoff-queue.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
@@ -84,11 +84,11 @@ test('gathers messages longer in a long burst', () => {
     wake(now)
     return told.length
   }
-  for (let i = 0; i <= LONG_BURST; i++) assert.equal(hear(10 * i), i + 1, 'not yet lasting')
-  const lastAt = 10 * LONG_BURST
+  for (let i = 0; i <= LONG_BURST_BATCHES; i++) assert.equal(hear(10 * i), i + 1, 'not yet lasting')
+  const lastAt = 10 * LONG_BURST_BATCHES
   const before = told.length
   assert.equal(hear(lastAt + 10), before)
-  assert.equal(queue.wakeAt, lastAt + LONG_GATHER)
+  assert.equal(queue.wakeAt, lastAt + BURST_BATCH_DELAY_MS)
   assert.equal(hear(lastAt + 11, 600), before + 1, 'much has come')
   assert.equal(hear(lastAt + 12, 600), before + 1, 'however much, not before the shorter time')
   wake(lastAt + 16)
@@ -138,6 +138,6 @@ test('wakes gossip for news, and lets duplicates wait without losing one', () =>
   assert.deepEqual(weights(), [1])
   hear(2, 2, 1)
   assert.deepEqual(weights(), [1, 4])
-  lone.advance(DUPLICATES_GATHER)
+  lone.advance(DUPLICATE_BATCH_DELAY_MS)
   assert.deepEqual(weights(), [1, 4, 2])
 })

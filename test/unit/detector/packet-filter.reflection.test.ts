@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MOST_ELSEWHERE } from '../../../src/detector/packet-filter.ts'
-import { MOST_INDIRECT } from '../../../src/detector/probe/indirect-pings.ts'
+import { MAX_REDIRECTED_ACKS } from '../../../src/detector/packet-filter.ts'
+import { MAX_INDIRECT_PINGS } from '../../../src/detector/probe/indirect-pings.ts'
 import { encodeTree } from '../../../src/wire/objects/encode.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
@@ -26,15 +26,15 @@ test('limits acks to addresses that the ping did not come from', () => {
   const lone = new LoneDetector()
   lone.now = 5_000
   for (let i = 0; i < 1_000; i++) lone.receive(ping(i, [10, 9, 9, 9]), '10.0.0.1')
-  assert.equal(lone.sent().filter(({ to }) => to === '10.9.9.9:9').length, MOST_ELSEWHERE)
-  assert.equal(lone.stats()['drop.reflection'], 1_000 - MOST_ELSEWHERE)
+  assert.equal(lone.sent().filter(({ to }) => to === '10.9.9.9:9').length, MAX_REDIRECTED_ACKS)
+  assert.equal(lone.stats()['drop.reflection'], 1_000 - MAX_REDIRECTED_ACKS)
   for (let i = 0; i < 1_000; i++) lone.receive(ping(i, [10, 0, 0, 1]), '10.0.0.1')
   assert.equal(lone.sent().filter(({ to }) => to === '10.0.0.1:9').length, 1_000)
   // A tenth of a second later, a tenth as many may go.
   lone.now += 100
   for (let i = 0; i < 1_000; i++) lone.receive(ping(i, [10, 9, 9, 9]), '10.0.0.1')
   const { length } = lone.sent().filter(({ to }) => to === '10.9.9.9:9')
-  assert.ok(length > 0 && length <= MOST_ELSEWHERE / 10, `${length}`)
+  assert.ok(length > 0 && length <= MAX_REDIRECTED_ACKS / 10, `${length}`)
 })
 
 test('sends packets to unicast addresses only', () => {
@@ -59,9 +59,9 @@ test('sends packets to unicast addresses only', () => {
 test('limits pings for others', () => {
   const lone = new LoneDetector()
   for (let i = 0; i < 3_000; i++) lone.receive(relay(i, [10, 9, 9, 9]))
-  assert.equal(lone.sent().filter(({ to }) => to === '10.9.9.9:9').length, MOST_INDIRECT)
+  assert.equal(lone.sent().filter(({ to }) => to === '10.9.9.9:9').length, MAX_INDIRECT_PINGS)
   const stats = lone.stats()
-  assert.equal(stats['drop.relay-full'], 3_000 - MOST_INDIRECT)
+  assert.equal(stats['drop.relay-full'], 3_000 - MAX_INDIRECT_PINGS)
   lone.advance(5_000)
   assert.equal(lone.stats()['relay.pending'], 0)
 })

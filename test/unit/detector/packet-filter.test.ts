@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachMessage } from '../../../src/actors/message-batches.ts'
-import { DUPLICATES_GATHER } from '../../../src/detector/handoff-queue.ts'
+import { DUPLICATE_BATCH_DELAY_MS } from '../../../src/detector/handoff-queue.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import type { Body } from '../../../src/wire/messages/table-codec.ts'
@@ -50,7 +50,7 @@ test('takes alive messages only from allowed networks', () => {
     ['10.0.0.1', true],
   ] as const) {
     lone.receive(NEWS, source)
-    lone.advance(DUPLICATES_GATHER)
+    lone.advance(DUPLICATE_BATCH_DELAY_MS)
     assert.deepEqual(overheard(lone), taken ? [MESSAGE.alive] : [], source)
   }
   assert.equal(lone.stats()['drop.alive-source'], 3)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Command } from '../../../src/actors/commands.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
-import { OWN } from '../../../workers/share/host-state.ts'
+import { HOST_ID } from '../../../workers/share/host-state.ts'
 import { replicaOf } from '../../../workers/share/member-state.ts'
 import { LoneHost, SELF } from '../../helpers/actors/lone-host.ts'
 
@@ -142,7 +142,7 @@ test('a shutdown without a leave is no leave, but waits for that of the last pro
 test('events that gossip accepts during the flush are flushed too, for a second', () => {
   for (const end of ['accepted', 'time']) {
     const host = hostWith(1)
-    host.command(OWN, EVENT)
+    host.command(HOST_ID, EVENT)
     host.handOver()
     host.report(1, 'ready')
     if (end === 'accepted') host.reply('user-event')

@@ -6,7 +6,7 @@ import type { Command, QueryRequest } from '../../../src/actors/commands.ts'
 import { BroadcastTimeout, TagsTooLarge } from '../../../src/errors/errors.ts'
 import { serializeError } from '../../../src/errors/serialize.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
-import { OWN } from '../../../workers/share/host-state.ts'
+import { HOST_ID } from '../../../workers/share/host-state.ts'
 import { LoneHost, OK, SELF } from '../../helpers/actors/lone-host.ts'
 
 const LEAVE: Command = { type: 'leave' }
@@ -90,7 +90,7 @@ describe('admission', () => {
 
   test('nobody attaches to a member that leaves or closes', () => {
     const [leaving, closing] = [new LoneHost(), new LoneHost()]
-    leaving.command(OWN, LEAVE)
+    leaving.command(HOST_ID, LEAVE)
     closing.state.closing()
     for (const host of [leaving, closing]) {
       host.hello(1)
@@ -182,12 +182,12 @@ describe('tags', () => {
     const host = new LoneHost({ own: { http: '1' } })
     host.hello(1, { tags: { http: '2' } })
     host.reply('set-tags')
-    host.command(OWN, { type: 'keep-tags', tags: { http: '3' } })
+    host.command(HOST_ID, { type: 'keep-tags', tags: { http: '3' } })
     assert.deepEqual(host.asked.at(-1), { type: 'keep-tags', tags: { http: '3,2' } })
-    const replies = host.command(OWN, setTags({ http: '3' }))
+    const replies = host.command(HOST_ID, setTags({ http: '3' }))
     host.reply('set-tags', { ok: true, value: null, after: 9 })
     assert.deepEqual(replies, [{ ok: true, value: { own: { http: '3' }, error: undefined }, after: 9 }])
-    host.command(OWN, setTags({ http: '3' }))
+    host.command(HOST_ID, setTags({ http: '3' }))
     assert.deepEqual(host.published, [{ http: '1,2' }, { http: '3,2' }, { http: '3,2' }])
   })
 
@@ -197,16 +197,16 @@ describe('tags', () => {
     host.command(1, setTags({ b: 'long' }))
     host.reply('set-tags', TOO_LARGE)
     assert.deepEqual(host.got(1, 'reply')[0].reply, TOO_LARGE)
-    host.command(OWN, override({ c: 'long' }))
+    host.command(HOST_ID, override({ c: 'long' }))
     host.reply('set-tags', TOO_LARGE)
     host.pass(1_000)
-    host.command(OWN, setTags({ a: '2' }))
+    host.command(HOST_ID, setTags({ a: '2' }))
     assert.deepEqual(host.published.slice(2), [{ a: '2' }])
   })
 
   test('tags whose broadcast times out stay in force', () => {
     const host = new LoneHost()
-    const replies = host.command(OWN, setTags({ a: '1' }))
+    const replies = host.command(HOST_ID, setTags({ a: '1' }))
     host.reply('set-tags', { ok: false, error: TIMEOUT })
     host.pass(1_000)
     assert.deepEqual(replies, [{ ok: true, value: { own: { a: '1' }, error: TIMEOUT }, after: 0 }])
@@ -216,7 +216,7 @@ describe('tags', () => {
   test('the member drains only with its last process', () => {
     const host = new LoneHost()
     host.hello(1)
-    assert.equal(host.command(OWN, setTags({ draining: 'true' })).length, 1)
+    assert.equal(host.command(HOST_ID, setTags({ draining: 'true' })).length, 1)
     assert.deepEqual(host.published, [])
     host.command(1, setTags({ draining: 'true' }))
     assert.deepEqual(host.published, [{ draining: 'true' }])
@@ -224,7 +224,7 @@ describe('tags', () => {
 
   test('an override applies to all processes until one of them sets a new value', () => {
     const host = new LoneHost({ own: { role: 'web', zone: 'a' } })
-    host.command(OWN, override({ role: 'db' }, 'zone'))
+    host.command(HOST_ID, override({ role: 'db' }, 'zone'))
     host.reply('set-tags')
     host.hello(1, { tags: { role: 'api', zone: 'b' } })
     assert.deepEqual(host.published, [{ role: 'db' }])
@@ -264,8 +264,8 @@ describe('after a take-over', () => {
 
   test('the member neither drains nor leaves before the other processes are back', () => {
     const host = takeOver(2)
-    host.command(OWN, setTags({ draining: 'true' }))
-    const replies = host.command(OWN, LEAVE)
+    host.command(HOST_ID, setTags({ draining: 'true' }))
+    const replies = host.command(HOST_ID, LEAVE)
     assert.deepEqual([host.asked, replies], [[], []])
     host.hello(1, { isReturning: true })
     assert.deepEqual([host.count('leave'), replies.length], [0, 1])
@@ -277,7 +277,7 @@ describe('leave', () => {
     const host = new LoneHost({ own: { http: '1' } })
     host.hello(1, { tags: { http: '2' } })
     host.hello(2, { hasLeft: true })
-    assert.deepEqual(host.command(OWN, LEAVE), [{ ok: true, value: { told: 0 }, after: 0 }])
+    assert.deepEqual(host.command(HOST_ID, LEAVE), [{ ok: true, value: { told: 0 }, after: 0 }])
     assert.equal(host.count('leave'), 0)
     host.command(1, LEAVE)
     host.command(2, LEAVE)
@@ -287,13 +287,13 @@ describe('leave', () => {
       [1, 2].map((id) => host.got(id, 'reply')[0].reply),
       [left, left],
     )
-    assert.deepEqual([host.command(OWN, LEAVE), host.count('leave')], [[left], 1])
+    assert.deepEqual([host.command(HOST_ID, LEAVE), host.count('leave')], [[left], 1])
     assert.deepEqual(host.published, [{ http: '1,2' }, { http: '2' }])
   })
 
   test('an error of the leave reaches the process', () => {
     const host = new LoneHost()
-    const replies = host.command(OWN, LEAVE)
+    const replies = host.command(HOST_ID, LEAVE)
     host.reply('leave', TOO_LARGE)
     assert.deepEqual(replies, [TOO_LARGE])
   })
@@ -302,7 +302,7 @@ describe('leave', () => {
     const host = new LoneHost()
     host.hello(1, { protocol: PROTOCOL + 1 })
     host.hello(2)
-    host.command(OWN, LEAVE)
+    host.command(HOST_ID, LEAVE)
     host.command(2, LEAVE)
     assert.equal(host.count('leave'), 0)
     host.state.disconnected(1)

@@ -1,7 +1,7 @@
 /** Counters with names from the network. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CappedNames, Counters, MOST_NAMES } from '../../../src/util/counters.ts'
+import { CappedNames, Counters, MAX_COUNTED_NAMES } from '../../../src/util/counters.ts'
 
 test('counts the first hundred names separately, and all others together', () => {
   const counters = new Counters()
@@ -13,6 +13,6 @@ test('counts the first hundred names separately, and all others together', () =>
   for (const name of ['a', 'b', 'a', 'a', '', 'ab', 'b', '']) count(name)
   const found = (name: string) => counters.get(`serf.events.name{name=${name}}`)
   assert.deepEqual(['a', 'b', '', 'ab'].map(found), [3, 2, 2, 1])
-  for (let i = 0; i < MOST_NAMES; i++) count(`name-${i}`)
+  for (let i = 0; i < MAX_COUNTED_NAMES; i++) count(`name-${i}`)
   assert.equal(found('other'), 4)
 })

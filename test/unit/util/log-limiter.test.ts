@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Counters } from '../../../src/util/counters.ts'
-import { LimitedLog, WARN_EVERY } from '../../../src/util/log-limiter.ts'
+import { LimitedLog, WARN_INTERVAL_MS } from '../../../src/util/log-limiter.ts'
 
 test('limits warnings about one subject and in total', () => {
   const said: string[] = []
@@ -13,6 +13,6 @@ test('limits warnings about one subject and in total', () => {
   for (let i = 0; i < 2_000; i++) warnings.warn(`b${i}`, 'b', 200)
   assert.equal(said.length, 20)
   assert.equal(counters.get('warnings.withheld'), 99 + 2_000 - 19)
-  warnings.warn('a', 'again', WARN_EVERY + 300)
+  warnings.warn('a', 'again', WARN_INTERVAL_MS + 300)
   assert.equal(said.at(-1), 'again')
 })

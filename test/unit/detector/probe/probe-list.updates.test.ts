@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { addPeerUpdate } from '../../../../src/actors/message-batches.ts'
-import { PeerUpdateQueue, SLICE } from '../../../../src/detector/probe/probe-list.ts'
+import { PeerUpdateQueue, UPDATES_PER_SLICE } from '../../../../src/detector/probe/probe-list.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 
 function roster(from: number, count: number): Uint8Array {
@@ -33,21 +33,21 @@ test('takes in a long list of updates slice by slice', () => {
   const seen: number[] = []
   const clock = { now: 10 }
   const slices = new PeerUpdateQueue(clock, ({ row }) => seen.push(row))
-  slices.add(roster(0, SLICE + 2))
-  assert.equal(seen.length, SLICE)
+  slices.add(roster(0, UPDATES_PER_SLICE + 2))
+  assert.equal(seen.length, UPDATES_PER_SLICE)
   assert.equal(slices.wakeAt, 10, 'at once')
   clock.now = 11
-  slices.add(roster(SLICE + 2, 2))
-  assert.equal(seen.length, SLICE, 'in order')
+  slices.add(roster(UPDATES_PER_SLICE + 2, 2))
+  assert.equal(seen.length, UPDATES_PER_SLICE, 'in order')
   clock.now = 12
   slices.wake()
-  assert.equal(seen.length, SLICE + 2)
+  assert.equal(seen.length, UPDATES_PER_SLICE + 2)
   assert.equal(slices.wakeAt, 12)
   clock.now = 13
   slices.wake()
   assert.deepEqual(
     seen,
-    Array.from({ length: SLICE + 4 }, (_, row) => row),
+    Array.from({ length: UPDATES_PER_SLICE + 4 }, (_, row) => row),
   )
   assert.equal(slices.wakeAt, Number.POSITIVE_INFINITY)
 })

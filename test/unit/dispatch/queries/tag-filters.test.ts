@@ -1,7 +1,12 @@
 /** Patterns of tag filters: they match as in RE2, and their cost is limited. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { costOf, OPERATOR_BOUNDS, Patterns, stepsOf } from '../../../../src/dispatch/queries/tag-filters.ts'
+import {
+  costOf,
+  LOCAL_PATTERN_LIMITS,
+  Patterns,
+  stepsOf,
+} from '../../../../src/dispatch/queries/tag-filters.ts'
 
 test('matches patterns as RE2 does', () => {
   const patterns = new Patterns()
@@ -127,7 +132,7 @@ test('accepts a list of 100 names', () => {
 
 test('limits patterns of the operator as RE2 does', () => {
   const strangers = new Patterns()
-  const operator = new Patterns(OPERATOR_BOUNDS)
+  const operator = new Patterns(LOCAL_PATTERN_LIMITS)
   for (const pattern of ['0{1,1000}', '(.*x){200}', 'x'.repeat(20_000)]) {
     assert.deepEqual(
       [strangers.isValid(pattern), operator.isValid(pattern)],

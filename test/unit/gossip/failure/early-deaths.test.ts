@@ -9,7 +9,7 @@ import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
-import { SIGN, writeSuspect } from '../../../../src/wire/messages/claim.ts'
+import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import {
@@ -61,7 +61,7 @@ function answerFor(lone: LoneGossip, milliseconds: number, result: CheckResult, 
 
 function watcherSuspicion(from: string, name = 'peer', incarnation = 5): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: SIGN.connection, witness: new Uint8Array(0) }
+  const evidence = { sign: EVIDENCE.connection, witness: new Uint8Array(0) }
   writeSuspect(writer, MESSAGE.suspect, { incarnation, name: utf8(name), from: utf8(from), evidence })
   return writer.copy()
 }
@@ -589,7 +589,7 @@ test('spreads a verdict without a witness only as a suspicion', () => {
   assert.ok(hasFailed(lone))
   lone.advance(1_000)
   // The member itself is told that it is dead, by a plain message.
-  const evidence = { sign: SIGN.connection, witness: new Uint8Array(0) }
+  const evidence = { sign: EVIDENCE.connection, witness: new Uint8Array(0) }
   const writer = new Writer()
   writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('self'), evidence })
   assert.ok(!lone.hasGossiped(writer.copy()))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
-import { SIGN, writeSuspect } from '../../../../src/wire/messages/claim.ts'
+import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { alive, dead, LoneGossip, leaveIntent, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
@@ -21,7 +21,7 @@ function cluster(): LoneGossip {
 
 function earlyDeath(witness = 'third'): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: SIGN.connection, witness: utf8(witness) }
+  const evidence = { sign: EVIDENCE.connection, witness: utf8(witness) }
   writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('other'), evidence })
   return writer.copy()
 }

@@ -6,8 +6,8 @@ import { inspect } from 'node:util'
 import {
   KEY_REFUSALS,
   Keyring,
-  MOST_KEYS,
-  SEAL_HEAD,
+  MAX_KEYS,
+  SEAL_HEADER_BYTES,
   SEAL_OVERHEAD,
   type SealVersion,
   sealedLength,
@@ -44,7 +44,7 @@ function seal(
   extra: Uint8Array = NOTHING,
 ): Uint8Array {
   const sealed = new Uint8Array(sealedLength(plain.length, version))
-  sealed.set(plain, SEAL_HEAD)
+  sealed.set(plain, SEAL_HEADER_BYTES)
   ring.seal(sealed, 0, plain.length, version, extra)
   return sealed
 }
@@ -101,7 +101,7 @@ test('rejects invalid operations with the messages of Serf', () => {
   assert.deepEqual(numbersOf(ring), [1, 2])
   assert.equal(new Keyring([], fill).remove(keyOf(1)), 'empty')
   assert.equal(new Keyring([], fill).use(keyOf(1)), 'absent')
-  for (let i = 3; i <= MOST_KEYS; i++) assert.equal(ring.add(new Uint8Array(24).fill(i)), undefined)
+  for (let i = 3; i <= MAX_KEYS; i++) assert.equal(ring.add(new Uint8Array(24).fill(i)), undefined)
   assert.equal(ring.add(keyOf(3)), 'full')
   assert.equal(KEY_REFUSALS.size, 'key size must be 16, 24 or 32 bytes')
   assert.equal(KEY_REFUSALS.absent, 'Requested key is not in the keyring')
@@ -179,7 +179,7 @@ test('never repeats a nonce among a million', () => {
   const sealed = Buffer.alloc(sealedLength(0, 1))
   for (let i = 0; i < 1_000_000; i++) {
     ring.prepare(sealed, 0, 0, 1)
-    seen.add(sealed.toString('latin1', 1, SEAL_HEAD))
+    seen.add(sealed.toString('latin1', 1, SEAL_HEADER_BYTES))
   }
   assert.equal(seen.size, 1_000_000)
 })
