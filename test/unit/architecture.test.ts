@@ -142,6 +142,15 @@ const leavesThreadsToWorkers: Rule = (source) =>
     return specifier === 'node:worker_threads' ? `imports ${specifier}` : undefined
   })
 
+const namesLimitsMaxOrMin: Rule = (source) =>
+  scan(source, (node) => {
+    if (!ts.isVariableDeclaration(node) && !ts.isBindingElement(node)) return undefined
+    const name = node.name.getText(source.tree)
+    return /^(MOST|LEAST|LONGEST|SHORTEST|LARGEST|SMALLEST)(_|$)/.test(name)
+      ? `declares ${name}: use MAX_ or MIN_ and a unit, as in MAX_NAME_BYTES`
+      : undefined
+  })
+
 const trustsItsTypes: Rule = (source) =>
   scan(source, (node) => {
     if (node.kind === ts.SyntaxKind.AnyKeyword) return 'says any'
@@ -354,6 +363,11 @@ test('finds no any and no assertion, and casts in src/wire alone', () => {
   enforce(trustsItsTypes, typed, 'function f(x: any) {}')
   enforce(trustsItsTypes, typed, 'const x = y as string')
   enforce(trustsItsTypes, typed, 'const x = y!')
+})
+
+test('finds limits named MAX_ or MIN_', () => {
+  enforce(namesLimitsMaxOrMin, library, 'const MOST_WAITING = 512')
+  enforce(namesLimitsMaxOrMin, library, 'const { name: LONGEST_NAME } = LIMITS')
 })
 
 test('finds only public names of the library in agent and command line', () => {
