@@ -287,7 +287,7 @@ const SHARED = new Set([
   'isInterface',
   'whyUnlisted',
   'MdnsService',
-  'OPERATOR_BOUNDS',
+  'LOCAL_PATTERN_LIMITS',
   'consulPool',
   'HttpInterface',
   'answerHealth',
