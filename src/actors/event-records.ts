@@ -48,6 +48,10 @@ export const MEMBER_EVENTS = {
 
 export type MemberEventType = keyof typeof MEMBER_EVENTS
 
+export function isMemberEventType(type: string): type is MemberEventType {
+  return Object.hasOwn(MEMBER_EVENTS, type)
+}
+
 export const MEMBER_EVENT_TYPES: Readonly<Record<number, MemberEventType>> = {
   [EVENT.memberJoin]: 'member-join',
   [EVENT.memberLeave]: 'member-leave',

@@ -2,24 +2,19 @@
  * `Client`: the cluster of an agent, for programs that have no member of their own. Its names
  * are those of `Cluster`.
  */
+
 import { EventEmitter } from 'node:events'
-import { types } from 'node:util'
 import { later, warn } from '../../workers/main-thread/event-loop.ts'
 import { allowManyCalls } from '../../workers/runtime/abort-signals.ts'
 import { performance } from '../../workers/runtime/timers.ts'
 import type { DispatchCommand, QueryRequest } from '../actors/commands.ts'
 import type { U64 } from '../agent/rpc/records.ts'
 import { CallSite } from '../cluster/call-site.ts'
-import type {
-  ForceLeaveOptions,
-  JoinOptions,
-  MemberFilter,
-  UserEventOptions,
-} from '../cluster/event-types.ts'
+import { ClusterView } from '../cluster/cluster-view.ts'
+import type { ForceLeaveOptions, JoinOptions, UserEventOptions } from '../cluster/event-types.ts'
+import { callEach } from '../cluster/events/call-listeners.ts'
 import { ignorablePromise } from '../cluster/ignorable-promise.ts'
-import { ownerOf } from '../cluster/members/owner.ts'
-import { Turns } from '../cluster/members/turns.ts'
-import { type MemberSelector, MemberWaits, type WaitOptions } from '../cluster/members/wait-for.ts'
+import { MemberWaits } from '../cluster/members/wait-for.ts'
 import type { NetworkCoordinate } from '../cluster/network-types.ts'
 import {
   type QueryHandle as ClusterQueryHandle,
@@ -31,7 +26,14 @@ import {
 import { areCompatible, distance } from '../detector/coordinates/coordinate.ts'
 import { ClientClosed } from '../errors/agent.ts'
 import { InvalidArgument, isFolkmootError, UnknownMember } from '../errors/errors.ts'
-import { payloadOf, refuseAborted, refuseUnknown, texts } from '../options/checks.ts'
+import {
+  checkForceLeave,
+  payloadOf,
+  refuseAborted,
+  refuseUnknown,
+  responseOf,
+  texts,
+} from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import { messageOf } from '../util/error-text.ts'
 import { AgentControl } from './agent-control.ts'
@@ -72,7 +74,7 @@ export interface QueryHandle extends Pick<ClusterQueryHandle, 'responses' | 'ack
  * The cluster of an agent, made by `connect()`. A lost connection comes back by itself, and calls
  * wait for it until their time is up. After `shutdown()` all calls reject with ERR_CLIENT_CLOSED.
  */
-export class Client extends EventEmitter<ClientEvents> implements AsyncDisposable {
+export class Client extends ClusterView<Member, ClientEvents> implements AsyncDisposable {
   static {
     start = async (context) => {
       const client = new Client(context)
@@ -88,7 +90,6 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   readonly #queries = new StartedQueries()
   readonly #readers = new Set<EventReader>()
   readonly #memberWaits = new MemberWaits<Member>((filter) => this.members(filter))
-  readonly #turns = new Turns<Member>(() => Math.floor(Math.random() * 256))
   readonly #closed = new AbortController()
   #isHeldByListeners = false
   #lastSetTags = Promise.resolve()
@@ -98,7 +99,16 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   readonly agent: AgentControl
 
   private constructor({ hold, logger, ...settings }: ClientContext) {
-    super()
+    super({
+      all: () => this.#feed.members.all(),
+      get: (name) => this.#feed.members.get(name),
+      count: () => this.#feed.members.size,
+      until: (selector, count, options) => {
+        allowManyCalls(options?.signal)
+        return this.#holdUntil(this.#memberWaits.until(selector, count, options))
+      },
+      randomByte: () => Math.floor(Math.random() * 256),
+    })
     this.#hold = hold
     this.#logger = logger
     const { address } = settings
@@ -144,55 +154,6 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
    */
   get isConnected(): boolean {
     return this.#connections.isOpen
-  }
-
-  /**
-   * The members that fit the filter, in any status, sorted by name. Answers at once. Without a
-   * connection it is the list from before. An agent tells of changes up to three seconds late.
-   */
-  members(filter: MemberFilter = {}): readonly Member[] {
-    return this.#feed.members.select(filter)
-  }
-
-  /** The number of all known members, in any status. */
-  get memberCount(): number {
-    return this.#feed.members.size
-  }
-
-  /** The member of this name, or undefined. */
-  member(name: string): Member | undefined {
-    return this.#feed.members.get(name)
-  }
-
-  /**
-   * The member that a key belongs to, as `owner()` of a Cluster: all members and all clients
-   * get the same answer.
-   */
-  owner(key: string, filter: MemberFilter = {}): Member | undefined {
-    if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
-    return ownerOf(key, this.members({ ready: true, ...filter }))
-  }
-
-  /**
-   * One of the members that take work (`ready`) and fit the filter, each in its turn, or undefined.
-   */
-  pick(filter: MemberFilter = {}): Member | undefined {
-    return this.#turns.next(this.members({ ready: true, ...filter }))
-  }
-
-  /**
-   * Resolves with the members that fit as soon as there are `count` of them. A filter
-   * without a status means living members. Rejects with the signal's reason, and with
-   * ClientClosed at `shutdown()`.
-   */
-  waitFor(
-    selector: MemberSelector<Member>,
-    count: number,
-    options?: WaitOptions,
-  ): Promise<readonly Member[]> {
-    const found = this.#memberWaits.until(selector, count, options)
-    this.#holdUntil(found)
-    return found
   }
 
   /** The agent's member. */
@@ -256,9 +217,10 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
       return null
     }
     const query = this.#queries.start(request, options.signal, send, new CallSite(this.query))
-    const finished = query.finished.then(({ how, answers, acks }) => ({ how, answers, acks }))
+    const finished = this.#holdUntil(
+      query.finished.then(({ how, answers, acks }) => ({ how, answers, acks })),
+    )
     const started = query.started.then(() => undefined)
-    this.#holdUntil(finished)
     started.catch(() => undefined)
     return {
       started,
@@ -302,9 +264,8 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
    */
   forceLeave(name: string, options: ForceLeaveOptions = {}): Promise<void> {
     const leave = async () => {
-      if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
-      refuseUnknown('forceLeave', options, ['prune'])
-      await this.#change('forceLeave', (agent) => agent.forceLeave(name, options.prune ?? false))
+      const { prune } = checkForceLeave(name, options)
+      await this.#change('forceLeave', (agent) => agent.forceLeave(name, prune))
     }
     return this.#ignorable('forceLeave', leave())
   }
@@ -344,10 +305,10 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   events(options?: EventsOptions): AsyncIterableIterator<ClientEvent>
   events(options: EventsOptions = {}): AsyncIterableIterator<ClientEvent> {
     if (options.signal !== undefined) allowManyCalls(options.signal)
-    const reader = new EventReader(options, {
+    const reader: EventReader = new EventReader(options, {
       members: () => this.#feed.members.all(),
       waits: this.#hold.change,
-      ended: (ended) => this.#readers.delete(ended),
+      ended: () => this.#readers.delete(reader),
     })
     if (this.#closed.signal.aborted) void reader.return()
     else if (!options.signal?.aborted) this.#readers.add(reader)
@@ -389,9 +350,7 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
    */
   #answer(agent: AgentSession, id: U64, name: string, response: unknown): Promise<void> {
     const answer = async () => {
-      const payload = typeof response === 'string' ? new TextEncoder().encode(response) : response
-      if (!(payload instanceof Uint8Array))
-        throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
+      const payload = responseOf(response)
       refuseLong('respond', payload)
       await this.#connections.call('respond', async (current) => {
         // On another connection this number is another query.
@@ -419,30 +378,19 @@ export class Client extends EventEmitter<ClientEvents> implements AsyncDisposabl
   #emit(event: ClientEvent): void {
     if (!this.#memberWaits.isEmpty) this.#memberWaits.check()
     for (const reader of this.#readers) reader.push(event)
-    for (const listener of this.rawListeners(event.type)) {
-      try {
-        const result: unknown = Reflect.apply(listener, this, [event])
-        if (types.isPromise(result)) result.catch((error: unknown) => this.#onFailed(event, error))
-      } catch (error) {
-        // A query of another member must not end the process.
-        if (event.type === 'query') this.#onFailed(event, error)
-        else
-          queueMicrotask(() => {
-            throw error
-          })
-      }
-    }
-  }
-
-  #onFailed({ type }: ClientEvent, error: unknown): void {
-    warn(error, `a listener of ${type} failed: ${messageOf(error)}`, this.#logger)
+    const report = (error: unknown) =>
+      warn(error, `a listener of ${event.type} failed: ${messageOf(error)}`, this.#logger)
+    // A query of another member must not end the process.
+    const threw = event.type === 'query' ? report : raise
+    callEach(this.rawListeners(event.type), this, event, { threw, rejected: report })
   }
 
   /** Keeps the process running until the promise has settled. */
-  #holdUntil(promise: Promise<unknown>): void {
+  #holdUntil<Value>(promise: Promise<Value>): Promise<Value> {
     this.#hold.change(true)
     const end = () => this.#hold.change(false)
     promise.then(end, end)
+    return promise
   }
 
   /** Listeners keep the process running. */
@@ -471,6 +419,13 @@ const NS_PER_MS = 1_000_000
  * An agent takes no longer payload. One of Folkmoot hangs up on requests of more than a mebibyte.
  */
 const MAX_PAYLOAD_BYTES = 65_536
+
+/** Throws the error as an uncaught exception. */
+function raise(error: unknown): void {
+  queueMicrotask(() => {
+    throw error
+  })
+}
 
 function refuseLong(call: string, payload: Uint8Array | null): void {
   if (payload !== null && payload.length > MAX_PAYLOAD_BYTES)

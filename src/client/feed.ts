@@ -6,10 +6,11 @@
  *     lost          `disconnected`
  *     connected     `reconnected`, and what has changed in the list as events
  */
+
+import { isMemberEventType } from '../actors/event-records.ts'
 import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
 import { withMethods } from '../cluster/events/payload.ts'
 import type { AgentSession } from './agent-session.ts'
-import { isMemberEvent } from './event-reader.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
 import type { Session } from './link.ts'
 import { MemberList } from './members.ts'
@@ -169,7 +170,7 @@ export class Feed {
   take(agent: AgentSession, record: StreamRecord): void {
     const { emit, answerTo } = this.#context
     if ('members' in record) {
-      if (isMemberEvent(record.event))
+      if (isMemberEventType(record.event))
         for (const event of this.members.apply(record.event, record.members)) emit(event)
       else if (record.event === 'lagged') this.#lostByAgent(agent, Number(record.count))
       return

@@ -7,8 +7,6 @@ import { type DeliveredState, eventsBetween } from '../actors/event-folding.ts'
 import { EVENT, MEMBER_EVENT_TYPES, type MemberEventType } from '../actors/event-records.ts'
 import type { MemberStatus } from '../actors/member.ts'
 import type { RpcMember } from '../agent/rpc/records.ts'
-import type { MemberFilter } from '../cluster/event-types.ts'
-import { MemberSelection } from '../cluster/members/member-selection.ts'
 import type { MemberEvent } from './event-types.ts'
 import { type Member, memberOf } from './member.ts'
 
@@ -28,7 +26,6 @@ interface Change {
 export class MemberList {
   #members = new Map<string, Member>()
   #sorted: readonly Member[] | undefined
-  readonly #selection = new MemberSelection<Member>()
 
   get size(): number {
     return this.#members.size
@@ -42,10 +39,6 @@ export class MemberList {
   all(): readonly Member[] {
     this.#sorted ??= Object.freeze([...this.#members.values()].sort((a, b) => (a.name < b.name ? -1 : 1)))
     return this.#sorted
-  }
-
-  select(filter: MemberFilter): readonly Member[] {
-    return this.#selection.select(this.all(), filter)
   }
 
   /**

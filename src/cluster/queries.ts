@@ -2,6 +2,7 @@
  * `cluster.query()`: the handle of a query, whose responses come in one after the other, and the
  * checks of its options.
  */
+
 import type {
   DispatchCommand,
   QueryEnding,
@@ -11,6 +12,7 @@ import type {
 } from '../actors/commands.ts'
 import { FeatureNotSupported, InvalidArgument } from '../errors/errors.ts'
 import { refuseUnknown } from '../options/checks.ts'
+import { DropOldestQueue } from '../util/async-queue.ts'
 import type { CallSite } from './call-site.ts'
 import { type Payload, withMethods } from './events/payload.ts'
 
@@ -61,35 +63,32 @@ export interface QueryResult {
 /** A list that grows. Each of its readers gets all items, from the first. */
 class GrowingList<Item> {
   readonly items: Item[] = []
-  #waiting: (() => void)[] = []
+  readonly #readers = new Set<DropOldestQueue<Item>>()
   #isComplete = false
   #error: unknown
 
   push(items: readonly Item[]): void {
     this.items.push(...items)
-    this.#wake()
+    for (const reader of this.#readers) for (const item of items) reader.push(item)
   }
 
   /** Adds no more items. Readers that have read all of them get the error, if there is one. */
   end(error?: unknown): void {
     this.#isComplete = true
-    this.#error ??= error
-    this.#wake()
+    this.#error = error
+    for (const reader of this.#readers) reader.close(error)
   }
 
   async *read(): AsyncGenerator<Item, void> {
-    for (let at = 0; ; at++) {
-      while (at >= this.items.length && !this.#isComplete) {
-        await new Promise<void>((resolve) => this.#waiting.push(resolve))
-      }
-      if (at >= this.items.length) break
-      yield this.items[at]
-    }
-    if (this.#error !== undefined) throw this.#error
-  }
-
-  #wake(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve()
+    // Nothing is dropped: dispatch limits the responses to a query.
+    const reader: DropOldestQueue<Item> = new DropOldestQueue({
+      capacity: Number.POSITIVE_INFINITY,
+      onClose: () => this.#readers.delete(reader),
+    })
+    this.#readers.add(reader)
+    for (const item of this.items) reader.push(item)
+    if (this.#isComplete) reader.close(this.#error)
+    yield* reader
   }
 }
 

@@ -89,6 +89,20 @@ export function payloadOf(
   throw new InvalidArgument(`${call}: the payload must be a string or a Uint8Array`)
 }
 
+/** The bytes of a response to a query. */
+export function responseOf(response: unknown): Uint8Array {
+  const bytes = typeof response === 'string' ? new TextEncoder().encode(response) : response
+  if (bytes instanceof Uint8Array) return bytes
+  throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
+}
+
+/** Checks the arguments of `forceLeave()`, and applies the defaults of its options. */
+export function checkForceLeave(name: unknown, options: { prune?: boolean }): { prune: boolean } {
+  if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
+  refuseUnknown('forceLeave', options, ['prune'])
+  return { prune: options.prune ?? false }
+}
+
 /**
  * Letters to change, add or drop between two names (Levenshtein), to find the name that was meant.
  */

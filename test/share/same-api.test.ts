@@ -584,7 +584,8 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
 test('the table has every method, property and event of Cluster', async (t) => {
   const cluster = await startLocal(t, { nodeName: 'listed' })
   const inherited = [...Reflect.ownKeys(new EventEmitter()), 'constructor']
-  const members = [...Reflect.ownKeys(Cluster.prototype), ...Reflect.ownKeys(cluster)]
+  const members = [cluster, Cluster.prototype, Object.getPrototypeOf(Cluster.prototype)]
+    .flatMap(Reflect.ownKeys)
     .filter((key) => !inherited.includes(key))
     .map((key) => (key === Symbol.asyncDispose ? 'Symbol.asyncDispose' : String(key)))
   assert.deepEqual(Object.keys(API).sort(), members.sort())

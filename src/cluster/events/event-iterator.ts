@@ -10,12 +10,14 @@
  * the iterator goes on.
  */
 
+import { isMemberEventType } from '../../actors/event-records.ts'
 import type { Member } from '../../actors/member.ts'
 import { InvalidArgument, SubscriptionOverflow } from '../../errors/errors.ts'
-import { refuseNoSignal, refuseUnknown } from '../../options/checks.ts'
-import { Fifo } from '../../util/fifo.ts'
+import { refuseUnknown } from '../../options/checks.ts'
+import { AsyncQueue } from '../../util/async-queue.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
+import { eventsSettings } from './events-options.ts'
 import { overlaid, ReaderFolding } from './reader-folding.ts'
 
 export type DeliveryPolicy = 'latest-per-member' | 'drop-oldest' | 'lossless'
@@ -39,7 +41,6 @@ export interface EventsOptions {
   initial?: 'members' | 'none'
 }
 
-const DEFAULT_BUFFER_EVENTS = 4_096
 const MEMBER_TYPES = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const
 /** A record, so that the compiler finds a missing type. */
 const ALL_TYPES: Readonly<Record<ClusterEventType, true>> = {
@@ -72,16 +73,11 @@ const POLICIES: Readonly<Record<DeliveryPolicy, true>> = {
   lossless: true,
 }
 
-interface Waiting {
+interface BufferedEvent {
   event: ClusterEvent
   /** The members of the event as they were known before it. */
   before: readonly DeliveredRecord[]
   order: number
-}
-
-interface Reader {
-  resolve(result: IteratorResult<ClusterEvent>): void
-  reject(error: unknown): void
 }
 
 /** The cluster, as far as an iterator uses it. */
@@ -89,56 +85,48 @@ export interface IteratorContext {
   /** All members as the events delivered so far show them. */
   members(): readonly Member[]
   /** Called once, when the iterator takes no more events. */
-  ended(iterator: EventIterator): void
+  ended(): void
 }
 
-export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
+export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
   readonly policy: DeliveryPolicy
   readonly #types: ReadonlySet<ClusterEventType> | undefined
-  readonly #buffer: number
   readonly #context: IteratorContext
-  readonly #signal: AbortSignal | undefined
-  readonly #onAbort = () => this.close()
-  readonly #readers: Reader[] = []
   /** The event that is read before all others, and never dropped. */
   #first: ClusterEvent | undefined
-  readonly #waiting = new Fifo<Waiting>()
   readonly #folded = new ReaderFolding()
   #order = 0
   #lost = 0
   #hasOverflowed = false
-  #isDone = false
 
   /** Throws InvalidArgument for wrong options. */
   constructor(options: EventsOptions, context: IteratorContext) {
-    refuseWrong(options)
-    const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, policy = 'latest-per-member' } = options
-    this.#types = types === undefined ? undefined : new Set(types)
-    this.#buffer = buffer
+    refuseUnknown('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
+    const { types, capacity, signal, startsWithMembers } = eventsSettings(options, ALL_TYPES)
+    const policy = checkPolicy(options.policy)
+    super({ capacity, signal, onClose: context.ended })
     this.policy = policy
+    this.#types = types
     this.#context = context
-    this.#signal = signal
-    const { initial = types === undefined || types.includes('members') ? 'members' : 'none' } = options
-    if (initial === 'members' && !signal?.aborted)
-      this.#first = { type: 'members', members: context.members() }
-    if (signal?.aborted) this.close()
-    else signal?.addEventListener('abort', this.#onAbort, { once: true })
+    if (startsWithMembers) this.#first = { type: 'members', members: context.members() }
   }
 
   /** Whether it must get every event. */
   get isLossless(): boolean {
-    return this.policy === 'lossless' && !this.#hasOverflowed && !this.#isDone
+    return this.policy === 'lossless' && !this.#hasOverflowed && !this.isClosed
   }
 
   wants(type: ClusterEventType): boolean {
-    return !this.#isDone && (this.#types === undefined || this.#types.has(type))
+    return !this.isClosed && (this.#types === undefined || this.#types.has(type))
   }
 
   push(event: ClusterEvent, before: readonly DeliveredRecord[]): void {
+    const order = ++this.#order
     if (this.#hasOverflowed) this.#lost += 1
-    else if (this.#readers.length > 0) this.#give(event)
-    else if (this.policy === 'latest-per-member' && isMemberEvent(event)) this.#fold(event, before)
-    else this.#add(event, before)
+    else if (this.hasReader) this.deliver(event)
+    else if (this.policy === 'latest-per-member' && isMemberEvent(event))
+      this.#folded.add(event, before, order)
+    else this.enqueue({ event, before, order })
   }
 
   /**
@@ -157,7 +145,7 @@ export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
     if (this.policy !== 'lossless') {
       // Later events do not follow from those that wait. The `lagged` event replaces them.
       this.#folded.clear()
-      this.#waiting.keep(({ event }) => !isMemberEvent(event))
+      this.buffer.keep(({ event }) => !isMemberEvent(event))
     }
     this.#lose(members)
   }
@@ -169,72 +157,36 @@ export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
   #lose(count: number): void {
     if (count === 0) return
     this.#lost += count
-    if (this.policy === 'lossless') this.#overflow()
-    // A reader that waits gets `lagged` at once.
-    else if (this.#readers.length > 0) this.#give(this.#lagged())
+    if (this.policy === 'lossless') this.#hasOverflowed = true
+    if (!this.hasReader) return
+    if (this.#hasOverflowed) this.#fail()
+    else this.deliver(this.#lagged())
   }
 
-  next(): Promise<IteratorResult<ClusterEvent>> {
+  protected overflow(entry: BufferedEvent): void {
+    if (this.policy !== 'lossless') {
+      this.buffer.shift()
+      this.buffer.push(entry)
+    }
+    this.#lose(1)
+  }
+
+  protected take(): ClusterEvent | undefined {
     const first = this.#first
     this.#first = undefined
-    if (first !== undefined) return Promise.resolve({ done: false, value: first })
-    if (this.#lost > 0 && !this.#hasOverflowed) return Promise.resolve({ done: false, value: this.#lagged() })
-    const value = this.#take()
-    if (value !== undefined) return Promise.resolve({ done: false, value })
-    if (this.#hasOverflowed && !this.#isDone) return Promise.reject(this.#failure())
-    if (this.#isDone) return Promise.resolve({ done: true, value: undefined })
-    return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }))
+    if (first !== undefined) return first
+    if (this.#lost > 0 && !this.#hasOverflowed) return this.#lagged()
+    if (this.#folded.oldest < (this.buffer.first?.order ?? Number.POSITIVE_INFINITY))
+      return this.#folded.take()
+    if (this.#hasOverflowed && this.buffer.length === 0) this.#fail()
+    return this.buffer.shift()?.event
   }
 
-  return(): Promise<IteratorResult<ClusterEvent>> {
+  protected override clear(): void {
+    super.clear()
     this.#first = undefined
-    this.#waiting.clear()
     this.#folded.clear()
-    this.close()
-    return Promise.resolve({ done: true, value: undefined })
-  }
-
-  /** Takes no more events. Those that wait can still be read. */
-  close(): void {
-    if (this.#isDone) return
-    this.#isDone = true
-    this.#signal?.removeEventListener('abort', this.#onAbort)
-    for (const { resolve } of this.#readers.splice(0)) resolve({ done: true, value: undefined })
-    this.#context.ended(this)
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  #give(event: ClusterEvent): void {
-    this.#readers.shift()?.resolve({ done: false, value: event })
-  }
-
-  #fold(event: MemberEvent, before: readonly DeliveredRecord[]): void {
-    this.#order += 1
-    this.#folded.add(event, before, this.#order)
-  }
-
-  #add(event: ClusterEvent, before: readonly DeliveredRecord[]): void {
-    if (this.policy === 'lossless' && this.#waiting.length >= this.#buffer) {
-      this.#lost += 1
-      this.#overflow()
-      return
-    }
-    this.#order += 1
-    this.#waiting.push({ event, before, order: this.#order })
-    if (this.#waiting.length <= this.#buffer) return
-    this.#waiting.shift()
-    this.#lost += 1
-  }
-
-  /** The oldest event that waits. */
-  #take(): ClusterEvent | undefined {
-    const next = this.#waiting.first
-    if (this.#folded.oldest < (next?.order ?? Number.POSITIVE_INFINITY)) return this.#folded.take()
-    this.#waiting.shift()
-    return next?.event
+    this.#lost = 0
   }
 
   /**
@@ -245,7 +197,7 @@ export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
     const count = this.#lost
     this.#lost = 0
     const known = this.#folded.known()
-    for (const { event, before } of this.#waiting) {
+    for (const { event, before } of this.buffer) {
       if (!isMemberEvent(event)) continue
       for (const [i, { name }] of event.members.entries())
         if (!known.has(name)) known.set(name, memberIn(before[i]))
@@ -253,43 +205,17 @@ export class EventIterator implements AsyncIterableIterator<ClusterEvent> {
     return { type: 'lagged', count, members: overlaid(this.#context.members(), known) }
   }
 
-  /**
-   * Events that wait can still be read, and then the error. Until it is read, further events
-   * are counted as lost.
-   */
-  #overflow(): void {
-    this.#hasOverflowed = true
-    const [reader] = this.#readers.splice(0, 1)
-    reader?.reject(this.#failure())
-  }
-
-  #failure(): SubscriptionOverflow {
-    const error = new SubscriptionOverflow(this.#lost)
-    this.close()
-    return error
+  /** Called when the buffered events have been read, so the error counts all events until then. */
+  #fail(): void {
+    this.close(new SubscriptionOverflow(this.#lost))
   }
 }
 
 function isMemberEvent(event: ClusterEvent): event is MemberEvent {
-  return MEMBER_TYPES.some((type) => type === event.type)
+  return isMemberEventType(event.type)
 }
 
-function refuseWrong(options: EventsOptions): void {
-  refuseUnknown('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
-  const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, policy, initial } = options
-  refuseNoSignal('events', signal)
-  if (!Number.isInteger(buffer) || buffer < 1) {
-    throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)
-  }
-  if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')
-  const unknown = types?.find((type) => !Object.hasOwn(ALL_TYPES, type))
-  if (unknown !== undefined) throw new InvalidArgument(`events: there are no events of type ${unknown}`)
-  if (policy !== undefined && !Object.hasOwn(POLICIES, policy)) {
-    throw new InvalidArgument(
-      `events: there is no policy ${policy}, only ${Object.keys(POLICIES).join(', ')}`,
-    )
-  }
-  if (initial !== undefined && initial !== 'members' && initial !== 'none') {
-    throw new InvalidArgument("events: initial must be 'members' or 'none'")
-  }
+function checkPolicy(policy: DeliveryPolicy = 'latest-per-member'): DeliveryPolicy {
+  if (Object.hasOwn(POLICIES, policy)) return policy
+  throw new InvalidArgument(`events: there is no policy ${policy}, only ${Object.keys(POLICIES).join(', ')}`)
 }

@@ -6,7 +6,7 @@
  * listeners that throw cause an uncaught exception, as with every emitter. A listener of user
  * events does so only while `handler-failed` has no listener.
  */
-import { types } from 'node:util'
+
 import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
 import type { Notice } from '../../actors/notices.ts'
 import { InvalidPayload } from '../../errors/errors.ts'
@@ -22,6 +22,7 @@ import type {
 } from '../event-types.ts'
 import { DeliveredMembers, type DeliveredRecord } from '../members/delivered-members.ts'
 import type { Mirror } from '../members/mirror.ts'
+import { callEach } from './call-listeners.ts'
 import { EventIterator, type EventsOptions } from './event-iterator.ts'
 import { EventQueue, type EventSink } from './event-queue.ts'
 import { OpenQueries, type OpenQuery, type SendResponse } from './open-queries.ts'
@@ -107,10 +108,10 @@ export class Listeners implements EventSink {
   }
 
   iterate(options: EventsOptions): EventIterator {
-    const iterator = new EventIterator(options, {
+    const iterator: EventIterator = new EventIterator(options, {
       members: () => this.#deliveredMembers.members(),
-      ended: (ended) => {
-        this.#iterators.delete(ended)
+      ended: () => {
+        this.#iterators.delete(iterator)
         this.#controlFolding()
       },
     })
@@ -142,21 +143,14 @@ export class Listeners implements EventSink {
    */
   callListeners(type: keyof ClusterEvents, event: ClusterEvent | OwnersChanged | Error): readonly unknown[] {
     if (this.#mainThread.isTraced(type)) this.#mainThread.trace(type, { cluster: this.#emitter, event })
-    const returned: unknown[] = []
-    for (const listener of this.#emitter.rawListeners(type)) {
-      if (typeof listener !== 'function') continue
-      try {
-        const result: unknown = Reflect.apply(listener, this.#emitter, [event])
-        if (types.isPromise(result)) result.catch((error: unknown) => this.#onFailed(type, event, error))
-        returned.push(result)
-      } catch (error) {
-        if (type === 'query' || (type === 'user-event' && this.wants('handler-failed')))
-          this.#onFailed(type, event, error)
+    const report = (error: unknown) => this.#onFailed(type, event, error)
+    return callEach(this.#emitter.rawListeners(type), this.#emitter, event, {
+      threw: (error) => {
+        if (type === 'query' || (type === 'user-event' && this.wants('handler-failed'))) report(error)
         else this.#mainThread.raise(error)
-        returned.push(Promise.resolve())
-      }
-    }
-    return returned
+      },
+      rejected: report,
+    })
   }
 
   #onFailed(type: keyof ClusterEvents, event: ClusterEvent | OwnersChanged | Error, error: unknown): void {

@@ -5,9 +5,11 @@
  * `respond()` is often called without `await`. So its errors are logged, and it rejects only for
  * code that waits for it.
  */
+
 import { types } from 'node:util'
 import type { DispatchCommand } from '../../actors/commands.ts'
-import { InvalidArgument, QueryAnswered, QueryExpired } from '../../errors/errors.ts'
+import { QueryAnswered, QueryExpired } from '../../errors/errors.ts'
+import { responseOf } from '../../options/checks.ts'
 import type { MainThread } from '../environment.ts'
 import type { QueryEvent } from '../event-types.ts'
 
@@ -124,10 +126,7 @@ export class OpenQueries {
   }
 
   async #respond(query: QueryEvent, queryId: number, response: unknown): Promise<void> {
-    const payload = typeof response === 'string' ? new TextEncoder().encode(response) : response
-    if (!(payload instanceof Uint8Array)) {
-      throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
-    }
+    const payload = responseOf(response)
     try {
       await this.#send({ type: 'respond', lamportTime: query.lamportTime, queryId, payload })
     } catch (error) {

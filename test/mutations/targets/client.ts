@@ -14,6 +14,7 @@ export const TARGETS: readonly Target[] = [
   { source: 'src/client/calls.ts', tests },
   { source: 'src/client/connections.ts', tests },
   { source: 'src/client/event-reader.ts', tests },
+  { source: 'src/util/async-queue.ts', tests: ['test/unit/util/async-queue.test.ts'] },
   { source: 'src/client/feed.ts', tests },
   { source: 'src/client/keys.ts', tests },
   { source: 'src/client/link.ts', tests },

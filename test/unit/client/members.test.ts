@@ -1,9 +1,12 @@
 /** The member list of a client, and the events that come from changes and comparisons. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { RpcMember } from '../../../src/agent/rpc/records.ts'
 import type { MemberEvent } from '../../../src/client/event-types.ts'
 import { MemberList } from '../../../src/client/members.ts'
+import type { MemberFilter } from '../../../src/cluster/event-types.ts'
+import { MemberSelection } from '../../../src/cluster/members/member-selection.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
 
 function record(name: string, status = 'alive', tags: Record<string, string> = {}): RpcMember {
@@ -98,7 +101,6 @@ test('keeps one frozen list until a member changes', () => {
   assert.ok(Object.isFrozen(list) && Object.isFrozen(list[0]) && Object.isFrozen(list[0].tags))
   members.apply('member-failed', [record('a', 'failed')])
   assert.notEqual(members.all(), list)
-  assert.equal(members.select({ ready: true }), members.select({ ready: true }))
 })
 
 test('selects members as a cluster does', () => {
@@ -108,15 +110,17 @@ test('selects members as a cluster does', () => {
     record('b', 'alive', { draining: 'true' }),
     record('c', 'failed'),
   ])
-  const names = (filter: Parameters<MemberList['select']>[0]) =>
-    members.select(filter).map(({ name }) => name)
+  const selection = new MemberSelection()
+  const select = (filter: MemberFilter) => selection.select(members.all(), filter)
+  const names = (filter: MemberFilter) => select(filter).map(({ name }) => name)
+  assert.equal(select({ ready: true }), select({ ready: true }))
   assert.deepEqual(names({}), ['a', 'b', 'c'])
   assert.deepEqual(names({ ready: true }), ['a'])
   assert.deepEqual(names({ ready: false }), ['b', 'c'])
   assert.deepEqual(names({ status: 'alive', tags: { role: 'web' } }), ['a'])
   assert.deepEqual(names({ name: 'c' }), ['c'])
   for (const filter of [{ tag: {} }, { status: 'dead' }, { ready: 1 }])
-    assert.throws(() => Reflect.apply(members.select, members, [filter]), InvalidArgument)
+    assert.throws(() => Reflect.apply(select, undefined, [filter]), InvalidArgument)
 })
 
 test('reports each changed field of a live member as an update', () => {

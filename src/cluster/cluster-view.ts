@@ -1,0 +1,90 @@
+/** The base class of `Cluster` and `Client`: the methods that read the member list. */
+import { EventEmitter } from 'node:events'
+import type { Member } from '../actors/member.ts'
+import { InvalidArgument } from '../errors/errors.ts'
+import type { MemberFilter } from './event-types.ts'
+import { MemberSelection } from './members/member-selection.ts'
+import { ownerOf } from './members/owner.ts'
+import { Turns } from './members/turns.ts'
+import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
+
+/** The member list behind a view. */
+export interface MemberSource<Of> {
+  /** All members, sorted by name. Returns the same array until a member changes. */
+  all(): readonly Of[]
+  get(name: string): Of | undefined
+  count(): number
+  until(selector: MemberSelector<Of>, count: number, options?: WaitOptions): Promise<readonly Of[]>
+  /** Returns an integer from 0 to 255. */
+  randomByte(): number
+  /** The name of a member that is draining, although its tags may not show it yet. */
+  draining?(): string | undefined
+}
+
+export abstract class ClusterView<
+  Of extends Pick<Member, 'name' | 'status' | 'tags'>,
+  Events extends Record<keyof Events, unknown[]>,
+> extends EventEmitter<Events> {
+  readonly #source: MemberSource<Of>
+  readonly #selection = new MemberSelection<Of>()
+  readonly #turns: Turns<Of>
+
+  protected constructor(source: MemberSource<Of>) {
+    super()
+    this.#source = source
+    this.#turns = new Turns(source.randomByte)
+  }
+
+  /**
+   * The members that match the filter, in any status, sorted by name. Without a filter: all known
+   * members, including those that failed or left in the last 24 hours. The list is frozen.
+   *
+   * A client sees changes up to three seconds late, and keeps its last list while it is
+   * disconnected.
+   */
+  members(filter: MemberFilter = {}): readonly Of[] {
+    const draining = this.#source.draining?.()
+    if (filter?.name === undefined) return this.#selection.select(this.#source.all(), filter, draining)
+    const { name, ...rest } = filter
+    const member = this.#source.get(name)
+    return this.#selection.select(member === undefined ? [] : [member], rest, draining)
+  }
+
+  /** The number of all known members, in any status. */
+  get memberCount(): number {
+    return this.#source.count()
+  }
+
+  /** The member with this name, or undefined. */
+  member(name: string): Of | undefined {
+    return this.#source.get(name)
+  }
+
+  /**
+   * The member that a key belongs to, among the `ready` members that match the filter. All members
+   * and clients with the same member list get the same result. When a member joins or leaves, only
+   * its own keys move. This is not a lock: for a few seconds after a change, two members can get
+   * different results.
+   */
+  owner(key: string, filter: MemberFilter = {}): Of | undefined {
+    if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
+    return ownerOf(key, this.members({ ready: true, ...filter }))
+  }
+
+  /**
+   * The next `ready` member that matches the filter, in round-robin order, or undefined. The first
+   * one is random, since many processes may pick at the same time.
+   */
+  pick(filter: MemberFilter = {}): Of | undefined {
+    return this.#turns.next(this.members({ ready: true, ...filter }))
+  }
+
+  /**
+   * Resolves with the matching members as soon as there are `count` of them. A filter without a
+   * status matches live members. Rejects with the signal's reason, and at `shutdown()` with
+   * ClusterClosed, or ClientClosed for a client.
+   */
+  waitFor(selector: MemberSelector<Of>, count: number, options?: WaitOptions): Promise<readonly Of[]> {
+    return this.#source.until(selector, count, options)
+  }
+}

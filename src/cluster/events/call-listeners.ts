@@ -1,0 +1,32 @@
+import { types } from 'node:util'
+
+/** What happens with the error of a listener. */
+export interface ListenerFailures {
+  threw(error: unknown): void
+  rejected(error: unknown): void
+}
+
+/**
+ * Calls listeners as `emitter.emit()` does, but continues after an error. Returns their return
+ * values, with a resolved promise for each listener that threw.
+ */
+export function callEach(
+  listeners: readonly unknown[],
+  emitter: object,
+  event: object,
+  failures: ListenerFailures,
+): unknown[] {
+  const returned: unknown[] = []
+  for (const listener of listeners) {
+    if (typeof listener !== 'function') continue
+    try {
+      const result: unknown = Reflect.apply(listener, emitter, [event])
+      if (types.isPromise(result)) result.catch(failures.rejected)
+      returned.push(result)
+    } catch (error) {
+      failures.threw(error)
+      returned.push(Promise.resolve())
+    }
+  }
+  return returned
+}

@@ -1,0 +1,44 @@
+/** The options that `events()` of a cluster and of a client have in common. */
+import { InvalidArgument } from '../../errors/errors.ts'
+import { refuseNoSignal } from '../../options/checks.ts'
+
+const DEFAULT_BUFFER_EVENTS = 4_096
+
+interface CommonOptions<Type> {
+  types?: readonly Type[]
+  signal?: AbortSignal
+  buffer?: number
+  initial?: 'members' | 'none'
+}
+
+export interface EventsSettings<Type> {
+  /** Undefined for all types. */
+  readonly types: ReadonlySet<Type> | undefined
+  readonly capacity: number
+  readonly signal: AbortSignal | undefined
+  /** Whether the first event is `members`. */
+  readonly startsWithMembers: boolean
+}
+
+/** Checks the options and applies their defaults. Throws InvalidArgument. */
+export function eventsSettings<Type extends string>(
+  options: CommonOptions<Type>,
+  allTypes: Readonly<Record<Type, true>>,
+): EventsSettings<Type> {
+  const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
+  refuseNoSignal('events', signal)
+  if (!Number.isInteger(buffer) || buffer < 1)
+    throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)
+  if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')
+  const unknown = types?.find((type) => !Object.hasOwn(allTypes, type))
+  if (unknown !== undefined) throw new InvalidArgument(`events: there are no events of type ${unknown}`)
+  if (initial !== undefined && initial !== 'members' && initial !== 'none')
+    throw new InvalidArgument("events: initial must be 'members' or 'none'")
+  const wantsMembers = initial === undefined ? (types?.includes('members') ?? true) : initial === 'members'
+  return {
+    types: types && new Set(types),
+    capacity: buffer,
+    signal,
+    startsWithMembers: wantsMembers && !signal?.aborted,
+  }
+}
