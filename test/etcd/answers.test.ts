@@ -8,6 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from 'folkmoot'
 import { etcd } from 'folkmoot/etcd'
 import { eventually } from '../helpers/eventually.ts'
+import { EtcdServer } from '../helpers/servers/etcd-server.ts'
+import { without } from '../helpers/servers/programs.ts'
 import { keptLog, standIn } from '../helpers/servers/stand-in.ts'
 
 const PAGE = { status: 200, body: '<html>We will be back soon</html>', index: 0 }
@@ -43,5 +45,36 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
       await assert.rejects(store.seeds('shop')(), (error: Error) => error.message.includes(`${url} (200`))
     }
     assert.throws(() => etcd({ url: 'ftp://10.0.0.5' }), /such as http:\/\/10\.0\.0\.10:2379/)
+  })
+})
+
+// The messages are from `api/v3rpc/rpctypes/error.go` of etcd, and the statuses from
+// `runtime/errors.go` of grpc-gateway.
+describe('other versions of etcd', { skip: without('etcd') }, () => {
+  const error = (status: number, message: string) => ({ status, body: { message }, index: 0 })
+
+  test('a server that cannot serve is passed over', async (t) => {
+    const healthy = await EtcdServer.start(t)
+    for (const [version, status, message] of [
+      ['3.4', 412, 'etcdserver: not leader'],
+      ['3.5', 503, 'etcdserver: rpc not supported for learner'],
+      ['3.5', 408, 'grpc: the client connection is closing'],
+      ['3.6', 400, 'etcdserver: rpc not supported for learner'],
+      ['3.6', 400, 'etcdserver: not capable'],
+      ['3.6', 499, 'grpc: the client connection is closing'],
+    ] as const) {
+      await using store = etcd({ url: [await standIn(t, () => error(status, message)), healthy.url] })
+      assert.equal(await store.lead('job', () => 'leads'), 'leads', `${version}: ${message}`)
+    }
+  })
+
+  test('`user` is accepted by etcd 3.4 without authentication', async (t) => {
+    const url = await standIn(t, ({ path }) =>
+      path.endsWith('/authenticate')
+        ? error(412, 'etcdserver: authentication is not enabled')
+        : { status: 200, body: { header: { revision: '1' } }, index: 0 },
+    )
+    await using store = etcd({ url, user: { name: 'shop', password: 'secret' } })
+    assert.deepEqual(await store.seeds('shop')(), [])
   })
 })

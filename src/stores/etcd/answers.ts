@@ -10,7 +10,12 @@ export const ETCD: AnswerRules = {
   store: 'etcd',
   rows: [
     [404, /requested lease not found/, 'unmet'],
-    [400, /authentication is not enabled/, 'unmet'],
+    // gRPC's FailedPrecondition is 412 in etcd 3.4, and 400 in later versions.
+    ['4xx', /authentication is not enabled/, 'unmet'],
+    // This server cannot serve for now, but another one may. etcd 3.5 responds with 503 to the first two.
+    ['4xx', /not supported for learner|not capable|not leader/, 'later'],
+    // gRPC's Canceled, as from a server that stops. It is 408 before etcd 3.6.
+    [499, /^/, 'later'],
     [401, /invalid auth token/, 'unauthenticated'],
     // Signed tokens name the state of users and roles, and each change there makes them old. etcd's
     // own client gets a new one for the same answers.
