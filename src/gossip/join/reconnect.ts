@@ -40,8 +40,10 @@ export class Reconnect {
     const { failed, left, known } = this.#statuses.counts()
     if (failed === 0 || this.#isDialling) return
     if (random.next() > failed / Math.max(1, known - failed - left)) return
+    const row = this.#failedRow(random.below(failed))
+    if (row < 0 || this.#isReplaced(row)) return
     counters.add('folkmoot.reconnect.attempts')
-    this.#dial(this.#failedRow(random.below(failed)))
+    this.#dial(row)
   }
 
   #planNext(): void {
@@ -60,8 +62,17 @@ export class Reconnect {
     return -1
   }
 
+  /** Whether a live member has the address now. A Serf agent warns about each ping for the old name. */
+  #isReplaced(row: number): boolean {
+    const { members } = this.#context
+    for (let other = 0; other < members.rowCount; other++) {
+      if (!members.isUsed(other) || members.status[other] !== STATUS.alive) continue
+      if (members.port[other] === members.port[row] && members.sharesAddress(row, other)) return true
+    }
+    return false
+  }
+
   #dial(row: number): void {
-    if (row < 0) return
     const { members, counters } = this.#context
     this.#isDialling = true
     const done = (error: string) => {
