@@ -119,3 +119,9 @@ function covers({ bytes: network, bits }: Network, bytes: Uint8Array, start: num
   const rest = bits & 7
   return rest === 0 || (network[whole] ^ bytes[start + whole]) >> (8 - rest) === 0
 }
+
+/** Whether both are IPv6 addresses with the same /64 prefix. */
+export function isSameIpv6Network(one: string, other: string): boolean {
+  const [a, b] = [parseIp(one), parseIp(other)]
+  return a?.length === 16 && b?.length === 16 && a.subarray(0, 8).every((byte, i) => byte === b[i])
+}

@@ -87,9 +87,12 @@ export class LoneDetector {
     for (let row = 1; row <= count; row++) this.peer(row, standing, { protocolMax })
   }
 
-  peer(row: number, standing: PeerState, { instance = 1, incarnation = 5, protocolMax = 5 } = {}): void {
+  peer(
+    row: number,
+    standing: PeerState,
+    { instance = 1, incarnation = 5, protocolMax = 5, address = Uint8Array.of(10, 0, 0, row) } = {},
+  ): void {
     const pack = new ByteBuffer()
-    const address = Uint8Array.of(10, 0, 0, row)
     addPeerUpdate(pack, {
       row,
       instance,

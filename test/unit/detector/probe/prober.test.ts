@@ -280,6 +280,16 @@ test('accepts an ack from a stranger with a warning', () => {
   assert.deepEqual(lone.failed, [])
 })
 
+// A host with temporary addresses (RFC 8981) sends from them, although it advertises a stable one.
+test("does not warn about an ack from the peer's IPv6 network", () => {
+  const lone = new LoneDetector({ tcpFallbackPings: false })
+  lone.peer(1, 'alive', { address: Uint8Array.from(Buffer.from('fd000000000000010000000000000007', 'hex')) })
+  lone.receive(writeAck(lone.nextProbe()[0].seqNo, null), 'fd00:0:0:1:aaaa:bbbb:cccc:dddd')
+  assert.deepEqual(lone.logged, [])
+  lone.receive(writeAck(lone.nextProbe()[0].seqNo, null), 'fd00:0:0:2::7')
+  assert.match(lone.logged.join('\n'), /came from \[fd00:0:0:2::7\]:7946/)
+})
+
 test('switches off suspicions in pings and the health score', () => {
   const lone = new LoneDetector({ buddy: false, awarenessMaxMultiplier: 1, tcpFallbackPings: false })
   lone.peers(1, 'suspect')
