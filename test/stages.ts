@@ -16,6 +16,7 @@ export const STAGES = {
     'docs/tables.test',
     'docs/ways.test',
     'platforms/graceful-shutdown.test',
+    'platforms/windows-ports.test',
     'serf/agent/answers.test',
     'serf/cli/loading.test',
     'serf/cli/transcripts.test',
