@@ -140,20 +140,23 @@ const common = {
   outputOptions: { comments: { legal: true, annotation: true, jsdoc: false } },
 } as const
 
+/** Matches the path of a module, which has backslashes on Windows. */
+const matching = (pattern: RegExp) => (path: string) => pattern.test(path.replaceAll('\\', '/'))
+
 /** Most of what a short command loads is one file, since each further one costs two milliseconds at its start. No thread loads any of it. */
 const COMMAND_LINE = {
   name: 'command-line',
-  test: /\/(src\/cli\/(process|connect|argument-bytes|run|command|printable)|src\/agent\/(rpc|go)\/)/,
+  test: matching(/\/(src\/cli\/(process|connect|argument-bytes|run|command|printable)|src\/agent\/(rpc|go)\/)/),
 }
 
 /** Members and short commands share these small modules. */
-const SHARED = { name: 'shared', test: /\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(bytes|durations|printable))\.ts$/ }
+const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(bytes|durations|printable))\.ts$/) }
 
 /** What the main thread of a program and the thread of a member both load. Without this it would be twenty files, and a program pays for each at its start. */
-const MEMBER = { name: 'member-parts', test: /\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/, minShareCount: 5 }
+const MEMBER = { name: 'member-parts', test: matching(/\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/), minShareCount: 5 }
 
 /** Only for its name: else it is called after the folder of the package. */
-const PATTERNS = { name: 'patterns', test: /\/re2js\// }
+const PATTERNS = { name: 'patterns', test: matching(/\/re2js\//) }
 
 const modules = {
   ...common,
