@@ -45,9 +45,10 @@ const environment: CliEnvironment = {
       call()
       for (const wake of [...sleeps]) wake()
     }
-    process.once('SIGINT', onSignal)
+    // SIGBREAK is Ctrl-Break on Windows.
+    process.once('SIGINT', onSignal).once('SIGBREAK', onSignal)
     return () => {
-      process.off('SIGINT', onSignal)
+      process.off('SIGINT', onSignal).off('SIGBREAK', onSignal)
     }
   },
 }

@@ -28,6 +28,7 @@ import {
   isInternalBridge,
   lastingAddress,
   whyUnlisted,
+  zoneOfInterface,
 } from './interfaces.ts'
 import { sourceFor } from './routes.ts'
 
@@ -70,7 +71,8 @@ export async function addressToBind(
   if (infos !== undefined) {
     const ips = infos.map(({ address }) => machine.lasting?.(address) ?? address)
     // A link-local address needs its zone.
-    const [ip] = inOrder(ips).map((one) => (isLinkLocal(one) ? `${unzoned(one)}%${bindIp}` : one))
+    const zone = zoneOfInterface(bindIp, interfaces)
+    const [ip] = inOrder(ips).map((one) => (isLinkLocal(one) ? `${unzoned(one)}%${zone}` : one))
     if (ip !== undefined) return { ip, reason: `an address of the interface ${bindIp}` }
   }
   refuseUnlisted('bind', bindIp, machine)

@@ -21,6 +21,13 @@ export function interfacesWithAddresses(): Interfaces {
   }
 }
 
+/** The IPv6 zone of an interface: its name, or its index on Windows, which accepts no name. */
+export function zoneOfInterface(name: string, interfaces: Interfaces): string {
+  if (process.platform !== 'win32') return name
+  // Only link-local addresses have the index.
+  return String(interfaces[name]?.find(({ scopeid }) => scopeid)?.scopeid ?? 0)
+}
+
 /** Why the system does not list the interfaces, and what helps; undefined where it does. */
 export function whyUnlisted(): string | undefined {
   try {

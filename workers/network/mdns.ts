@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram'
 import { hostname } from 'node:os'
 import makeMdns, { type MulticastDNS } from 'multicast-dns'
 import { performance } from '../runtime/timers.ts'
-import { interfacesWithAddresses, whyUnlisted } from './interfaces.ts'
+import { interfacesWithAddresses, whyUnlisted, zoneOfInterface } from './interfaces.ts'
 
 const TTL_SECONDS = 120
 const GROUP_IPV6 = 'ff02::fb'
@@ -191,7 +191,7 @@ async function socketsOf(
     }
   }
   if (!disableIPv6) {
-    const places = addresses('IPv6').map((found) => `::%${found.name}`)
+    const places = addresses('IPv6').map((found) => `::%${zoneOfInterface(found.name, all)}`)
     for (const place of places) askers.push(heard(await askerOf('udp6', place)))
     if (places.length > 0) responders.push(heard(responderIPv6(places, failed)))
   }

@@ -110,7 +110,7 @@ function flattened(settings: object): [string, unknown][] {
 }
 
 function objectOf(text: string, wrong: (why: string) => ConfigError): object {
-  if (text.trim() === '') throw wrong('EOF')
+  if (text.trim() === '') throw wrong('the file is empty')
   let value: unknown
   try {
     value = parseJson(firstValue(text))

@@ -2,8 +2,9 @@
  * Runs the script of an event handler in a shell. It has its own process group, so that a timeout
  * ends everything that it has started.
  */
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
+import { join } from 'node:path'
 import { MAX_OUTPUT_BYTES, type Run } from '../event-handlers.ts'
 
 /**
@@ -39,10 +40,11 @@ export function runScript(
   timeout: number,
 ): Promise<Run> {
   return new Promise((resolve) => {
-    const [shell, flag] = isWindows ? ['cmd', '/C'] : ['/bin/sh', '-c']
     let child: ChildProcess
     try {
-      child = spawn(shell, [flag, script], {
+      child = spawn(script, {
+        // `/bin/sh`, or `cmd.exe` with the quoting that it requires.
+        shell: true,
         env: { ...process.env, ...env },
         detached: !isWindows,
         stdio: ['pipe', 'pipe', 'pipe'],
@@ -66,7 +68,7 @@ export function runScript(
     const limit = setTimeout(
       () => {
         why = `killed after ${timeout} ms`
-        kill(child.pid)
+        killTree(child)
         setTimeout(() => end(why), KILL_TIMEOUT_MS).unref()
       },
       // Longer timers do not work in Node.
@@ -88,12 +90,20 @@ function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
 
-function kill(pid: number | undefined): void {
+function killTree(child: ChildProcess): void {
+  const { pid, exitCode } = child
   if (pid === undefined) return
+  if (isWindows) {
+    // Windows has no process groups, and reuses the ID of a process that has exited.
+    if (exitCode !== null) return
+    const taskkill = join(process.env.SystemRoot ?? 'C:\\Windows', 'System32', 'taskkill.exe')
+    execFile(taskkill, ['/T', '/F', '/PID', String(pid)], { windowsHide: true }, () => child.kill())
+    return
+  }
   try {
-    process.kill(isWindows ? pid : -pid, 'SIGKILL')
+    process.kill(-pid, 'SIGKILL')
   } catch {
-    // The process has ended.
+    // The process has exited.
   }
 }
 

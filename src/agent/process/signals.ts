@@ -6,7 +6,17 @@
 import { constants } from 'node:os'
 
 export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP'
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+
+/**
+ * The signals that are caught, and what each means. On Windows, Ctrl-Break is SIGBREAK and a closed
+ * console is SIGHUP. Go, and so Serf, treats them as SIGINT and SIGTERM.
+ */
+const SIGNALS = new Map<NodeJS.Signals, AgentSignal>([
+  ['SIGINT', 'SIGINT'],
+  ['SIGBREAK', 'SIGINT'],
+  ['SIGTERM', 'SIGTERM'],
+  ['SIGHUP', process.platform === 'win32' ? 'SIGTERM' : 'SIGHUP'],
+])
 
 type Take = (signal: AgentSignal) => void
 
@@ -18,7 +28,7 @@ class AgentSignals {
   listen(): void {
     if (this.#isListening) return
     this.#isListening = true
-    for (const signal of SIGNALS) process.on(signal, this.#on)
+    for (const signal of SIGNALS.keys()) process.on(signal, this.#on)
     // Without a listener, SIGUSR1 opens Node's inspector.
     process.on('SIGUSR1', ignore)
   }
@@ -30,7 +40,7 @@ class AgentSignals {
   }
 
   stop(): void {
-    for (const signal of SIGNALS) process.off(signal, this.#on)
+    for (const signal of SIGNALS.keys()) process.off(signal, this.#on)
     process.off('SIGUSR1', ignore)
     this.#isListening = false
     this.#take = undefined
@@ -38,7 +48,7 @@ class AgentSignals {
   }
 
   readonly #on = (signal: NodeJS.Signals): void => {
-    const known = SIGNALS.find((name) => name === signal)
+    const known = SIGNALS.get(signal)
     if (known === undefined) return
     if (this.#take !== undefined) return this.#take(known)
     // The first signal waits for the member, which can take long to start. A second one

@@ -113,6 +113,10 @@ export function facilityProblem(facility: string): string {
 export function syslog(agentLog: AgentLog, facility: string): () => Promise<void> {
   const problem = facilityProblem(facility)
   if (problem !== '') throw new Error(problem)
+  if (process.platform === 'win32') {
+    agentLog.log('WARN', 'agent: Windows has no syslog, so enable_syslog is ignored')
+    return async () => undefined
+  }
   const code = FACILITIES.indexOf(facility.toUpperCase())
   const failed = (why: string) =>
     agentLog.log('ERR', `agent: syslog: \`logger\` ended: ${why}. The console has all lines`)

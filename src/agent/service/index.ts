@@ -53,7 +53,7 @@ const MAX_TOKEN_BYTES = 256
  */
 const MAX_PATH_BYTES = 103
 const IDENTIFY_TIMEOUT_MS = 2_000
-const IS_WINDOWS = process.platform === 'win32'
+const NAMED_PIPE = /^[\\/]{2}[.?][\\/]pipe[\\/]./i
 
 /**
  * Serves the protocol of agents for the member of this program. `folkmoot members` and all other
@@ -143,7 +143,14 @@ function checkPlace(address: unknown): RpcPlace {
   const place = agentPlace(address)
   if (!('path' in place)) return place
   const path = resolve(place.path)
-  if (!IS_WINDOWS && Buffer.byteLength(path) > MAX_PATH_BYTES)
+  if (process.platform === 'win32') {
+    if (!NAMED_PIPE.test(place.path))
+      throw new InvalidOption(
+        'address',
+        address,
+        'host[:port], or on Windows a named pipe: \\\\.\\pipe\\NAME',
+      )
+  } else if (Buffer.byteLength(path) > MAX_PATH_BYTES)
     throw new InvalidOption('address', address, `a path of at most ${MAX_PATH_BYTES} bytes`)
   return { path }
 }

@@ -160,7 +160,7 @@ const REFUSED: [string[], Record<string, string>, RegExp][] = [
   ],
   [['-config-file=/a'], { '/a': '[]' }, /'' expected a map, got 'slice'/],
   [['-config-file=/a'], { '/a': '{"retry_interval":"5"}' }, /time: missing unit in duration "5"/],
-  [['-config-file=/a'], { '/a': '' }, /EOF/],
+  [['-config-file=/a'], { '/a': '' }, /'\/a': the file is empty/],
   [['-config-file=/a'], { '/a': '{"node_name"' }, /^Error decoding '\/a': /],
   [['-event-handler=foo=bar.sh'], {}, /^Invalid event script: Event 'foo' invoking 'bar.sh'$/],
   [['-profile=bogus'], {}, /^Unknown profile: bogus$/],

@@ -9,6 +9,7 @@ import {
 } from '../../../../workers/network/addresses.ts'
 import { Ipv6Zones } from '../../../../workers/network/ipv6-zones.ts'
 import { Udp } from '../../../../workers/network/udp.ts'
+import { imitate } from '../../../helpers/platform.ts'
 
 const info = (address: string, name = '') => ({
   address,
@@ -17,7 +18,7 @@ const info = (address: string, name = '') => ({
   netmask: '',
   mac: '00:00:00:00:00:00',
   cidr: null,
-  scopeid: 0,
+  scopeid: address.startsWith('fe80:') ? 12 : 0,
 })
 
 /** Whether two addresses are in one network: the same but for their last part. */
@@ -310,7 +311,7 @@ test('binds addresses, interfaces and host names of this machine', async () => {
     ['10.9.9.9', '10.9.9.9', /^$/],
     ['fe80::7%eth0', 'fe80::7%eth0', /^$/],
     ['eth0', '10.1.2.3', /interface eth0/],
-    ['link', 'fe80::9%link', /interface link/],
+    ['link', `fe80::9%${process.platform === 'win32' ? 12 : 'link'}`, /interface link/],
     ['wg0', '127.0.0.1', /wg0 has no address yet/],
     ['web-1', '10.1.2.3', /host name web-1/],
   ]
@@ -324,6 +325,16 @@ test('binds addresses, interfaces and host names of this machine', async () => {
       code: 'ERR_INVALID_OPTION',
       option: 'bind',
     })
+})
+
+// On Windows, `uv_ip6_addr` reads the zone as a number (libuv, `src/uv-common.c`).
+test('uses the index of an interface as the zone on Windows', async (t) => {
+  imitate(t, 'win32')
+  const { ip } = await addressToBind(
+    { bindIp: 'Wi-Fi', dnsServers: [] },
+    machineWith({ 'Wi-Fi': ['fe80::9'] }, []),
+  )
+  assert.equal(ip, 'fe80::9%12')
 })
 
 test('removes zones from link-local addresses, and adds them again', () => {
