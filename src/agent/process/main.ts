@@ -29,8 +29,9 @@ import { agentSignals } from './signals.ts'
 import { checkFiles, listenAddress, resolveAddresses } from './startup-checks.ts'
 import { facilityProblem, syslog } from './syslog.ts'
 
-/** The longest time for a graceful leave. Serf has the same. */
-const LEAVE_TIMEOUT_MS = 3_000
+/** Serf's 3 s, plus the 1.2 s for which a leave waits for a peer that does not acknowledge it. */
+const LEAVE_TIMEOUT_MS = 4_200
+const EXIT_TIMEOUT_MS = 6_000
 
 /** Runs an agent until it ends. Resolves with the exit status. */
 export async function runAgent(flags: Flags): Promise<number> {
@@ -96,7 +97,7 @@ class AgentProcess {
    */
   #endInTime(status: number): void {
     agentSignals.take(() => process.exit(status))
-    setTimeout(() => process.exit(status), 2 * LEAVE_TIMEOUT_MS).unref()
+    setTimeout(() => process.exit(status), EXIT_TIMEOUT_MS).unref()
   }
 
   #configure(): AgentConfig | undefined {

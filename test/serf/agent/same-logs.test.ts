@@ -94,9 +94,12 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       if (kind === 'folkmoot') await agent.prints('the join is not confirmed (firewall)')
       agent.child.kill('SIGINT')
       const status = await agent.ended()
-      if (kind === 'folkmoot')
-        assert.match(agent.output, /Received event: member-leave/, 'its handlers hear of its leave')
-      return { lines: ownLines(agent, place), status }
+      // Serf's own leave takes 2.6 of its 3 s, so its exit status depends on the load.
+      if (kind === 'folkmoot') {
+        assert.equal(status, 0, 'it leaves although no acknowledgement can reach it')
+        assert.match(agent.output, /Received event: member-leave/, 'its handlers receive its leave')
+      }
+      return ownLines(agent, place)
     })
     assert.deepEqual(ours, real)
   })
