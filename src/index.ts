@@ -1,5 +1,5 @@
 /** The public names of `folkmoot`. */
-export type { Joined, MemberLife } from './actors/commands.ts'
+export type { Joined, JoinOutcome, MemberLife } from './actors/commands.ts'
 export type { Member, MemberStatus, VersionRange } from './actors/member.ts'
 export type { PacketEvents, Packets, StreamEvents, Streams, Transport } from './actors/transport.ts'
 export {
@@ -45,6 +45,8 @@ export type {
   OwnersChanged,
   QueryEvent,
   Restarted,
+  Resync,
+  ResyncCause,
   UserEvent,
   UserEventOptions,
 } from './cluster/event-types.ts'

@@ -28,6 +28,7 @@ const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
   join: 'gossip',
   'found-seeds': 'gossip',
   'cancel-join': 'gossip',
+  'wait-for-join': 'gossip',
   leave: 'gossip',
   'force-leave': 'gossip',
   'set-tags': 'gossip',
@@ -119,6 +120,8 @@ export type GossipCommand =
   | { type: 'found-seeds'; seeds: string[] }
   /** Closes the connections of a join, whose reply then says so. */
   | { type: 'cancel-join'; ticket: number }
+  /** Answered when the attempt at the seeds is over. Answer: `JoinOutcome`. */
+  | { type: 'wait-for-join' }
   | { type: 'leave' }
   | { type: 'force-leave'; name: string; prune: boolean }
   /** `operator`: the change that led to `tags`. A shared member applies it to all its processes. */
@@ -156,6 +159,9 @@ export interface TagChange {
  * not known to be dead yet.
  */
 export type MemberLife = 'alive' | 'failed' | 'unknown'
+
+/** `joined`: another member is alive. `alone`: there are no seeds, or none has responded. */
+export type JoinOutcome = 'joined' | 'alone'
 
 export interface Joined {
   /** Number of seeds that were reached. */

@@ -5,6 +5,7 @@ import type {
   Command,
   CompletedPingBatch,
   Joined,
+  JoinOutcome,
   MemberLife,
   PingReply,
   RestoredState,
@@ -29,6 +30,7 @@ interface Answers {
   ping: PingReply
   'next-pings': CompletedPingBatch
   join: Joined
+  'wait-for-join': JoinOutcome
   leave: { told: number }
   'force-leave': { status: ForcedStatus }
   'tell-tags': { told: number }

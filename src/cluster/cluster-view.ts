@@ -4,7 +4,7 @@ import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import type { MemberFilter } from './event-types.ts'
 import { MemberSelection } from './members/member-selection.ts'
-import { ownerOf } from './members/owner.ts'
+import { ownerOf, ownersOf } from './members/owner.ts'
 import { Turns } from './members/turns.ts'
 import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
 
@@ -69,6 +69,17 @@ export abstract class ClusterView<
   owner(key: string, filter: MemberFilter = {}): Of | undefined {
     if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
     return ownerOf(key, this.members({ ready: true, ...filter }))
+  }
+
+  /**
+   * Up to `count` members in the order in which they would own a key. The first is `owner()`. The
+   * second is the owner before the first joined, and after it leaves. `Infinity` returns all.
+   */
+  owners(key: string, count: number, filter: MemberFilter = {}): Of[] {
+    if (typeof key !== 'string') throw new InvalidArgument('owners: the key must be a string')
+    if (!(Number.isInteger(count) && count >= 1) && count !== Number.POSITIVE_INFINITY)
+      throw new InvalidArgument('owners: the count must be a positive integer or Infinity')
+    return ownersOf(key, count, this.members({ ready: true, ...filter }))
   }
 
   /**

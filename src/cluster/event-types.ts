@@ -61,6 +61,8 @@ export interface ClusterEvents {
   invalid: [Invalid]
   /** Keys may have other owners now, see `owner()`. For listeners only, not for iterators. */
   'owners-changed': [OwnersChanged]
+  /** This member may have missed events or messages. For listeners only, not for iterators. */
+  resync: [Resync]
   /**
    * A thread crashed too often within a minute, or during a leave. The cluster is closed, and the
    * others will see a failure.
@@ -85,7 +87,7 @@ export interface MemberFilter {
    * True: only members that take work, which are alive, do not drain, and are not known to be
    * stalled. False: only the others.
    */
-  ready?: boolean
+  ready?: boolean | undefined
 }
 
 export interface JoinOptions {
@@ -138,6 +140,25 @@ export interface OwnersChanged {
   readonly type: 'owners-changed'
   /** The members that are ready now. */
   readonly members: readonly Member[]
+}
+
+export type ResyncCause =
+  | 'events-lost'
+  | 'lagged'
+  | 'restarted'
+  | 'connection'
+  | 'member-join'
+  | 'member-failed'
+  | 'member-restart'
+
+/**
+ * This member may have missed events or messages. Discard or reload any state that they keep up to
+ * date, such as a cache.
+ */
+export interface Resync {
+  readonly type: 'resync'
+  /** The types of the events that led to this one. They were emitted just before it. */
+  readonly causes: readonly ResyncCause[]
 }
 
 /**

@@ -33,6 +33,8 @@ export class SeedFunctions {
   #isRunning = false
   #isClosed = false
   #lastWarning = ''
+  /** Resolves when gossip has the results of the first call of the functions. */
+  firstCall: Promise<void> = Promise.resolve()
 
   constructor(settings: RejoinSettings, context: SeedFunctionContext) {
     this.#settings = settings
@@ -44,6 +46,7 @@ export class SeedFunctions {
     for (const one of functions) this.#functions.add(one)
     if (this.#functions.size === 0 || this.#isRunning || this.#isClosed) return
     this.#isRunning = true
+    this.firstCall = this.#findSeeds()
     this.#run().catch(() => undefined)
   }
 
@@ -100,16 +103,16 @@ export class SeedFunctions {
     const { minInterval, maxInterval } = this.#settings
     const { mainThread, aliveCount } = this.#context
     let wait = minInterval
+    await this.firstCall
     while (!this.#isClosed) {
-      await this.#findSeeds()
       const isAlone = aliveCount() <= 1
       const interval = isAlone ? wait : maxInterval * Math.max(1, aliveCount() / CALLS_PER_INTERVAL)
       wait = isAlone ? Math.min(2 * wait, maxInterval) : minInterval
       this.#pause = new AbortController()
-      if (this.#isClosed) return
       // A random byte, so that members that start together do not call together.
       const random = mainThread.randomKey()[0] / 255
       await mainThread.sleep(interval * (0.5 + random / 2), this.#pause.signal).catch(() => undefined)
+      if (!this.#isClosed) await this.#findSeeds()
     }
   }
 

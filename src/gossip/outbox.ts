@@ -173,6 +173,11 @@ export class Outbox {
     return row >= 0
   }
 
+  /** Whether a merge has added members that the application does not list yet. */
+  get hasHeldJoins(): boolean {
+    return this.#heldJoins.next(0) >= 0
+  }
+
   /** Whether dispatch can take user events and queries. */
   get hasRoom(): boolean {
     return this.#dispatch.backlog('others') + this.#weight <= MAX_QUEUED_WEIGHT

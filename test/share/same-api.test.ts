@@ -187,6 +187,11 @@ const API: Record<ApiName, Row> = {
       [...'abcdefgh'].every((key) => cluster.owner(key)?.name === peer.owner(key)?.name),
     expected: true,
   },
+  owners: {
+    play: ({ cluster }) => names(cluster.owners('a', 3)).sort(),
+    expected: ['peer', SUBJECT],
+  },
+  waitForJoin: { play: ({ cluster }) => cluster.waitForJoin(), expected: 'joined' },
   pick: {
     play: ({ cluster }) => [cluster.pick()?.name, cluster.pick()?.name].sort(),
     expected: ['peer', SUBJECT],
@@ -415,6 +420,11 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
       return (await eventOf(cluster, 'owners-changed', change, hasTag)).type
     },
     expected: 'owners-changed',
+  },
+  resync: {
+    play: async ({ cluster, visitor }) =>
+      (await eventOf(cluster, 'resync', visitor, ({ causes }) => causes.includes('member-join'))).type,
+    expected: 'resync',
   },
   'join-refused': {
     scene: 'alone',

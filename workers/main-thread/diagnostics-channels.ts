@@ -22,6 +22,7 @@ const TYPES: Readonly<Record<Exclude<keyof ClusterEvents, 'invalid'>, true>> = {
   'join-refused': true,
   connection: true,
   'owners-changed': true,
+  resync: true,
   'host-stall': true,
   'host-recovered': true,
   'conflict-lost': true,

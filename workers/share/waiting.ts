@@ -31,6 +31,9 @@ export function replyWhileWaiting(command: Command, settings: Settings): Reply<u
       return ok(null)
     case 'metrics':
       return ok({ counters: {}, gauges: {}, histograms: {} })
+    // The old processes of a reload may be waiting for this one to finish its start-up.
+    case 'wait-for-join':
+      return ok('alone')
     case 'history':
       return ok([])
     case 'set-tags': {

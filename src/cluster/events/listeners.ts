@@ -19,6 +19,8 @@ import type {
   ClusterEventType,
   OwnersChanged,
   QueryEvent,
+  Resync,
+  ResyncCause,
 } from '../event-types.ts'
 import { DeliveredMembers, type DeliveredRecord } from '../members/delivered-members.ts'
 import type { Mirror } from '../members/mirror.ts'
@@ -26,11 +28,12 @@ import { callEach } from './call-listeners.ts'
 import { EventIterator, type EventsOptions } from './event-iterator.ts'
 import { EventQueue, type EventSink } from './event-queue.ts'
 import { OpenQueries, type OpenQuery, type SendResponse } from './open-queries.ts'
+import { isResyncCause, ResyncCauses } from './resync.ts'
 
 /** The cluster as an EventEmitter. */
 export interface Emitter {
   eventNames(): (string | symbol)[]
-  listenerCount(type: ClusterEventType): number
+  listenerCount(type: ClusterEventType | 'resync'): number
   rawListeners(type: keyof ClusterEvents): readonly unknown[]
 }
 
@@ -55,6 +58,7 @@ export class Listeners implements EventSink {
   readonly #eventQueue: EventQueue
   readonly #iterators = new Set<EventIterator>()
   readonly #openQueries: OpenQueries
+  readonly #resyncCauses: ResyncCauses
   /** Whether dispatch may fold member events that wait. */
   #mayFold = true
 
@@ -72,6 +76,7 @@ export class Listeners implements EventSink {
     this.#replies = replies
     this.#deliveredMembers = new DeliveredMembers(mirror)
     this.#openQueries = new OpenQueries(replies.respond, (message) => logger?.warn(message), mainThread)
+    this.#resyncCauses = new ResyncCauses(mainThread, (event) => this.callListeners('resync', event))
     this.#eventQueue = new EventQueue(this, mainThread, this.#deliveredMembers, (number) =>
       replies.credit({ type: 'events-handled', number }),
     )
@@ -126,6 +131,7 @@ export class Listeners implements EventSink {
    */
   emit(event: ClusterEvent, before: readonly DeliveredRecord[] = []): void {
     if (event.type === 'query') this.#openQueries.add(event)
+    if (this.#leadsToResync(event.type)) this.#resyncCauses.add(event.type)
     const returned: unknown[] = []
     for (const iterator of this.#iterators) {
       if (!iterator.wants(event.type)) continue
@@ -141,7 +147,10 @@ export class Listeners implements EventSink {
    * Does the same as `emit` of the emitter, but after an error the other listeners are called too.
    * Returns the values that the listeners returned.
    */
-  callListeners(type: keyof ClusterEvents, event: ClusterEvent | OwnersChanged | Error): readonly unknown[] {
+  callListeners(
+    type: keyof ClusterEvents,
+    event: ClusterEvent | OwnersChanged | Resync | Error,
+  ): readonly unknown[] {
     if (this.#mainThread.isTraced(type)) this.#mainThread.trace(type, { cluster: this.#emitter, event })
     const report = (error: unknown) => this.#onFailed(type, event, error)
     return callEach(this.#emitter.rawListeners(type), this.#emitter, event, {
@@ -153,7 +162,11 @@ export class Listeners implements EventSink {
     })
   }
 
-  #onFailed(type: keyof ClusterEvents, event: ClusterEvent | OwnersChanged | Error, error: unknown): void {
+  #onFailed(
+    type: keyof ClusterEvents,
+    event: ClusterEvent | OwnersChanged | Resync | Error,
+    error: unknown,
+  ): void {
     if (this.#openQueries.isLogged(error)) return
     const isOfMembers = 'type' in event && (event.type === 'query' || event.type === 'user-event')
     if (isOfMembers && this.wants('handler-failed')) {
@@ -185,6 +198,7 @@ export class Listeners implements EventSink {
   /** Drops all events that wait. */
   stop(): void {
     this.#eventQueue.close()
+    this.#resyncCauses.clear()
   }
 
   /** Ends the iterators. The events that they hold can still be read. */
@@ -222,6 +236,7 @@ export class Listeners implements EventSink {
   }
 
   #emitLagged(count: number): void {
+    if (this.#leadsToResync('lagged')) this.#resyncCauses.add('lagged')
     if (this.#emitter.listenerCount('lagged') === 0 && !this.#mainThread.isTraced('lagged')) return
     this.callListeners('lagged', { type: 'lagged', count, members: this.#deliveredMembers.members() })
   }
@@ -239,6 +254,13 @@ export class Listeners implements EventSink {
     if (this.#emitter.listenerCount(type) > 0) return true
     if (type !== 'members' && this.#mainThread.isTraced(type)) return true
     for (const iterator of this.#iterators) if (iterator.wants(type)) return true
-    return false
+    return this.#leadsToResync(type)
+  }
+
+  #leadsToResync(type: ClusterEventType): type is ResyncCause {
+    return (
+      isResyncCause(type) &&
+      (this.#emitter.listenerCount('resync') > 0 || this.#mainThread.isTraced('resync'))
+    )
   }
 }

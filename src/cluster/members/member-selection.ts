@@ -10,6 +10,12 @@ const FILTER_KEYS = ['name', 'status', 'tags', 'ready']
 /** Filters whose results are kept for one list. One more clears them all. */
 const MAX_CACHED_FILTERS = 64
 
+/** A list, and those of its members that match a filter. */
+interface Selected<One> {
+  readonly members: readonly One[]
+  readonly found: readonly One[]
+}
+
 /** Filters lists of members, and keeps the results for as long as a list is in use. */
 export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'>> {
   /**
@@ -17,6 +23,8 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
    * batch, while the list stays the same.
    */
   readonly #results = new WeakMap<readonly One[], Map<string, readonly One[]>>()
+  /** The latest result of each filter. The next list mostly consists of the same objects. */
+  readonly #latest = new Map<string, Selected<One>>()
 
   /**
    * The members that fit a filter. An empty filter returns the same list. Throws InvalidArgument
@@ -42,9 +50,38 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
       (status === undefined || member.status === status) &&
       (ready === undefined || (isReady(member) && member.name !== draining) === ready) &&
       wanted.every(([tag, value]) => hasTagValue(member.tags, tag, value))
-    const found = Object.freeze(members.filter(isWanted))
+    const found = Object.freeze(filterChanged(members, this.#latest.get(key), isWanted))
+    if (this.#latest.size >= MAX_CACHED_FILTERS) this.#latest.clear()
+    // A look-up by name passes a list of one, which must not replace the result for all members.
+    if (members.length > 1) this.#latest.set(key, { members, found })
     if (known.size >= MAX_CACHED_FILTERS) known.clear()
     this.#results.set(members, known.set(key, found))
     return found
   }
+}
+
+/**
+ * Filters a list, and reuses the previous result for unchanged members, which are the same objects.
+ * That is fast when both lists are sorted by name, and correct in any order.
+ */
+function filterChanged<One extends Pick<Member, 'name'>>(
+  members: readonly One[],
+  previous: Selected<One> | undefined,
+  isWanted: (member: One) => boolean,
+): One[] {
+  if (previous === undefined) return members.filter(isWanted)
+  // Frozen arrays are slow to index.
+  const [before, foundBefore] = [[...previous.members], [...previous.found]]
+  let next = 0
+  let nextFound = 0
+  /** Steps over one member of the previous list, and returns whether it matched. */
+  const step = (): boolean => {
+    const matched = foundBefore[nextFound] === before[next++]
+    if (matched) nextFound += 1
+    return matched
+  }
+  return [...members].filter((member) => {
+    while (next < before.length && before[next] !== member && before[next].name <= member.name) step()
+    return before[next] === member ? step() : isWanted(member)
+  })
 }

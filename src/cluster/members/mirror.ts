@@ -10,13 +10,18 @@ import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { copy, textOf } from '../../util/bytes.ts'
 import { RowSet } from '../../util/row-set.ts'
 
+/** With more new members than this, sorting all names again is faster than inserting each. */
+const MAX_INSERTED_ROWS = 256
+
 export class Mirror {
   #records = new PackedMembers()
   /** Objects that were made of records, by row. */
   readonly #members: (Member | undefined)[] = []
   #sorted: readonly Member[] | undefined
   /** Rows in the order of the names. An update of a member does not change it. */
-  #order: readonly number[] | undefined
+  #order: number[] | undefined
+  /** Rows of new members that `order` lacks. */
+  readonly #newRows: number[] = []
   readonly #rowOf = new Map<string, number>()
   /** Rows that `rowOf` lacks. Names are decoded when a member is first looked for by name. */
   readonly #unnamed = new RowSet()
@@ -103,6 +108,7 @@ export class Mirror {
   members(): readonly Member[] {
     if (this.#sorted === undefined) {
       this.#order ??= this.#rowsByName()
+      for (const row of this.#newRows.splice(0)) this.#insert(this.#order, row)
       const members: Member[] = []
       for (const row of this.#order) {
         const member = this.memberAt(row)
@@ -113,7 +119,19 @@ export class Mirror {
     return this.#sorted
   }
 
+  #insert(order: number[], row: number): void {
+    const name = this.#nameOf(row) ?? ''
+    let low = 0
+    for (let high = order.length; low < high; ) {
+      const middle = (low + high) >> 1
+      if ((this.#nameOf(order[middle]) ?? '') < name) low = middle + 1
+      else high = middle
+    }
+    order.splice(low, 0, row)
+  }
+
   #rowsByName(): number[] {
+    this.#newRows.length = 0
     const named: { row: number; name: string }[] = []
     for (let row = 0; row < this.#members.length; row++) {
       const member = this.memberAt(row)
@@ -165,7 +183,8 @@ export class Mirror {
     if (!isKnown || this.#records.at(row)?.instance !== instance) {
       if (isKnown) this.#remove(row)
       this.#unnamed.add(row)
-      this.#order = undefined
+      if (this.#newRows.length >= MAX_INSERTED_ROWS) this.#order = undefined
+      else this.#newRows.push(row)
     }
     this.#members[row] = undefined
     this.#records.put(reader)

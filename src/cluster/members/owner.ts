@@ -18,18 +18,44 @@ type Named = Pick<Member, 'name'>
 
 /** The hash of a member's name and the zero byte, which is the same for every key. */
 const nameHashes = new WeakMap<Named, number>()
+/** The name hashes of a whole list. A list is replaced, never changed, when a member changes. */
+const listHashes = new WeakMap<readonly Named[], Int32Array>()
 
 export function ownerOf<Of extends Named>(key: string, candidates: readonly Of[]): Of | undefined {
   const bytes = UTF8.encode(key)
-  let owner: Of | undefined
+  const hashes = hashesOf(candidates)
+  let owner = 0
   let highest = -1
-  for (const member of candidates) {
-    const score = finalized(fnv1a(nameHashOf(member), bytes))
-    if (score < highest || (score === highest && owner !== undefined && owner.name < member.name)) continue
+  for (let i = 0; i < hashes.length; i++) {
+    const score = finalized(fnv1a(hashes[i], bytes))
+    if (score < highest || (score === highest && candidates[owner].name < candidates[i].name)) continue
     highest = score
-    owner = member
+    owner = i
   }
-  return owner
+  return candidates[owner]
+}
+
+/** The `count` candidates with the highest scores, highest first. */
+export function ownersOf<Of extends Named>(key: string, count: number, candidates: readonly Of[]): Of[] {
+  const bytes = UTF8.encode(key)
+  const hashes = hashesOf(candidates)
+  const scores = new Uint32Array(hashes.length)
+  for (let i = 0; i < hashes.length; i++) scores[i] = finalized(fnv1a(hashes[i], bytes))
+  // Sorting the bare scores is much faster than sorting all members by them.
+  const lowest = scores.toSorted().at(-count) ?? 0
+  const best: number[] = []
+  for (let i = 0; i < scores.length; i++) if (scores[i] >= lowest) best.push(i)
+  best.sort((a, b) => scores[b] - scores[a] || (candidates[a].name < candidates[b].name ? -1 : 1))
+  return best.slice(0, count).map((i) => candidates[i])
+}
+
+function hashesOf(candidates: readonly Named[]): Int32Array {
+  const known = listHashes.get(candidates)
+  if (known !== undefined) return known
+  const hashes = new Int32Array(candidates.length)
+  for (let i = 0; i < hashes.length; i++) hashes[i] = nameHashOf(candidates[i])
+  listHashes.set(candidates, hashes)
+  return hashes
 }
 
 function nameHashOf(member: Named): number {
@@ -42,7 +68,7 @@ function nameHashOf(member: Named): number {
 
 function fnv1a(start: number, bytes: Uint8Array): number {
   let hash = start
-  for (const byte of bytes) hash = Math.imul(hash ^ byte, FNV_PRIME)
+  for (let i = 0; i < bytes.length; i++) hash = Math.imul(hash ^ bytes[i], FNV_PRIME)
   return hash
 }
 

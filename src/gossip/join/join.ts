@@ -26,6 +26,7 @@ import { isOwnMessage } from '../table/own-entry.ts'
 import type { Remembered } from '../table/remembered.ts'
 import { EntryReport } from './entry-report.ts'
 import type { JoinConfirmation, JoinResult } from './join-confirmation.ts'
+import { JoinWaits } from './join-waits.ts'
 import type { Life, Rejoin, RejoinTry } from './rejoin.ts'
 import type { RequiredMembers } from './required-members.ts'
 import type { JoinRequest, SeedDialer } from './seed-dialer.ts'
@@ -48,6 +49,7 @@ export class Joins {
   readonly #antiEntropy: AntiEntropy
   readonly #address: AdvertisedAddress
   readonly #entryReport: EntryReport
+  readonly waits: JoinWaits
 
   constructor(
     context: GossipContext,
@@ -68,6 +70,7 @@ export class Joins {
     this.#antiEntropy = antiEntropy
     this.#address = address
     this.#entryReport = new EntryReport(context)
+    this.waits = new JoinWaits(context, rejoin)
   }
 
   begin(life: Life): void {
@@ -121,9 +124,16 @@ export class Joins {
   #startRejoin({ kind, isAlone, request }: RejoinTry): void {
     // While this node is alone, its address may have changed without harm.
     if (isAlone) this.#address.lookUp()
-    if (kind === 'entry') return this.#start(0, request, (error) => this.#entryReport.onEnd(error))
+    if (isAlone) this.waits.onAttempt()
+    if (kind === 'entry') {
+      return this.#start(0, request, (error) => {
+        this.waits.onAttemptEnd(error)
+        this.#entryReport.onEnd(error)
+      })
+    }
     const done = (outcomes: SeedOutcome[]) => {
       request.done(outcomes)
+      this.waits.onAttemptEnd()
       if (kind === 'announced' && outcomes.some(({ reached }) => reached)) this.#announce()
     }
     this.#dialer.start(0, { ...request, done })
@@ -193,6 +203,7 @@ export class Joins {
       this.#rejoin.wakeAt,
       this.#confirmation.wakeAt,
       this.#required.wakeAt,
+      this.waits.wakeAt,
     )
   }
 
@@ -200,6 +211,7 @@ export class Joins {
     this.#dialer.wake()
     this.#confirmation.wake()
     this.#required.wake()
+    this.waits.check()
     const rejoin = this.#rejoin.due()
     if (rejoin !== undefined) this.#startRejoin(rejoin)
   }

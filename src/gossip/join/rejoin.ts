@@ -73,6 +73,8 @@ export class Rejoin {
   #isAlone = true
   /** Whether all seeds were this node's own address at the last try. */
   #isOnlySeed = false
+  /** Whether seeds were added since the last try. */
+  hasUntriedSeeds = false
 
   constructor(context: GossipContext, leftPlaces: LeftPlaces) {
     this.#context = context
@@ -174,6 +176,7 @@ export class Rejoin {
   }
 
   #planSoon(): void {
+    this.hasUntriedSeeds = this.#isAlone
     if (this.#isAlone) this.#nextAt = Math.min(this.#nextAt, this.#context.clock.now)
     else this.#planNext()
   }
@@ -185,6 +188,7 @@ export class Rejoin {
     const isAlone = this.#context.members.aliveCount <= 1
     if (!isAlone) {
       this.#wasJoined = true
+      this.hasUntriedSeeds = false
       this.#recalled.clear()
       if (!this.#settings.keepsSeeds) this.#seeds.clear()
     }
@@ -208,6 +212,7 @@ export class Rejoin {
   #plan(seeds: readonly string[], choose?: JoinRequest['choose']): RejoinTry {
     const { counters, clock } = this.#context
     this.#isTrying = true
+    this.hasUntriedSeeds = false
     counters.add('folkmoot.rejoin.tries')
     this.#nextAt = clock.now + this.#jittered(this.#wait)
     this.#wait = Math.min(2 * this.#wait, this.#settings.maxInterval)

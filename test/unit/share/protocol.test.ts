@@ -26,7 +26,7 @@ import { checkout } from '../../helpers/checkout.ts'
 import { bytesOf } from '../../helpers/fake-socket.ts'
 
 /** The fingerprint of each protocol. That of a released protocol must never change. */
-const FINGERPRINTS: Record<number, string> = { 1: '459fc0ce505fa70c' }
+const FINGERPRINTS: Record<number, string> = { 1: '0cbbf9d6fbf57202' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, type MemberEventKind, writeMemberRecord } from '../../../../src/actors/event-records.ts'
+import { MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import fc from '../../../helpers/fast-check.ts'
 
 function record(
   kind: MemberEventKind,
@@ -144,4 +146,34 @@ test('finds the new member of a row under its own name only', () => {
     assert.equal(mirror.member('new')?.name, 'new', between)
     assert.equal(mirror.size, 1, between)
   }
+})
+
+test('keeps sorted and filtered lists right through joins, updates and reaps', () => {
+  const change = fc.record({
+    row: fc.nat(11),
+    role: fc.constantFrom('web', 'db', undefined),
+    look: fc.boolean(),
+  })
+  const nameOf = (row: number) => `member-${(row * 7) % 12}`
+  const property = fc.property(fc.array(change, { minLength: 20, maxLength: 60 }), (changes) => {
+    const mirror = new Mirror()
+    const selection = new MemberSelection()
+    const roles = new Map<string, string>()
+    for (const [i, { row, role, look }] of changes.entries()) {
+      const name = nameOf(row)
+      if (role === undefined) roles.delete(name)
+      else roles.set(name, role)
+      const kind = role === undefined ? EVENT.memberReap : EVENT.memberJoin
+      mirror.apply(record(kind, row, name, { role: role ?? '' }), i + 1)
+      if (!look) continue
+      const names = [...roles.keys()].sort()
+      const namesFor = (filter: object) => selection.select(mirror.members(), filter).map((one) => one.name)
+      assert.deepEqual(namesFor({}), names)
+      assert.deepEqual(
+        namesFor({ tags: { role: 'web' } }),
+        names.filter((one) => roles.get(one) === 'web'),
+      )
+    }
+  })
+  fc.assert(property)
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test } from 'node:test'
 import type { Member } from '../../../../src/actors/member.ts'
-import { ownerOf } from '../../../../src/cluster/members/owner.ts'
+import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/members/owner.ts'
 import { Cluster } from '../../../../src/index.ts'
 import { eventually } from '../../../helpers/eventually.ts'
 import { madeUpMember } from '../../../helpers/made-up-member.ts'
@@ -42,6 +42,36 @@ test('moves only the keys of a member that is gone', () => {
   const before = ownersOf(members)
   const after = ownersOf(members.filter(({ name }) => name !== 'web-3'))
   for (const [i, name] of before.entries()) if (name !== 'web-3') assert.equal(after[i], name)
+})
+
+test('ranks members in the order in which they would become the owner', () => {
+  for (const key of keys.slice(0, 200)) {
+    const expected: Member[] = []
+    for (let rest = members; rest.length > 0; rest = rest.filter((one) => !expected.includes(one)))
+      expected.push(ownerOf(key, rest) ?? assert.fail())
+    for (const count of [1, 3, 10, 11, Number.POSITIVE_INFINITY])
+      assert.deepEqual(rankedOwners(key, count, members), expected.slice(0, count))
+  }
+  assert.deepEqual(rankedOwners('a', 2, []), [])
+})
+
+test('ranks members with equal scores by name', () => {
+  // These names have the same FNV-1a hash, and so the same score for every key.
+  const tied = ['liquid', 'costarring'].map(madeUpMember)
+  assert.equal(ownerOf('a', tied)?.name, 'costarring')
+  assert.deepEqual(rankedOwners('a', 1, tied), [tied[1]])
+  assert.deepEqual(rankedOwners('a', 2, tied), tied.toReversed())
+})
+
+test('owners() applies its filter and checks its arguments', async (t) => {
+  const cluster = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' })
+  t.after(() => cluster.shutdown())
+  assert.deepEqual(cluster.owners('a', 2), [cluster.localMember()])
+  await cluster.setTags({ draining: 'true' })
+  assert.deepEqual(cluster.owners('a', 2), [])
+  assert.deepEqual(cluster.owners('a', 2, { status: 'alive', ready: undefined }), [cluster.localMember()])
+  for (const args of [[1, 1], ['a'], ['a', 0], ['a', 1.5], ['a', '2'], ['a', 1, { role: 'db' }]])
+    assert.throws(() => Reflect.apply(cluster.owners, cluster, args), { code: 'ERR_INVALID_ARGUMENT' })
 })
 
 test('publishes changes of owners on a diagnostics channel, without a listener', async (t) => {

@@ -1,0 +1,53 @@
+/** The event `resync` in virtual time. Each member listens for it alone, as a cache would. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ResyncCause } from 'folkmoot'
+import { simulate } from 'folkmoot/simulator'
+
+async function scene(t: TestContext) {
+  const sim = await simulate({ nodes: 3 })
+  t.after(() => sim.end())
+  await sim.advance('10s')
+  const [cache, ...others] = sim.nodes
+  const causes: ResyncCause[] = []
+  cache.cluster.on('resync', (event) => causes.push(...event.causes))
+  return { sim, cache, others, causes }
+}
+
+test('is not emitted for events, tags and a graceful leave', async (t) => {
+  const { sim, others, causes } = await scene(t)
+  await sim.settled(others[0].cluster.userEvent('invalidate', 'key'))
+  await sim.settled(others[0].cluster.setTags({ role: 'db' }))
+  await sim.settled(others[0].cluster.leave())
+  await sim.advance('1m')
+  assert.deepEqual(causes, [])
+})
+
+test('is emitted when a member crashes', async (t) => {
+  const { sim, others, causes } = await scene(t)
+  others[0].kill()
+  await sim.advance('30s')
+  assert.deepEqual(causes, ['member-failed'])
+})
+
+test('is emitted after a partition has healed', async (t) => {
+  const { sim, cache, causes } = await scene(t)
+  sim.partition([cache])
+  await sim.advance('1m')
+  causes.length = 0
+  sim.heal()
+  await sim.advance('2m')
+  assert.deepEqual([...new Set(causes)].sort(), ['connection', 'member-join'])
+})
+
+test('is emitted when events cannot be recovered', async (t) => {
+  const { sim, cache, others, causes } = await scene(t)
+  const { cluster } = others[0]
+  cache.pause()
+  await sim.until(() => cluster.member(cache.name)?.status === 'failed')
+  // More than the sender keeps.
+  await sim.settled(Promise.all(Array.from({ length: 9_000 }, () => cluster.userEvent('invalidate'))))
+  await sim.advance('30s')
+  cache.resume()
+  await sim.until(() => causes.includes('events-lost'))
+})

@@ -1,0 +1,95 @@
+/** `waitForJoin()` in virtual time. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
+import { simulate } from 'folkmoot/simulator'
+
+const never = () => new Promise<string[]>(() => undefined)
+const slowly = (seeds: string[]) => () =>
+  new Promise<string[]>((resolve) => setTimeout(resolve, 3_000, seeds))
+
+/** A cluster of three, and a frozen process that never responds. */
+async function scene(t: TestContext) {
+  const sim = await simulate({ nodes: 4, pool: 'apart' })
+  t.after(() => sim.end())
+  const [silent, ...seeds] = sim.nodes.map(({ cluster }) => cluster.localMember().address)
+  const members = sim.nodes.slice(1)
+  sim.nodes[0].pause()
+  for (const { cluster } of members.slice(1)) await sim.settled(cluster.join([seeds[0]]))
+  await sim.until(() => members.every(({ cluster }) => cluster.memberCount === 3))
+  const start = async (options: ClusterOptions) => {
+    const [node] = await sim.start(1, options)
+    return node.cluster
+  }
+  return { sim, members, seeds, silent, start }
+}
+
+const JOINING: Record<string, (seeds: string[], silent: string) => NonNullable<ClusterOptions['seeds']>> = {
+  addresses: (seeds) => seeds,
+  'a silent seed beside a live one': (seeds, silent) => [silent, seeds[0]],
+  'a slow function': (seeds) => [slowly(seeds)],
+  'a slow function beside a silent seed': (seeds, silent) => [silent, slowly(seeds)],
+  'a hanging function beside a live seed': (seeds) => [never, seeds[0]],
+}
+
+for (const [title, seedsOf] of Object.entries(JOINING)) {
+  test(`resolves with joined and the whole member list for ${title}`, async (t) => {
+    const { sim, members, seeds, silent, start } = await scene(t)
+    const cluster = await start({ seeds: seedsOf(seeds, silent) })
+    const { name } = cluster.localMember()
+    const startedAt = sim.now
+    const seen = cluster.waitForJoin().then((outcome) => ({
+      outcome,
+      connection: cluster.connection,
+      memberCount: cluster.memberCount,
+      isListed: members.some((node) => node.cluster.member(name) !== undefined),
+    }))
+    const expected = { outcome: 'joined', connection: 'joined', memberCount: 4, isListed: true }
+    assert.deepEqual(await sim.settled(seen), expected)
+    assert.ok(sim.now - startedAt < 30_000, 'it does not wait for the timeout of a seed function')
+  })
+}
+
+test('resolves with alone without seeds, and when no seed responds', async (t) => {
+  const { sim, silent, start } = await scene(t)
+  const failing = () => Promise.reject(new Error('no list'))
+  const logger = { debug() {}, info() {}, warn() {}, error() {} }
+  for (const options of [{}, { seeds: [silent] }, { seeds: ['unknown.test'] }, { seeds: [failing] }]) {
+    const cluster = await start({ ...options, logger })
+    assert.equal(await sim.settled(cluster.waitForJoin()), 'alone')
+    assert.equal(await sim.settled(cluster.waitForJoin()), 'alone', 'retries do not delay a call for ever')
+  }
+})
+
+test('resolves with joined when a peer joins while the only seed is silent', async (t) => {
+  const { sim, members, silent, start } = await scene(t)
+  const cluster = await start({ seeds: [silent] })
+  const startedAt = sim.now
+  const outcome = cluster.waitForJoin()
+  void members[0].cluster.join([cluster.localMember().address])
+  assert.equal(await sim.settled(outcome), 'joined')
+  assert.ok(sim.now - startedAt < 2_000)
+  assert.equal(cluster.memberCount, 4)
+})
+
+test('rejects when the seeds refuse this member', async (t) => {
+  const { sim, seeds, start } = await scene(t)
+  const cluster = await start({ seeds, label: 'another' })
+  cluster.on('join-refused', () => undefined)
+  await assert.rejects(sim.settled(cluster.waitForJoin()), { code: 'ERR_JOIN_REFUSED', reason: 'label' })
+})
+
+test('rejects for its signal, at a leave and at a shutdown', async (t) => {
+  const { sim, silent, start } = await scene(t)
+  const cluster = await start({ seeds: [silent] })
+  const controller = new AbortController()
+  const aborted = assert.rejects(cluster.waitForJoin({ signal: controller.signal }), { name: 'AbortError' })
+  const left = assert.rejects(cluster.waitForJoin(), { code: 'ERR_CLUSTER_LEFT' })
+  controller.abort()
+  await sim.settled(aborted)
+  await sim.settled(Promise.all([left, cluster.leave()]))
+
+  const other = await start({ seeds: [never] })
+  const closed = assert.rejects(other.waitForJoin(), { code: 'ERR_CLUSTER_CLOSED' })
+  await sim.settled(Promise.all([closed, other.shutdown()]))
+})
