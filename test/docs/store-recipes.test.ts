@@ -29,7 +29,7 @@ describe('recipes', { concurrency: 2 }, () => {
   test('an HTTP service is in the catalog of Consul', { skip: without('consul') }, async (t) => {
     const server = await ConsulAgent.start(t)
     const env = { CONSUL_HTTP_ADDR: `${server.ip}:8500` }
-    const program = start(t, 'consul.md', ['web-1', freshIp(), server.ip], env)
+    const program = start(t, 'consul.md', ['web-1', `${freshIp()}:8311`, `${server.ip}:8301`], env)
     await program.prints('web-1 is registered')
     assert.deepEqual(await server.passing('shop'), ['web-1'])
     program.child.kill('SIGTERM')
