@@ -8,146 +8,234 @@ export type Profile = 'lan' | 'wan' | 'local'
 
 /** The options that are numbers. Durations in milliseconds. */
 export interface Numbers {
-  /** Version of the Serf protocol. Default 5. */
+  /**
+   * The Serf protocol version.
+   * @default 5
+   */
   protocolVersion: number
   /**
-   * Time between two probes. Shorter finds failures sooner, for as much more traffic. Default
-   * 1,000 ms, `wan` 5,000.
+   * The time between probes. A shorter interval detects unreachable members sooner, with
+   * proportionally more traffic.
+   * @default 1,000 ms; 5,000 with the `wan` profile
    */
   probeInterval: number
   /**
-   * Time for a direct answer, before other members are asked to ping too. Must be below
-   * `probeInterval`. Default 500 ms, `wan` 3,000, `local` 200.
+   * How long to wait for a direct ack before probing indirectly. Must be less than `probeInterval`.
+   * @default 500 ms; 3,000 with the `wan` profile; 200 with the `local` profile
    */
   probeTimeout: number
-  /** Members that are asked to ping one that does not answer. Default 3, `local` 1. */
+  /**
+   * The number of members that relay an indirect probe.
+   * @default 3; 1 with the `local` profile
+   */
   indirectChecks: number
   /**
-   * A member in poor health lengthens its probe interval up to this many times. 1 switches
-   * that off. Default 8.
+   * The maximum factor by which an unhealthy member slows its own probes (Lifeguard). 1 disables
+   * this.
+   * @default 8
    */
   awarenessMaxMultiplier: number
   /**
-   * Length of a suspicion: this many probe intervals, times the logarithm of the number of members.
-   * Higher forgives longer pauses. Default 4, `wan` 6, `local` 3.
+   * Scales the suspicion timeout, which is about `suspicionMult × max(1, log10(members)) ×
+   * probeInterval`. A higher value tolerates longer pauses.
+   * @default 4; 6 with the `wan` profile; 3 with the `local` profile
    */
   suspicionMult: number
   /**
-   * How many times longer a suspicion lasts while no other member confirms it. 1 switches
-   * that off. Default 6.
+   * Multiplies the suspicion timeout while no other member confirms the suspicion. 1 disables this.
+   * @default 6
    */
   suspicionMaxTimeoutMult: number
   /**
-   * How often a broadcast is sent, times the logarithm of the number of members. Default
-   * 4, `local` 2.
+   * Scales how often a broadcast is sent, which is about `retransmitMult × log10(members)` times.
+   * @default 4; 2 with the `local` profile
    */
   retransmitMult: number
-  /** Time between two rounds of gossip. Default 200 ms, `wan` 500, `local` 100. */
+  /**
+   * The time between gossip rounds.
+   * @default 200 ms; 500 with the `wan` profile; 100 with the `local` profile
+   */
   gossipInterval: number
-  /** Members that get a packet in each round. Default 3, `wan` 4. */
+  /**
+   * The number of members that receive a packet in each round.
+   * @default 3; 4 with the `wan` profile
+   */
   gossipNodes: number
   /**
-   * Rounds of gossip a second, beside those of `gossipInterval`, in which new messages are sent at
-   * once. 0: none, as in Serf. Default 500.
+   * The maximum number of additional rounds per second, which send new messages immediately. 0
+   * disables them, as in Serf.
+   * @default 500
    */
   extraGossipRounds: number
   /**
-   * How long failed members are told that they are dead, so that they can contradict. Default
-   * 30,000 ms, `wan` 60,000, `local` 15,000.
+   * How long failed members still receive gossip, so that they can refute their failure.
+   * @default 30,000 ms; 60,000 with the `wan` profile; 15,000 with the `local` profile
    */
   gossipToTheDeadTime: number
   /**
-   * Time between two push/pulls in a small cluster. 0 switches them off. Default 30,000 ms, `wan`
-   * 60,000, `local` 15,000.
+   * The time between full state exchanges (push/pulls). It grows in large clusters. 0 disables
+   * them.
+   * @default 30,000 ms; 60,000 with the `wan` profile; 15,000 with the `local` profile
    */
   pushPullInterval: number
-  /** Time for a whole exchange over TCP. Default 10,000 ms, `wan` 30,000, `local` 1,000. */
+  /**
+   * The time limit of a whole TCP exchange.
+   * @default 10,000 ms; 30,000 with the `wan` profile; 1,000 with the `local` profile
+   */
   tcpTimeout: number
   /**
-   * Largest packet, including encryption, checksum and label. Packets above the MTU are fragmented.
-   * Default 1,400 bytes.
+   * The maximum packet size, including encryption, checksum and label. Packets above the MTU are
+   * fragmented. A member that they do not reach gets smaller ones, unless a single message is that
+   * large.
+   * @default 1,400 bytes
    */
   udpBufferSize: number
   /**
-   * Messages of one kind that may wait between the detector and gossip. Beyond it they are dropped
-   * and counted. Default 16,384.
+   * The maximum number of messages of one kind queued from the detector to gossip. Excess messages
+   * are dropped and counted.
+   * @default 16,384
    */
   handoffQueueDepth: number
   /**
-   * Receive buffer that is asked of the system. The metric `folkmoot.udp.kernel-drops` counts what
-   * did not fit (Linux). Default 4,194,304 bytes.
+   * The socket receive buffer to request. On Linux, `folkmoot.udp.kernel-drops` counts overflows.
+   * @default 4,194,304 bytes
    */
   udpReceiveBuffer: number
-  /** Send buffer that is asked of the system. Default 2,097,152 bytes. */
+  /**
+   * The socket send buffer to request.
+   * @default 2,097,152 bytes
+   */
   udpSendBuffer: number
   /**
-   * How long a member whose process has ended may take to be back, before it is declared
-   * dead. Default 0 ms.
+   * How long a member may take to restart after its process has exited, before it is declared
+   * failed.
+   * @default 0 ms
    */
   restartGrace: number
   /**
-   * After this time another address may take the name of a dead member. 0: only after the member
-   * has left, as in Serf. Default 30,000 ms.
+   * The time after which another address may take a failed member's name. With 0, the member must
+   * leave first, as in Serf.
+   * @default 30,000 ms
    */
   deadNodeReclaimTime: number
   /**
-   * How long it may take until new tags or a leave have been sent to the others. Default 5,000 ms.
+   * The time limit for broadcasting new tags or a leave.
+   * @default 5,000 ms
    */
   broadcastTimeout: number
-  /** How long the member stays after a leave, so that the others learn of it. Default 1,000 ms. */
+  /**
+   * How long a member waits after its leave, so that the leave can propagate.
+   * @default 1,000 ms
+   */
   leavePropagateDelay: number
-  /** An encoded user event. About 30 bytes of it are overhead. Default 512 bytes. */
+  /**
+   * The maximum size of an encoded user event, including about 30 bytes of overhead. It must also
+   * fit in a packet: about 1,350 bytes with the default `udpBufferSize`.
+   * @default 512 bytes
+   */
   userEventSizeLimit: number
   /**
-   * Lamport times of user events that are remembered, to deliver none twice. Fewer when the events
-   * take more than 12 MiB. Default 512.
+   * The number of Lamport times for which user events are kept, to drop duplicates. Fewer are kept
+   * above 12 MiB.
+   * @default 512
    */
   eventBuffer: number
   /**
-   * Default timeout of a query: this many gossip intervals, times the logarithm of the number of
-   * members. Default 16.
+   * Scales the default query timeout, which is about `queryTimeoutMult × log10(members) ×
+   * gossipInterval`.
+   * @default 16
    */
   queryTimeoutMult: number
-  /** An encoded query. Default 1,024 bytes. */
+  /**
+   * The maximum size of an encoded query. It must also fit in a packet.
+   * @default 1,024 bytes
+   */
   querySizeLimit: number
-  /** An encoded answer. Default 1,024 bytes. */
+  /**
+   * The maximum size of an encoded response. It must also fit in a packet.
+   * @default 1,024 bytes
+   */
   queryResponseSizeLimit: number
-  /** Lamport times of queries that are remembered. Default 512. */
+  /**
+   * The number of Lamport times for which queries are kept, to drop duplicates.
+   * @default 512
+   */
   queryBuffer: number
-  /** Above 0 it replaces `maxQueueDepth`. Default 0. */
+  /**
+   * Overrides `maxQueueDepth` if it is above 0.
+   * @default 0
+   */
   minQueueDepth: number
   /**
-   * Broadcasts of one kind that may wait; twice the number of members is always allowed. Beyond it
-   * those sent most often are dropped and counted. Default 4,096.
+   * The maximum number of queued broadcasts of one kind, or twice the number of members if that is
+   * more. On overflow, the most often sent ones are dropped and counted.
+   * @default 4,096
    */
   maxQueueDepth: number
-  /** Waiting broadcasts of one kind from which on a warning is logged. Default 128. */
+  /**
+   * The number of queued broadcasts of one kind at which a warning is logged.
+   * @default 128
+   */
   queueDepthWarning: number
-  /** Share of each packet that is kept for user events and queries. Default 20 %. */
+  /**
+   * The share of each packet that is reserved for user events and queries.
+   * @default 20 %
+   */
   userMessageShare: number
-  /** Names in the member table. Default 1,048,576. */
+  /**
+   * The maximum size of the member table.
+   * @default 1,048,576
+   */
   maxMembers: number
-  /** How long a leave or join of an unknown member is remembered. Default 300,000 ms. */
+  /**
+   * How long a join or leave intent of an unknown member is kept.
+   * @default 300,000 ms
+   */
   recentIntentTimeout: number
-  /** How often members to forget are looked for. Default 15,000 ms. */
+  /**
+   * The time between checks for members to reap.
+   * @default 15,000 ms
+   */
   reapInterval: number
-  /** How long a failed member is remembered. Default 86,400,000 ms. */
+  /**
+   * How long a failed member stays in the member list.
+   * @default 86,400,000 ms
+   */
   reconnectTimeout: number
-  /** How long a member that left is remembered. Default 86,400,000 ms. */
+  /**
+   * How long a member that left stays in the member list.
+   * @default 86,400,000 ms
+   */
   tombstoneTimeout: number
-  /** How often a failed member is tried. 0: never. Default 30,000 ms. */
+  /**
+   * The time between attempts to reconnect to a failed member. 0 disables them.
+   * @default 30,000 ms
+   */
   reconnectInterval: number
   /**
-   * A member that is back within this time after it failed counts as flapping. Default 60,000 ms.
+   * A member that rejoins within this time after failing counts as flapping.
+   * @default 60,000 ms
    */
   flapTimeout: number
-  /** How long member events are held back at most, to be one event. 0: not at all. Default 0 ms. */
+  /**
+   * The maximum time for which member events are held to be batched. 0 disables coalescing.
+   * @default 0 ms
+   */
   coalescePeriod: number
-  /** Held member events are delivered when no other came for this long. Default 0 ms. */
+  /**
+   * Held member events are delivered after this long without a new one.
+   * @default 0 ms
+   */
   quiescentPeriod: number
-  /** As `coalescePeriod`, for user events sent with `{ coalesce: true }`. Default 0 ms. */
+  /**
+   * Like `coalescePeriod`, for user events sent with `{ coalesce: true }`.
+   * @default 0 ms
+   */
   userCoalescePeriod: number
-  /** As `quiescentPeriod`, for user events. Default 0 ms. */
+  /**
+   * Like `quiescentPeriod`, for user events.
+   * @default 0 ms
+   */
   userQuiescentPeriod: number
 }
 

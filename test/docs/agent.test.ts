@@ -29,15 +29,17 @@ test("runs the commands of the agent's page", {
     : `${process.execPath}" "${CLI}`
   writeFileSync(join(folder, 'npx'), `#!/bin/sh\nshift\nexec "${program}" "$@"\n`)
   chmodSync(join(folder, 'npx'), 0o755)
-  const env: NodeJS.ProcessEnv = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` }
-  const own: Record<string, string> = { '127.0.0.2': freshIp(), '127.0.0.3': freshIp() }
+  // The page's ports are fixed, so the test needs its own loopback address.
+  const ip = freshIp()
+  const env = {
+    ...process.env,
+    PATH: `${folder}${delimiter}${process.env.PATH}`,
+    SERF_RPC_ADDR: `${ip}:7373`,
+  }
   const said: string[] = []
   for (const line of script.trim().split('\n')) {
-    const ours = line.replace(/127\.0\.0\.[23]/g, (ip) => own[ip])
-    if (ours.startsWith('export ')) {
-      const [name, value] = ours.slice('export '.length).split('=')
-      env[name] = value
-    } else if (ours.endsWith(' &')) {
+    const ours = line.replaceAll('127.0.0.1', ip)
+    if (ours.endsWith(' &')) {
       const agent = spawn('/bin/sh', ['-c', `exec ${ours.slice(0, -2)}`], {
         cwd: folder,
         env,

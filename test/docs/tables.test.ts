@@ -67,7 +67,7 @@ test('lists every setting of the agent', () => {
     ([key, { kind, flag, help }]) =>
       `| \`${key}\` | ${flag === '' ? '' : `\`-${flag}\``} | ${kind} | ${help} |`,
   )
-  const table = ['| key | flag | kind | |', '| --- | --- | --- | --- |', ...rows].join('\n')
+  const table = ['| Key | Flag | Type | Meaning |', '| --- | --- | --- | --- |', ...rows].join('\n')
   if (process.env.PRINT_SETTINGS !== undefined) console.log(table)
   assert.ok(
     textOf('docs/reference/agent.md').includes(table),
