@@ -1,4 +1,7 @@
-/** Serf's tests of clocks, tags and intents, line by line, and intents in any order. */
+/**
+ * Tests of clocks, tags and intents, and intents in any order. A title names the Serf test that
+ * covers the same case. The case and some input values are shared with it, but no code or wording.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EventReader } from '../../../src/actors/event-records.ts'

@@ -1,4 +1,7 @@
-/** Serf's tests of messages, broadcasts and the validation of members, line by line. */
+/**
+ * Tests of messages, broadcasts and member validation. A title names the Serf test that covers the
+ * same case. The case and some input values are shared with it, but no code or wording.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BroadcastQueue } from '../../../src/gossip/broadcast/broadcast-queue.ts'

@@ -1,4 +1,7 @@
-/** Serf's tests of queries, line by line, in virtual time. */
+/**
+ * Tests of queries, in virtual time. A title names the Serf test that covers the same case. The
+ * case and some input values are shared with it, but no code or wording.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { World } from '../../../harness/simulated/simulator.ts'
