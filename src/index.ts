@@ -1,6 +1,8 @@
 /** The public names of `folkmoot`. */
-export type { Joined, JoinOutcome, MemberLife } from './actors/commands.ts'
+export type { ForcedStatus, Joined, JoinOutcome, MemberLife } from './actors/commands.ts'
+export type { Change, HistoryEntry } from './actors/history-entry.ts'
 export type { Member, MemberStatus, VersionRange } from './actors/member.ts'
+export type { MemberPath, NetworkCoordinate } from './actors/network-types.ts'
 export type { PacketEvents, Packets, StreamEvents, Streams, Transport } from './actors/transport.ts'
 export {
   Cluster,
@@ -58,7 +60,6 @@ export type { Drained, DrainOptions, ShutdownOptions } from './cluster/lifecycle
 export type { MemberBefore } from './cluster/members/member.ts'
 export type { MemberSelector, WaitOptions } from './cluster/members/wait-for.ts'
 export type { Near, NearestOptions, PingCompleted, PingsOptions } from './cluster/network.ts'
-export type { MemberPath, NetworkCoordinate } from './cluster/network-types.ts'
 export type { QueryAnswer, QueryHandle, QueryOptions, QueryResult } from './cluster/queries.ts'
 export type { Stats } from './cluster/stats.ts'
 export { Patterns } from './dispatch/queries/tag-filters.ts'
@@ -108,8 +109,6 @@ export type { KeyResult } from './errors/keys.ts'
 export { KeyOperationFailed, RotationStopped } from './errors/keys.ts'
 export { ShareFailed } from './errors/share.ts'
 export type { Candidate, Vetoes } from './gossip/environment.ts'
-export type { Change, HistoryEntry } from './gossip/membership/history.ts'
-export type { ForcedStatus } from './gossip/membership/member-status.ts'
 export type { HistogramValue, Metric, MetricLabels, MetricType, MetricValue } from './metrics/metrics.ts'
 export type { MemberDescription, RejoinOptions, Seed } from './options/addresses.ts'
 export type { AdmitRules } from './options/admission.ts'

@@ -2,8 +2,14 @@
  * The commands of the facade, the actor that runs each, and its answer. Each command is answered
  * once. Mail between the actors: `mail.ts`.
  */
+
 import type { ActorName, SeedOutcome } from '../errors/errors.ts'
+import type { Report } from '../util/counters.ts'
+import type { Reply } from './actor.ts'
 import type { EventPosition } from './event-position.ts'
+import type { HistoryEntry } from './history-entry.ts'
+import type { MemberStatus } from './member.ts'
+import type { NetworkCoordinate, PathReport } from './network-types.ts'
 import type { QueryOrigin } from './query-records.ts'
 
 interface Commands {
@@ -16,6 +22,38 @@ type OfOneActor<Name extends ActorName> = Exclude<Commands[Name], { type: 'metri
 
 /** All actors have `metrics`, so this command names one. */
 export type Command = OfOneActor<ActorName> | { type: 'metrics'; of: ActorName }
+
+export type CommandType = Command['type']
+
+/** The answers by command. All other commands are answered with null. */
+interface Answers {
+  metrics: Report
+  coordinate: NetworkCoordinate | null
+  coordinates: (NetworkCoordinate | null)[]
+  distances: (number | null)[]
+  paths: (PathReport | null)[]
+  ping: PingReply
+  'next-pings': CompletedPingBatch
+  join: Joined
+  'wait-for-join': JoinOutcome
+  leave: { told: number }
+  'force-leave': { status: ForcedStatus }
+  'tell-tags': { told: number }
+  'user-event': Pick<AcceptedEvent, 'lamportTime'> | AcceptedEvent
+  history: HistoryEntry[]
+  probe: MemberLife
+  query: { lasts: number }
+  restore: RestoredState
+  fingerprints: string[]
+}
+
+export type Answer<Type extends CommandType> = Type extends keyof Answers ? Answers[Type] : null
+
+/**
+ * Answers the command with this ID. The type argument names the command, and so selects the type of
+ * the answer. Without it, only an error compiles.
+ */
+export type SendReply = <Type extends CommandType = never>(id: number, reply: Reply<Answer<Type>>) => void
 
 const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
   coordinate: 'detector',
@@ -76,11 +114,10 @@ export type DetectorCommand =
    * How probes of these members were answered; null for those never probed. At most 1,000 names.
    */
   | { type: 'paths'; names: string[] }
-  /** Pings a member once at its address. Answer: `PingReply`. */
+  /** Pings a member once at its address. */
   | { type: 'ping'; name: string; ip: string; port: number }
   /**
    * Acknowledged pings of probes that this reader has not had, or else the next one.
-   * Answer: `CompletedPings`.
    */
   | { type: 'next-pings'; reader: number }
   /** Forgets this reader. */
@@ -110,7 +147,7 @@ export interface CompletedPingBatch {
 export type GossipCommand =
   /**
    * `cancel-join` names a join by its `ticket`. Without `ignoreOldEvents` the option of that name
-   * decides. Answer: `Joined`.
+   * decides.
    */
   | { type: 'join'; seeds: string[]; ignoreOldEvents?: boolean; ticket?: number }
   /**
@@ -138,7 +175,7 @@ export type GossipCommand =
   | { type: 'resend-events'; events: AcceptedEvent[] }
   /** The last transitions of a member; of all members for an empty name. */
   | { type: 'history'; name: string }
-  /** Checks at once whether a member lives. Answer: `MemberLife`. */
+  /** Checks at once whether a member lives. */
   | { type: 'probe'; name: string }
   | { type: 'metrics' }
 
@@ -162,6 +199,9 @@ export type MemberLife = 'alive' | 'failed' | 'unknown'
 
 /** `joined`: another member is alive. `alone`: there are no seeds, or none has responded. */
 export type JoinOutcome = 'joined' | 'alone'
+
+/** The status of a member after `forceLeave()`. */
+export type ForcedStatus = MemberStatus | 'erased'
 
 export interface Joined {
   /** Number of seeds that were reached. */
@@ -188,7 +228,7 @@ export type DispatchCommand =
       facade?: number
       origin?: QueryOrigin & { timeout: number }
     }
-  /** Reads the files, before any socket is bound. Answer: `RestoredState`. */
+  /** Reads the files, before any socket is bound. */
   | { type: 'restore' }
   /** Answered when the disk holds everything that the snapshot has so far, or has refused it. */
   | { type: 'sync' }

@@ -3,6 +3,7 @@
  * client knows the protocol.
  */
 import type { QueryAnswer, QueryRequest } from '../actors/commands.ts'
+import type { NetworkCoordinate } from '../actors/network-types.ts'
 import { RpcClient, RpcClosed, type RpcConnection } from '../agent/rpc/client.ts'
 import { RpcError } from '../agent/rpc/errors.ts'
 import { RpcMalformed } from '../agent/rpc/reader.ts'
@@ -14,7 +15,6 @@ import {
   type StreamRecord,
   type U64,
 } from '../agent/rpc/records.ts'
-import type { NetworkCoordinate } from '../cluster/network-types.ts'
 import { type AgentKeyResult, AgentRefused, AgentUnavailable, KeysUnconfirmed } from '../errors/agent.ts'
 import { type FolkmootError, isFolkmootError } from '../errors/errors.ts'
 import { messageOf } from '../util/error-text.ts'

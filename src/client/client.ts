@@ -8,14 +8,14 @@ import { later, warn } from '../../workers/main-thread/event-loop.ts'
 import { allowManyCalls } from '../../workers/runtime/abort-signals.ts'
 import { performance } from '../../workers/runtime/timers.ts'
 import type { DispatchCommand, QueryRequest } from '../actors/commands.ts'
+import type { NetworkCoordinate } from '../actors/network-types.ts'
 import type { U64 } from '../agent/rpc/records.ts'
 import { CallSite } from '../cluster/call-site.ts'
-import { ClusterView } from '../cluster/cluster-view.ts'
+import { ClusterBase } from '../cluster/cluster-base.ts'
 import type { ForceLeaveOptions, JoinOptions, UserEventOptions } from '../cluster/event-types.ts'
 import { callEach } from '../cluster/events/call-listeners.ts'
 import { ignorablePromise } from '../cluster/ignorable-promise.ts'
 import { MemberWaits } from '../cluster/members/wait-for.ts'
-import type { NetworkCoordinate } from '../cluster/network-types.ts'
 import {
   type QueryHandle as ClusterQueryHandle,
   type QueryResult as ClusterQueryResult,
@@ -74,7 +74,7 @@ export interface QueryHandle extends Pick<ClusterQueryHandle, 'responses' | 'ack
  * The cluster of an agent, made by `connect()`. A lost connection comes back by itself, and calls
  * wait for it until their time is up. After `shutdown()` all calls reject with ERR_CLIENT_CLOSED.
  */
-export class Client extends ClusterView<Member, ClientEvents> implements AsyncDisposable {
+export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDisposable {
   static {
     start = async (context) => {
       const client = new Client(context)

@@ -12,6 +12,7 @@ import { dial } from './dial.ts'
 import { Hold } from './hold.ts'
 
 export type { MemberStatus, VersionRange } from '../actors/member.ts'
+export type { NetworkCoordinate } from '../actors/network-types.ts'
 export type {
   ForceLeaveOptions,
   JoinOptions,
@@ -21,7 +22,6 @@ export type {
 } from '../cluster/event-types.ts'
 export type { Payload } from '../cluster/events/payload.ts'
 export type { MemberSelector, WaitOptions } from '../cluster/members/wait-for.ts'
-export type { NetworkCoordinate } from '../cluster/network-types.ts'
 export type { QueryAnswer, QueryOptions } from '../cluster/queries.ts'
 export {
   type AgentKeyResult,

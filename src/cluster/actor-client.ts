@@ -1,51 +1,15 @@
 /** Sends commands to the actors, and gives their answers their types. */
 
 import type { Reply } from '../actors/actor.ts'
-import type {
-  Command,
-  CompletedPingBatch,
-  Joined,
-  JoinOutcome,
-  MemberLife,
-  PingReply,
-  RestoredState,
-} from '../actors/commands.ts'
+import type { Answer, Command, CommandType } from '../actors/commands.ts'
 import type { ActorExited, FolkmootError } from '../errors/errors.ts'
 import { ClusterClosed, ClusterLeft } from '../errors/errors.ts'
 import { deserializeError } from '../errors/serialize.ts'
-import type { HistoryEntry } from '../gossip/membership/history.ts'
-import type { ForcedStatus } from '../gossip/membership/member-status.ts'
-import type { Report } from '../util/counters.ts'
 import type { Actors } from './environment.ts'
 import type { ClusterState } from './event-types.ts'
-import type { NetworkCoordinate, PathReport } from './network-types.ts'
-
-/** The answers by command. All other commands are answered with null. */
-interface Answers {
-  metrics: Report
-  coordinate: NetworkCoordinate | null
-  coordinates: (NetworkCoordinate | null)[]
-  distances: (number | null)[]
-  paths: (PathReport | null)[]
-  ping: PingReply
-  'next-pings': CompletedPingBatch
-  join: Joined
-  'wait-for-join': JoinOutcome
-  leave: { told: number }
-  'force-leave': { status: ForcedStatus }
-  'tell-tags': { told: number }
-  'user-event': { lamportTime: number }
-  history: HistoryEntry[]
-  probe: MemberLife
-  query: { lasts: number }
-  restore: RestoredState
-  fingerprints: string[]
-}
-
-export type Answer<Type> = Type extends keyof Answers ? Answers[Type] : null
 
 /** The value of a reply, or its error. Only here is an actor trusted to answer with the right type. */
-export function answerTo<Type extends Command['type']>(type: Type, reply: Reply<unknown>): Answer<Type>
+export function answerTo<Type extends CommandType>(type: Type, reply: Reply<unknown>): Answer<Type>
 export function answerTo(_type: string, reply: Reply<unknown>): unknown {
   if (!reply.ok) throw deserializeError(reply.error)
   return reply.value

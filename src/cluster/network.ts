@@ -5,6 +5,7 @@
 
 import type { CompletedPingBatch, MemberLife } from '../actors/commands.ts'
 import type { Member } from '../actors/member.ts'
+import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../actors/network-types.ts'
 import {
   ActorExited,
   ClusterClosed,
@@ -15,7 +16,6 @@ import {
 import { textOf } from '../util/bytes.ts'
 import type { Ask } from './actor-client.ts'
 import type { MemberFilter } from './event-types.ts'
-import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from './network-types.ts'
 
 export interface NearestOptions {
   /** Number of members to return. Default 1. */

@@ -2,9 +2,10 @@
  * The state of the cluster from its events: the members with the time of their last change, and the
  * last events with the members that suspected others.
  */
+
+import type { HistoryEntry } from '../actors/history-entry.ts'
 import type { Member } from '../actors/member.ts'
 import type { ClusterEvent, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
-import type { HistoryEntry } from '../gossip/membership/history.ts'
 import { EventLog } from './event-log.ts'
 import type { EventRecord, MemberRecord, MessageRecord, NoticeRecord, SnapshotRecord } from './records.ts'
 

@@ -1,5 +1,5 @@
 /** The coordinates, round trips and network paths of all members as one list. */
-import type { MemberPath, NetworkCoordinate } from '../cluster/network-types.ts'
+import type { MemberPath, NetworkCoordinate } from '../actors/network-types.ts'
 import { distance } from '../detector/coordinates/coordinate.ts'
 import type { PathRecord } from './records.ts'
 

@@ -1,7 +1,7 @@
 /** Answers the commands of the facade: metrics, coordinates, round trips, paths and pings. */
 
 import type { Reply } from '../actors/actor.ts'
-import type { DetectorCommand, PingReply } from '../actors/commands.ts'
+import type { Answer, CommandType, DetectorCommand, PingReply } from '../actors/commands.ts'
 import { NoResponse } from '../errors/errors.ts'
 import { serializeError } from '../errors/serialize.ts'
 import { toLatin } from '../util/bytes.ts'
@@ -42,31 +42,41 @@ export class DetectorCommands {
   }
 
   run(id: number, command: DetectorCommand): void {
-    if (command.type === 'ping') this.#ping(id, command)
-    else if (command.type === 'next-pings') this.#parts.completedPings.next(id, command.reader)
-    else this.#context.environment.reply(id, { ok: true, value: this.#answer(command), after: 0 })
-  }
-
-  #answer(command: Exclude<DetectorCommand, { type: 'ping' | 'next-pings' }>): unknown {
+    const { completedPings, pathStats } = this.#parts
     switch (command.type) {
+      case 'ping':
+        return this.#ping(id, command)
+      case 'next-pings':
+        return completedPings.next(id, command.reader)
+      case 'end-pings':
+        completedPings.end(command.reader)
+        return this.#reply<'end-pings'>(id, null)
       case 'metrics':
-        return this.#report()
+        return this.#reply<'metrics'>(id, this.#report())
       case 'coordinate':
-        return this.#coordinateOf(command.name) ?? null
-      case 'coordinates':
-        return command.names.map((name) => this.#coordinateOf(name) ?? null)
+        return this.#reply<'coordinate'>(id, this.#coordinateOf(command.name) ?? null)
+      case 'coordinates': {
+        const coordinates = command.names.map((name) => this.#coordinateOf(name) ?? null)
+        return this.#reply<'coordinates'>(id, coordinates)
+      }
       case 'distances': {
         const from = this.#coordinateOf(command.from)
-        return command.names.map((name) => roundTripBetween(from, this.#coordinateOf(name)) ?? null)
+        const distances = command.names.map(
+          (name) => roundTripBetween(from, this.#coordinateOf(name)) ?? null,
+        )
+        return this.#reply<'distances'>(id, distances)
       }
-      case 'paths':
-        return command.names.map((name) => this.#parts.pathStats.of(keyOf(name)) ?? null)
-      case 'end-pings':
-        this.#parts.completedPings.end(command.reader)
-        return null
+      case 'paths': {
+        const paths = command.names.map((name) => pathStats.of(keyOf(name)) ?? null)
+        return this.#reply<'paths'>(id, paths)
+      }
       default:
-        return command satisfies never
+        command satisfies never
     }
+  }
+
+  #reply<Type extends CommandType = never>(id: number, value: Answer<Type>): void {
+    this.#context.environment.reply<Type>(id, { ok: true, value, after: 0 })
   }
 
   #coordinateOf(name: string): Coordinate | undefined {
@@ -87,7 +97,7 @@ export class DetectorCommands {
     const startedAt = clock.now
     const finish = (reply: Reply<PingReply>) => {
       this.#pings -= 1
-      environment.reply(id, reply)
+      environment.reply<'ping'>(id, reply)
     }
     this.#pings += 1
     const seqNo = pings.send(
@@ -122,7 +132,7 @@ export class DetectorCommands {
   }
 }
 
-function noResponse(name: string, reason: string): Reply<PingReply> {
+function noResponse(name: string, reason: string): Reply<never> {
   return { ok: false, error: serializeError(new NoResponse(name, reason)) }
 }
 

@@ -2,7 +2,9 @@
  * The way of the detector to the outside: sockets and ports in a worker thread, a virtual
  * network in the simulator.
  */
-import type { Mailbox, Reply } from '../actors/actor.ts'
+
+import type { Mailbox } from '../actors/actor.ts'
+import type { SendReply } from '../actors/commands.ts'
 import type { ToGossip } from '../actors/mail.ts'
 import type { Log } from '../util/log-limiter.ts'
 import type { MemberSlab } from '../util/member-slab.ts'
@@ -34,7 +36,7 @@ export interface DetectorEnvironment {
     changed(state: 'stalled' | 'recovered', stalledFor: number): void
   }
   /** Answers a command of the facade. */
-  reply(id: number, envelope: Reply<unknown>): void
+  reply: SendReply
   log: Log
 
   // Simulator

@@ -4,7 +4,7 @@
  * lost its name. It has its own view of the members, so it need not ask gossip.
  */
 import { type Actor, firstWake, type TimedPart } from '../actors/actor.ts'
-import type { DispatchCommand } from '../actors/commands.ts'
+import type { Answer, CommandType, DispatchCommand } from '../actors/commands.ts'
 import type { DeliveredStates } from '../actors/event-folding.ts'
 import type { ToDispatch } from '../actors/mail.ts'
 import type { NameConflict, NoticePlace } from '../actors/notices.ts'
@@ -169,7 +169,8 @@ export class Dispatch implements Actor<ToDispatch> {
 
   #run(id: number, command: DispatchCommand): void {
     const { environment } = this.#context
-    const answer = (value: unknown) => environment.reply(id, { ok: true, value, after: 0 })
+    const answer = <Type extends CommandType = never>(value: Answer<Type>) =>
+      environment.reply<Type>(id, { ok: true, value, after: 0 })
     if (isFileCommand(command)) return this.#memberFiles.run(id, command)
     switch (command.type) {
       case 'query':
@@ -181,12 +182,12 @@ export class Dispatch implements Actor<ToDispatch> {
         if (origin !== undefined) this.#incomingQueries.reopen(origin)
         const error = this.#incomingQueries.respond(lamportTime, queryId, payload, facade)
         if (error !== undefined) return environment.reply(id, { ok: false, error: serializeError(error) })
-        return answer(null)
+        return answer<'respond'>(null)
       }
       case 'fingerprints':
-        return answer(this.#keyring.fingerprints)
+        return answer<'fingerprints'>(this.#keyring.fingerprints)
       case 'metrics':
-        return answer(this.#report())
+        return answer<'metrics'>(this.#report())
     }
   }
 

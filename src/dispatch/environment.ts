@@ -2,8 +2,9 @@
  * The way of dispatch to the outside: ports and files in a worker thread, a virtual disk
  * in the simulator.
  */
-import type { Mailbox, Reply } from '../actors/actor.ts'
-import type { QueryProgress } from '../actors/commands.ts'
+
+import type { Mailbox } from '../actors/actor.ts'
+import type { QueryProgress, SendReply } from '../actors/commands.ts'
 import type { EventDelivery, FileOperation, MirrorUpdate, ToGossip } from '../actors/mail.ts'
 import type { MemberRecords } from '../actors/packed-members.ts'
 import type { Log } from '../util/log-limiter.ts'
@@ -25,7 +26,7 @@ export interface DispatchEnvironment {
    */
   file(operation: FileOperation): void
   /** Answers a command of the facade. */
-  reply(id: number, envelope: Reply<unknown>): void
+  reply: SendReply
   log: Log
 
   // Simulator

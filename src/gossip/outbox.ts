@@ -7,7 +7,7 @@
  */
 
 import type { Clock, Mailbox } from '../actors/actor.ts'
-import type { StateBeforeCrash } from '../actors/commands.ts'
+import type { Answer, CommandType, StateBeforeCrash } from '../actors/commands.ts'
 import type {
   Before,
   EventSource,
@@ -118,8 +118,8 @@ export class Outbox {
   /**
    * Answers a command. The facade resolves its promise when it has seen the event numbered `after`.
    */
-  reply(id: number, value: unknown, after = this.lastEvent): void {
-    this.#reply(id, { ok: true, value, after })
+  reply<Type extends CommandType = never>(id: number, value: Answer<Type>, after = this.lastEvent): void {
+    this.#reply<Type>(id, { ok: true, value, after })
   }
 
   /** Answers a command with an error. */

@@ -2,11 +2,12 @@
  * A cluster without sockets, for the dashboard alone: a test says which members there are, and
  * what happens to them.
  */
+
+import type { Change, HistoryEntry } from '../../src/actors/history-entry.ts'
 import type { Member, MemberStatus } from '../../src/actors/member.ts'
+import type { MemberPath, NetworkCoordinate } from '../../src/actors/network-types.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import type { ClusterEvent, MemberEvent } from '../../src/cluster/event-types.ts'
-import type { MemberPath, NetworkCoordinate } from '../../src/cluster/network-types.ts'
-import type { Change, HistoryEntry } from '../../src/gossip/membership/history.ts'
 
 const PROTOCOL = { min: 1, max: 5, current: 2 }
 const DELEGATE = { min: 2, max: 5, current: 5 }

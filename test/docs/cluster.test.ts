@@ -86,7 +86,7 @@ const [calls, events] = textOf('docs/reference/cluster.md').split('\n## Events\n
 
 test('lists each call and property of a cluster, with its arguments and result', () => {
   const types = new Map([
-    ...callsOf('cluster/cluster-view.ts', 'ClusterView'),
+    ...callsOf('cluster/cluster-base.ts', 'ClusterBase'),
     ...callsOf('cluster/cluster.ts', 'Cluster'),
     ...callsOf('cluster/keys.ts', 'Keys', 'keys.'),
   ])

@@ -116,7 +116,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   'a member skips a number': {
     source: 'src/gossip/events/event-sender.ts',
     changes: [
-      ['outbox.reply(call.id, copy ===', 'this.#order.own.next += 1; outbox.reply(call.id, copy ==='],
+      ['this.#acceptedAt = this.#busyAt =', 'this.#order.own.next += 1; this.#acceptedAt = this.#busyAt ='],
     ],
     trial: 'burst',
   },

@@ -2,8 +2,10 @@
  * The common part of the three runtimes: the loop, metrics, commands with their replies,
  * and random numbers.
  */
+
 import { randomFillSync } from 'node:crypto'
 import type { Actor, Reply } from '../../src/actors/actor.ts'
+import type { SendReply } from '../../src/actors/commands.ts'
 import type { ToMainThread } from '../../src/actors/mail.ts'
 import type { Transport } from '../../src/actors/transport.ts'
 import type { CrashMemory } from '../../src/gossip/crash-memory.ts'
@@ -35,9 +37,6 @@ export interface ThreadContext {
    */
   transport?(): Promise<Transport | undefined>
 }
-
-/** Answers the command with this number. */
-export type SendReply = (id: number, envelope: Reply<unknown>) => void
 
 interface CommandTo<Command> {
   type: 'command'

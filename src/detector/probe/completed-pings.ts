@@ -8,7 +8,7 @@
  * A reader ends with `end`, or when it has not asked for a minute. At most 64 can read at a time.
  * The last 256 pings are kept, and a slower reader gets the number of those that it has missed.
  */
-import type { CompletedPing, CompletedPingBatch } from '../../actors/commands.ts'
+import type { CompletedPing } from '../../actors/commands.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { DetectorContext } from '../context.ts'
@@ -80,8 +80,8 @@ export class CompletedPings {
     if (reader.command === undefined) return
     const unread = this.#newest - reader.last
     const pings = unread === 0 ? [] : this.#pings.slice(-unread)
-    const value: CompletedPingBatch = { pings, missed: unread - pings.length }
-    this.#context.environment.reply(reader.command, { ok: true, value, after: 0 })
+    const value = { pings, missed: unread - pings.length }
+    this.#context.environment.reply<'next-pings'>(reader.command, { ok: true, value, after: 0 })
     reader.last = this.#newest
     reader.command = undefined
   }

@@ -107,21 +107,22 @@ export class MemberFiles implements TimedPart {
   }
 
   run(id: number, command: FileCommand): void {
-    const reply = (answer: Reply<unknown>) => this.#context.environment.reply(id, answer)
+    const { environment } = this.#context
     switch (command.type) {
       case 'restore':
-        return this.#restore(reply)
+        return this.#restore((reply) => environment.reply<'restore'>(id, reply))
       case 'keep-tags':
-        return this.#keepTags(command.tags, reply)
+        return this.#keepTags(command.tags, (reply) => environment.reply<'keep-tags'>(id, reply))
       case 'encrypt':
-        return this.#encrypt(command, reply)
-      case 'sync':
-        if (this.#snapshot === undefined) reply(DONE)
-        else this.#snapshot.sync(() => reply(DONE))
+        return this.#encrypt(command, (reply) => environment.reply<'encrypt'>(id, reply))
+      case 'sync': {
+        const done = () => environment.reply<'sync'>(id, DONE)
+        return this.#snapshot === undefined ? done() : this.#snapshot.sync(done)
+      }
     }
   }
 
-  #restore(reply: (answer: Reply<unknown>) => void): void {
+  #restore(reply: (answer: Reply<RestoredState>) => void): void {
     readFiles(this.#context.settings, this.#files, this.#snapshot, (answer) => {
       if (!answer.ok) return reply(answer)
       const { tags } = answer.value.restored
@@ -145,7 +146,7 @@ export class MemberFiles implements TimedPart {
   }
 
   /** Answers when the detector and gossip have the keys, since the sockets are bound after it. */
-  #restoreKeys({ keys, restored }: Found, reply: (answer: Reply<unknown>) => void): void {
+  #restoreKeys({ keys, restored }: Found, reply: (answer: Reply<RestoredState>) => void): void {
     const { settings, environment } = this.#context
     const { keyringFile, encryptionKeys } = settings
     const done = () => reply({ ok: true, value: restored, after: 0 })

@@ -416,7 +416,7 @@ export class ApplicationQueries {
     const handlers: QueryHandlers = {
       onStarted: (timeout) => {
         this.#unanswered.delete(query)
-        environment.reply(id, { ok: true, value: { lasts: timeout }, after: 0 })
+        environment.reply<'query'>(id, { ok: true, value: { lasts: timeout }, after: 0 })
       },
       onRefused: (error) => {
         this.#open.delete(query)
@@ -441,7 +441,8 @@ export class ApplicationQueries {
     if (handlers !== undefined) this.#outgoingQueries.close(handlers)
     const start = this.#unanswered.get(query)
     this.#unanswered.delete(query)
-    for (const command of [start, id])
-      if (command !== undefined) this.#context.environment.reply(command, { ok: true, value: null, after: 0 })
+    const { environment } = this.#context
+    if (start !== undefined) environment.reply<'query'>(start, { ok: true, value: { lasts: 0 }, after: 0 })
+    environment.reply<'query-close'>(id, { ok: true, value: null, after: 0 })
   }
 }

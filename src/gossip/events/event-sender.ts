@@ -144,7 +144,7 @@ export class EventSender implements TimedPart {
     for (let flush = this.#flushes.first; flush !== undefined; flush = this.#flushes.first) {
       if (!isDone && clock.now < flush.until) return
       this.#flushes.shift()
-      outbox.reply(flush.id, null, 0)
+      outbox.reply<'flush-events'>(flush.id, null, 0)
     }
   }
 
@@ -165,7 +165,11 @@ export class EventSender implements TimedPart {
     this.#apply(message)
     if (fits) this.#window.onSent(this.#order.own)
     this.#acceptedAt = this.#busyAt = clock.now
-    outbox.reply(call.id, copy === undefined ? { lamportTime } : { lamportTime, message: copy }, 0)
+    outbox.reply<'user-event'>(
+      call.id,
+      copy === undefined ? { lamportTime } : { lamportTime, message: copy },
+      0,
+    )
   }
 
   #sizeError(call: Call): EventTooLarge | undefined {

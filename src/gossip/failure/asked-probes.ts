@@ -96,6 +96,6 @@ export class AskedProbes implements TimedPart {
   }
 
   #reply(calls: readonly number[], life: MemberLife): void {
-    for (const id of calls) this.#context.outbox.reply(id, life)
+    for (const id of calls) this.#context.outbox.reply<'probe'>(id, life)
   }
 }

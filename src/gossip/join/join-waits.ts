@@ -57,7 +57,7 @@ export class JoinWaits {
     this.#graceEndsAt = Number.POSITIVE_INFINITY
     const outcome: JoinOutcome = isJoined ? 'joined' : 'alone'
     for (const id of this.#calls.splice(0)) {
-      if (isJoined || this.#refusal === undefined) outbox.reply(id, outcome)
+      if (isJoined || this.#refusal === undefined) outbox.reply<'wait-for-join'>(id, outcome)
       else outbox.replyError(id, this.#refusal)
     }
   }

@@ -88,7 +88,7 @@ export class Joins {
       // An unconfirmed join may still succeed.
       if (error === undefined || error instanceof JoinUnconfirmed) this.#rejoin.remember(seeds)
       if (error !== undefined) return outbox.replyError(id, error)
-      outbox.reply(id, { reached: outcomes.filter(({ reached }) => reached).length, outcomes })
+      outbox.reply<'join'>(id, { reached: outcomes.filter(({ reached }) => reached).length, outcomes })
     })
   }
 

@@ -97,7 +97,7 @@ export class ForceLeaves {
 
   #answer({ id, name, text, isSent }: ForceLeave): void {
     const { outbox } = this.#context
-    if (isSent) outbox.reply(id, { status: this.#statuses.statusOf(name) })
+    if (isSent) outbox.reply<'force-leave'>(id, { status: this.#statuses.statusOf(name) })
     else outbox.replyError(id, new BroadcastTimeout(`the forced leave of ${text}`))
   }
 }

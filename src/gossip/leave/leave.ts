@@ -113,7 +113,7 @@ export class GracefulLeave {
   }
 
   #answer(): void {
-    for (const id of this.#commands) this.#context.outbox.reply(id, { told: this.#told })
+    for (const id of this.#commands) this.#context.outbox.reply<'leave'>(id, { told: this.#told })
     this.#commands = []
   }
 }

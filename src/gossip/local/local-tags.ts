@@ -100,7 +100,7 @@ export class LocalTags {
     if (ended.length === 0) return
     this.#changes = this.#changes.filter(({ endsAt }) => endsAt > clock.now)
     for (const { id, event, isSent } of ended) {
-      if (isSent) outbox.reply(id, null, event)
+      if (isSent) outbox.reply<'set-tags'>(id, null, event)
       else outbox.replyError(id, new BroadcastTimeout('tags'))
     }
   }

@@ -27,7 +27,7 @@ export class TagsNotice {
   /** `count` peers have acknowledged the tags, and `awaited` more may. */
   onAcknowledged(count: number, awaited: number): void {
     if (awaited > 0) return
-    for (const id of this.#commands) this.#context.outbox.reply(id, { told: count }, 0)
+    for (const id of this.#commands) this.#context.outbox.reply<'tell-tags'>(id, { told: count }, 0)
     this.#commands = []
   }
 }

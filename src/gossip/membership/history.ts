@@ -4,32 +4,12 @@
  * nodes. All parts are bounded.
  */
 
+import type { Change, HistoryEntry } from '../../actors/history-entry.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { longer } from '../../util/columns.ts'
 import type { Log } from '../../util/log-limiter.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import { EVIDENCE } from '../../wire/messages/claim.ts'
-
-/** What happened to a member. `refuted`: this node has refuted suspicion of itself. */
-export type Change = 'alive' | 'suspect' | 'confirmed' | 'dead' | 'left' | 'refuted'
-
-/** One change of a member, as `cluster.history()` gives it. */
-export interface HistoryEntry {
-  readonly name: string
-  readonly change: Change
-  readonly incarnation: number
-  /** The member that suspected it or declared it dead; empty for other changes. */
-  readonly accuser: string
-  /** How many other members had confirmed the suspicion by then. */
-  readonly confirmations: number
-  /**
-   * How a death was known: `its connections to a and b ended`, `refused, seen by a and b`, or
-   * `silent`. Only deaths have it.
-   */
-  readonly evidence?: string
-  /** How long ago, in milliseconds. */
-  readonly ago: number
-}
 
 /** In the order of their numbers. */
 const CHANGES: readonly Change[] = ['alive', 'suspect', 'confirmed', 'dead', 'left', 'refuted']

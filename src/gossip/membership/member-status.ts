@@ -14,8 +14,8 @@
  * See `handleNodeJoin`, `handleNodeLeave`, `handleNodeLeaveIntent` and
  * `handleNodeJoinIntent` of Serf.
  */
+import type { ForcedStatus } from '../../actors/commands.ts'
 import { type Before, EVENT, type MemberEventKind, STATUS } from '../../actors/event-records.ts'
-import type { MemberStatus } from '../../actors/member.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import { writeJoin, writeLeave } from '../../wire/messages/user-events.ts'
@@ -29,9 +29,6 @@ import { RestartDetection } from './restart-detection.ts'
 
 /** Whether a member that is made to leave is also removed. */
 export type Afterwards = 'keep' | 'prune'
-
-/** Status of a member after it was made to leave. */
-export type ForcedStatus = MemberStatus | 'erased'
 
 const STATUS_NAMES: readonly ForcedStatus[] = ['erased', 'alive', 'leaving', 'left', 'failed']
 

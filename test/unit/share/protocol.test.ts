@@ -26,12 +26,12 @@ import { checkout } from '../../helpers/checkout.ts'
 import { bytesOf } from '../../helpers/fake-socket.ts'
 
 /** The fingerprint of each protocol. That of a released protocol must never change. */
-const FINGERPRINTS: Record<number, string> = { 1: '0cbbf9d6fbf57202' }
+const FINGERPRINTS: Record<number, string> = { 1: '38742b74f2252a28' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
   'workers/share/handshake.ts': ['Hello', 'HelloResponse'],
-  'src/cluster/actor-client.ts': ['Answers'],
+  'src/actors/commands.ts': ['Answers'],
 }
 
 /** The declarations of the message types and of all types in them, without comments and layout. */

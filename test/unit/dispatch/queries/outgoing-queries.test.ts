@@ -222,7 +222,7 @@ test('answers both commands when a query is closed before it was broadcast', () 
   assert.equal(lone.command({ type: 'query', query: 7, request: { ...DEFAULT_REQUEST } }), undefined)
   lone.command({ type: 'query-close', query: 7 })
   const closed = { ok: true, value: null, after: 0 }
-  assert.deepEqual([...lone.replies.values()], [closed, closed])
+  assert.deepEqual([...lone.replies.values()], [{ ...closed, value: { lasts: 0 } }, closed])
 })
 
 test('limits the answers of invented members', () => {

@@ -8,7 +8,7 @@ import { ownerOf, ownersOf } from './members/owner.ts'
 import { Turns } from './members/turns.ts'
 import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
 
-/** The member list behind a view. */
+/** The member list of a cluster or client. */
 export interface MemberSource<Of> {
   /** All members, sorted by name. Returns the same array until a member changes. */
   all(): readonly Of[]
@@ -21,7 +21,7 @@ export interface MemberSource<Of> {
   draining?(): string | undefined
 }
 
-export abstract class ClusterView<
+export abstract class ClusterBase<
   Of extends Pick<Member, 'name' | 'status' | 'tags'>,
   Events extends Record<keyof Events, unknown[]>,
 > extends EventEmitter<Events> {
