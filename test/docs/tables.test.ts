@@ -76,7 +76,7 @@ test('lists every setting of the agent', () => {
 })
 
 test('names only existing files in docs/development.md', () => {
-  const [, table] = textOf('docs/development.md').split('## Where is it?')
+  const [, table] = textOf('docs/development.md').split('## Layout')
   const files = [...table.matchAll(/`((?:\w[\w-]*\/)+(?:[\w-]+\.ts)?)`/g)].map(([, file]) => file)
   assert.ok(files.length > 30, 'the table is read')
   const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).filter((one) => one.isDirectory())
