@@ -5,7 +5,7 @@
 import { randomFillSync } from 'node:crypto'
 import { Bench } from 'tinybench'
 import type { Context, Result, Section } from '../../harness/report/report.ts'
-import { type Broadcast, BroadcastQueue } from '../../src/gossip/broadcast/broadcast-queue.ts'
+import { BroadcastQueue } from '../../src/gossip/broadcast/broadcast-queue.ts'
 import { MemberTable } from '../../src/gossip/table/member-table.ts'
 import { Counters } from '../../src/util/counters.ts'
 import { SeededRandom } from '../../src/util/random.ts'
@@ -77,17 +77,6 @@ function tables(bench: Bench): void {
   bench.add('100,000 broadcasts about members, each replaced once', () => {
     const fresh = new BroadcastQueue()
     for (let i = 0; i < 200_000; i++) fresh.add(names[i % names.length], i % names.length, 1e9)
-  })
-  const lender = new BroadcastQueue()
-  const random = new SeededRandom(1)
-  for (let i = 0; i < 10_000; i++) lender.add(new Uint8Array(80), -1, 10_000)
-  bench.add('10,000 broadcasts of one length lent and given back in any order', () => {
-    const loans: { item: Broadcast; sends: number }[] = []
-    lender.reserve(1e9, 2, 1e9, 2, (item, sends) => void loans.push({ item, sends }))
-    while (loans.length > 0) {
-      const [{ item, sends }] = loans.splice(random.below(loans.length), 1)
-      lender.release(item, sends, sends, 1e9)
-    }
   })
   let next = 0
   bench.add('find one of 100,000 members', () => {

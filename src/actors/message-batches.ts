@@ -4,7 +4,7 @@
  *
  *     messages:   { length u32 [+ FANNED_OUT], message | length u32 + SOURCE, ip text }*   the source of the messages after it
  *     send:       { length u32, port u16, crc u8, ip length u8, ip text, message }*    length: of the message
- *     piggyback:  { length u32, allowance u8, message }*
+ *     piggyback:  { length u32, message }*
  *     peers:      { row u32, instance u32, incarnation u32, port u16, state u8, protocolMax u8,
  *                   address length u8, name length u16, address, name }*
  *
@@ -20,7 +20,7 @@ const ASCII_RANGE = 128
 /** This bit of a length marks a message that came by a fan-out. No message is that long. */
 const FANNED_OUT_BIT = 0x4000_0000
 
-/** Adds a message for `messages`. */
+/** Adds a message for `messages` or `piggyback`. */
 export function addMessage(
   byteBuffer: ByteBuffer,
   bytes: Uint8Array,
@@ -50,8 +50,8 @@ export function addSource(byteBuffer: ByteBuffer, ip: string): void {
 }
 
 /**
- * Reads `messages`. `visit` gets each message, with its type byte at `start`, and `from`
- * each source.
+ * Reads `messages` or `piggyback`. `visit` gets each message, with its type byte at `start`, and
+ * `from` each source.
  */
 export function eachMessage(
   bytes: Uint8Array,
@@ -102,27 +102,6 @@ export function eachOutgoing(
       bytes[at + 6] === 1 ? 'crc' : 'plain',
     )
     at = start + length
-  }
-}
-
-/** Adds a broadcast for `piggyback`, which may be sent 1 to 255 times. */
-export function addBroadcast(byteBuffer: ByteBuffer, message: Uint8Array, allowance: number): void {
-  const at = byteBuffer.reserve(5 + message.length)
-  byteBuffer.view.setUint32(at, message.length, true)
-  byteBuffer.bytes[at + 4] = allowance
-  byteBuffer.bytes.set(message, at + 5)
-}
-
-/** Reads `piggyback`. Each message is a view into the buffer. */
-export function eachBroadcast(
-  bytes: Uint8Array,
-  visit: (message: Uint8Array, allowance: number) => void,
-): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  for (let at = 0; at < bytes.length; ) {
-    const end = at + 5 + view.getUint32(at, true)
-    visit(bytes.subarray(at + 5, end), bytes[at + 4])
-    at = end
   }
 }
 

@@ -32,7 +32,7 @@ export function createContext(settings: Settings, environment: DetectorEnvironme
   const self = new LocalNode()
   const counters = new Counters()
   const framing = framingOf(settings, (bytes) => environment.fillRandom(bytes))
-  const packetSender = new PacketSender({ settings, environment, framing, counters })
+  const packetSender = new PacketSender({ settings, environment, clock, framing, counters })
   const pings = new Pings({ settings, environment, clock, self, packetSender, counters })
   const probeList = new ProbeList(environment.random, environment.records)
   return { settings, environment, clock, self, framing, packetSender, pings, probeList, counters }

@@ -2,33 +2,22 @@
  * The gossip tick, as `memberlist.gossip`: at every interval a few random members get a
  * packet of broadcasts.
  *
- * The detector also gets broadcasts, to piggyback on its pings and acks. Their sends are reserved
- * in the queue, so that no message is sent more often than its limit. When the next ones replace
- * them, unused sends return to the queue.
+ * A message is sent as often as in Serf. Most sends go out immediately, to all members if the
+ * cluster is small, and the last quarter waits for ticks. The messages of a tick are also
+ * piggybacked on the next pings and acks: see `detector/piggyback.ts`.
  *
  * A dead member only hears that it is dead, so that it can refute. Its address may belong to a
  * member of another cluster by now, and news of ours would make both clusters one.
  */
-import { addBroadcast } from '../actors/message-batches.ts'
+import { addMessage } from '../actors/message-batches.ts'
 import { ByteBuffer } from '../util/byte-buffer.ts'
-import type { Broadcast } from './broadcast/broadcast-queue.ts'
-import type { QueueName } from './broadcast/broadcasts.ts'
+import { packetsOf } from './broadcast/broadcasts.ts'
 import { ExtraRounds } from './broadcast/extra-rounds.ts'
 import { Receivers } from './broadcast/receivers.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
 import type { Announcer } from './membership/announcer.ts'
 import { isActive, NODE_STATE } from './table/protocol-rules.ts'
-
-/** Reserved sends of one message: about as many as pings and acks can carry between two ticks. */
-const RESERVED_SENDS = 2
-
-interface Reservation {
-  queue: QueueName
-  item: Broadcast
-  sends: number
-  limit: number
-}
 
 export class GossipTicker {
   readonly #context: GossipContext
@@ -38,12 +27,6 @@ export class GossipTicker {
   readonly #receivers = new Receivers()
   readonly #extraRounds: ExtraRounds
   #tickAt: number
-  #lastNumber = 0
-  /**
-   * What the detector has, by number: the newest, and the one before it until its unused
-   * sends are known.
-   */
-  readonly #reservations = new Map<number, Reservation[]>()
 
   constructor(context: GossipContext, environment: GossipEnvironment, announcer: Announcer) {
     this.#context = context
@@ -56,19 +39,19 @@ export class GossipTicker {
 
   /** The next round; `Infinity` while there is nothing to send. */
   get wakeAt(): number {
-    if (this.#isIdle) return Number.POSITIVE_INFINITY
+    if (this.#context.broadcasts.isEmpty) return Number.POSITIVE_INFINITY
     return Math.min(this.#tickAt, this.#extraRounds.nextAt(this.#context.broadcasts.youngShares()))
   }
 
   /** To be called at the start of every turn: ticks without anything to send are skipped. */
   skipIdleTicks(): void {
-    if (!this.#isIdle) return
+    if (!this.#context.broadcasts.isEmpty) return
     this.#planNext()
     this.#receivers.forget()
   }
 
   wake(): void {
-    if (this.#isIdle) return
+    if (this.#context.broadcasts.isEmpty) return
     if (this.#context.clock.now >= this.#tickAt) this.#tick()
     else this.sendYoung()
   }
@@ -77,24 +60,7 @@ export class GossipTicker {
     const startedAt = this.#environment.stopwatch()
     this.#planNext()
     this.#sendPackets()
-    this.#reserve()
     this.#context.counters.observe('memberlist.gossip', this.#environment.stopwatch() - startedAt)
-  }
-
-  /**
-   * The detector has put the broadcasts of this number away. `unused` has one count of
-   * sends for each.
-   */
-  release(number: number, unused: Uint8Array): void {
-    const reservations = this.#reservations.get(number) ?? []
-    this.#reservations.delete(number)
-    reservations.forEach(({ queue, item, sends, limit }, i) => {
-      this.#context.broadcasts.release(queue, item, sends, Math.min(sends, unused[i] ?? 0), limit)
-    })
-  }
-
-  get #isIdle(): boolean {
-    return this.#context.broadcasts.isEmpty && this.#reservations.size === 0
   }
 
   #planNext(): void {
@@ -111,12 +77,13 @@ export class GossipTicker {
     const mayRefute = (row: number) =>
       members.state[row] === NODE_STATE.dead &&
       clock.now - members.goneAt(row) <= settings.gossipToTheDeadTime
-    for (const row of this.#chooseReceivers(settings.gossipNodes, mayRefute)) {
+    for (const [index, row] of this.#chooseReceivers(settings.gossipNodes, mayRefute).entries()) {
       // Those that go to a dead member count as sent too, as in memberlist. With nobody else left,
       // they would wait for ever.
-      const packets = broadcasts.packets()
-      if (packets.length === 0) break
-      if (members.state[row] !== NODE_STATE.dead) this.#send(packets, row)
+      const messages = broadcasts.take()
+      if (messages.length === 0) break
+      if (index === 0) this.#sendPiggyback(messages)
+      if (members.state[row] !== NODE_STATE.dead) this.#send(packetsOf(messages), row)
       else {
         this.#receivers.remember(row)
         this.#tellDeath(row)
@@ -135,7 +102,7 @@ export class GossipTicker {
       const round = broadcasts.nextRound
       const receivers = round === 'fan-out' ? this.#allOthers() : this.#chooseReceivers(broadcasts.receivers)
       if (round === 'fan-out') counters.add('gossip.fan-outs')
-      const packets = broadcasts.packets(round, receivers.length)
+      const packets = packetsOf(broadcasts.take(round, receivers.length), round)
       for (const row of receivers) this.#send(packets, row)
     }
     outbox.sendPackets()
@@ -174,20 +141,8 @@ export class GossipTicker {
     return this.#receivers.choose(members.list, random, count, isReceiver)
   }
 
-  /**
-   * Hands broadcasts to the detector. They replace the ones before, so an empty list
-   * takes those back.
-   */
-  #reserve(): void {
-    const { broadcasts, outbox } = this.#context
-    const reservations: Reservation[] = []
-    broadcasts.reserve(RESERVED_SENDS, (queue, item, sends, limit) => {
-      reservations.push({ queue, item, sends, limit })
-      addBroadcast(this.#piggyback, item.bytes, sends)
-    })
-    if (reservations.length === 0 && this.#reservations.size === 0) return
-    this.#lastNumber += 1
-    if (reservations.length > 0) this.#reservations.set(this.#lastNumber, reservations)
-    outbox.toDetector({ type: 'piggyback', number: this.#lastNumber, bytes: this.#piggyback.take() })
+  #sendPiggyback(messages: readonly Uint8Array[]): void {
+    for (const message of messages) addMessage(this.#piggyback, message, 0, message.length)
+    this.#context.outbox.toDetector({ type: 'piggyback', bytes: this.#piggyback.take() })
   }
 }

@@ -1,10 +1,9 @@
 /**
  * Broadcasts of equal length that were sent equally often, ordered by age.
  *
- * Most are added and taken at the newest end. But a broadcast that is replaced, or whose reserved
- * sends come back, can stand anywhere. So this is a treap (Seidel and Aragon, "Randomized search
- * trees", 1996): a search tree by number, and a heap by a hash of the number. Every operation
- * takes logarithmic time.
+ * Most are added and taken at the newest end. But a broadcast that is replaced can be anywhere.
+ * So this is a treap (Seidel and Aragon, "Randomized search trees", 1996): a search tree by number,
+ * and a heap by a hash of the number. Every operation takes logarithmic time.
  */
 
 /** An item of a treap. Only the treap uses `older` and `newer`, the roots of the two subtrees. */

@@ -10,8 +10,7 @@
  *
  * Clusters of a hundred and more have further early rounds, since six sends miss one member in 400.
  *
- * A message is young while it has a round that needs no tick. The detector may lend older messages
- * only, or a young one would wait for a ping.
+ * A message is young while it has a round that needs no tick.
  */
 import type { Clock } from '../../actors/actor.ts'
 import type { Numbers } from '../../options/defaults.ts'

@@ -5,7 +5,7 @@
 import type { Reply } from '../../../src/actors/actor.ts'
 import type { DetectorCommand } from '../../../src/actors/commands.ts'
 import type { ToDetector, ToGossip } from '../../../src/actors/mail.ts'
-import { addPeerUpdate, type PeerState } from '../../../src/actors/message-batches.ts'
+import { addMessage, addPeerUpdate, type PeerState } from '../../../src/actors/message-batches.ts'
 import { Detector } from '../../../src/detector/detector.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -76,6 +76,13 @@ export class LoneDetector {
     })
     if (state === 'unbegun') return
     this.mail({ type: 'begin', self: { name: 'self', ip: '10.0.0.99', port: 7946, bindPort: 7946 } })
+  }
+
+  /** Hands over broadcasts for piggybacking. */
+  piggyback(messages: readonly Uint8Array[]): void {
+    const pack = new ByteBuffer()
+    for (const message of messages) addMessage(pack, message, 0, message.length)
+    this.mail({ type: 'piggyback', bytes: pack.take() })
   }
 
   mail(mail: ToDetector): void {

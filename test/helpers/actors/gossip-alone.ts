@@ -2,14 +2,8 @@
 import type { Reply } from '../../../src/actors/actor.ts'
 import type { GossipCommand, RestoredState } from '../../../src/actors/commands.ts'
 import { EVENT, EventReader, STATUS } from '../../../src/actors/event-records.ts'
-import type { CheckResult, ToDetector, ToDispatch, ToGossip } from '../../../src/actors/mail.ts'
-import {
-  addMessage,
-  addSource,
-  eachBroadcast,
-  eachOutgoing,
-  readPeerUpdates,
-} from '../../../src/actors/message-batches.ts'
+import type { CheckResult, ToDetector, ToDispatch } from '../../../src/actors/mail.ts'
+import { addMessage, addSource, eachOutgoing, readPeerUpdates } from '../../../src/actors/message-batches.ts'
 import type { Vetoes } from '../../../src/gossip/environment.ts'
 import { Gossip } from '../../../src/gossip/gossip.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
@@ -107,8 +101,6 @@ export class LoneGossip {
   /** The weight of the mail that dispatch has not taken yet. */
   dispatchBacklog = 0
   #commands = 0
-  #piggyback: { number: number; items: number[] } = { number: 0, items: [] }
-  readonly #unused: ToGossip[] = []
 
   constructor(options: ClusterOptions = {}, vetoes?: Vetoes, restored?: RestoredState) {
     // Rounds come at ticks alone, so that a test can tell them apart.
@@ -118,7 +110,7 @@ export class LoneGossip {
       random: new SeededRandom(1),
       fillRandom: fillFrom(new SeededRandom(2)),
       stopwatch: () => this.now,
-      detector: { send: (mail) => this.#tellDetector(mail), backlog: () => 0 },
+      detector: { send: (mail) => this.toDetector.push(mail), backlog: () => 0 },
       dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),
       write: (stream, bytes) => this.written.set(stream, [...(this.written.get(stream) ?? []), bytes]),
@@ -133,21 +125,6 @@ export class LoneGossip {
     const self = { name: 'self', ip: '127.0.0.1', port: 7946, bindPort: 7946 }
     this.gossip.receive({ type: 'begin', self, ...(restored && { restored }) }, 0)
     this.advance(0)
-  }
-
-  /**
-   * This detector never sends a piggybacked broadcast. The next list gives the last one
-   * back unused.
-   */
-  #tellDetector(mail: ToDetector): void {
-    this.toDetector.push(mail)
-    if (mail.type !== 'piggyback') return
-    const unused = Uint8Array.from(this.#piggyback.items)
-    this.#unused.push({ type: 'piggyback-unused', number: this.#piggyback.number, unused })
-    this.#piggyback = { number: mail.number, items: [] }
-    eachBroadcast(mail.bytes, (_message, allowance) => {
-      this.#piggyback.items.push(allowance)
-    })
   }
 
   /**
@@ -240,7 +217,6 @@ export class LoneGossip {
     while (this.gossip.wakeAt <= until) {
       this.now = Math.max(this.now, this.gossip.wakeAt)
       this.gossip.wake(this.now)
-      for (const mail of this.#unused.splice(0)) this.gossip.receive(mail, this.now)
     }
     this.now = until
   }

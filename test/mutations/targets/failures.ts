@@ -40,7 +40,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'a verdict without a witness spreads as a death',
     source: 'src/gossip/membership/membership.ts',
-    changes: [['if (evidence.witness.length > 0)', 'if (evidence.witness.length >= 0)']],
+    changes: [['if (evidence.witness.length === 0)', 'if (evidence.witness.length < 0)']],
     test: `${TESTS}/early-deaths.test.ts`,
   },
 ]

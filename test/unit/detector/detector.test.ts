@@ -5,8 +5,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { aliveMessage } from '../../../harness/messages.ts'
-import { addBroadcast } from '../../../src/actors/message-batches.ts'
-import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing, writeNack, writePing } from '../../../src/wire/messages/pings.ts'
@@ -63,19 +61,12 @@ test('takes no news from a packet that is for another node', () => {
 
 test('sends broadcasts with pings and acks', () => {
   const lone = new LoneDetector()
-  const pack = new ByteBuffer()
-  addBroadcast(pack, Uint8Array.of(8, 1), 2)
-  addBroadcast(pack, Uint8Array.of(8, 2), 9)
-  lone.mail({ type: 'piggyback', number: 1, bytes: pack.take() })
+  lone.piggyback([Uint8Array.of(8, 1), Uint8Array.of(8, 2)])
   const rides = Array.from({ length: 3 }, () => {
     lone.receive(writePing({ seqNo: 1, node: utf8(''), ...NO_SOURCE }))
     return lone.sent().length
   })
-  assert.deepEqual(rides, [3, 3, 2], 'the ack, and what rode on it')
-  lone.mail({ type: 'piggyback', number: 2, bytes: new Uint8Array(0) })
-  const [account] = lone.toGossip.filter(({ type }) => type === 'piggyback-unused')
-  assert.ok(account?.type === 'piggyback-unused')
-  assert.deepEqual([account.number, [...account.unused]], [1, [0, 6]])
+  assert.deepEqual(rides, [3, 3, 1], 'the ack, and its broadcasts')
 })
 
 test('forgets its pings after the process was stopped', () => {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addBroadcast, addOutgoing, addPeerUpdate } from '../../../src/actors/message-batches.ts'
+import { addOutgoing, addPeerUpdate } from '../../../src/actors/message-batches.ts'
 import { framingOf } from '../../../src/options/encryption.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -177,7 +177,7 @@ test('never sends a packet above udpBufferSize', () => {
     fc.property(options, riders, direct, fc.boolean(), (some, lengths, messages, isSuspect) => {
       const lone = new LoneDetector(some)
       lone.peers(4, isSuspect ? 'suspect' : 'alive')
-      lone.mail({ type: 'piggyback', number: 1, bytes: trayOf(lengths) })
+      lone.piggyback(lengths.map(noise))
       lone.mail({ type: 'send', bytes: deliveryOf(messages) })
       lone.receive(writePacket(PING, 'plain', framingFor({ ...some, nodeName: 'peer' })))
       lone.advance(4_000)
@@ -207,12 +207,6 @@ function noise(length: number): Uint8Array {
   fillFrom(new SeededRandom(length))(bytes)
   bytes[0] = MESSAGE.user
   return bytes
-}
-
-function trayOf(lengths: number[]): Uint8Array {
-  const pack = new ByteBuffer()
-  for (const length of lengths) addBroadcast(pack, noise(length), 3)
-  return pack.take()
 }
 
 function deliveryOf(lengths: number[]): Uint8Array {

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addBroadcast, addOutgoing } from '../../../src/actors/message-batches.ts'
+import { addOutgoing } from '../../../src/actors/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
@@ -193,9 +193,7 @@ test('sends each message once, in packets that pass', () => {
 
 test('sends pings with broadcasts in packets that pass', () => {
   const lone = new LoneDetector()
-  const broadcasts = new ByteBuffer()
-  for (const message of messages(300, 300, 300, 300)) addBroadcast(broadcasts, message, 9)
-  lone.mail({ type: 'piggyback', number: 1, bytes: broadcasts.take() })
+  lone.piggyback(messages(300, 300, 300, 300))
   lone.command({ type: 'ping', name: 'p1', ip: '10.0.0.1', port: 7946 })
   const { pings, lengths } = taken(lone)
   assert.equal(pings.size, 1)

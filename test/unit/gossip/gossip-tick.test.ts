@@ -1,7 +1,7 @@
 /** Rounds of gossip at the ticks and between them, as the actor plans them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachOutgoing } from '../../../src/actors/message-batches.ts'
+import { eachMessage, eachOutgoing } from '../../../src/actors/message-batches.ts'
 import { alive, dead, hex, LoneGossip } from '../../helpers/actors/gossip-alone.ts'
 
 const AT_ONCE = { extraGossipRounds: 200 }
@@ -38,8 +38,19 @@ test('sends an event in the turn after it, and the last of its sends at a later 
       if (mail.type === 'send') eachOutgoing(mail.bytes, () => times.push(lone.now - from))
   }
   assert.deepEqual(times.slice(0, 6), [0, 0, 0, 0, 0, 0])
-  // The detector has the eighth for a ping.
-  assert.ok(times.length === 7 && times[6] >= 400 && times[6] <= 600, times.join())
+  assert.ok(times.length === 8 && times[6] >= 400 && times[7] <= 600, times.join())
+})
+
+test('hands the messages of each tick to the detector, for piggybacking', () => {
+  const lone = new LoneGossip()
+  const peer = alive({ incarnation: 1, name: 'peer' })
+  lone.receive(peer)
+  lone.advance(10_000)
+  const copies: string[] = []
+  for (const mail of lone.toDetector)
+    if (mail.type === 'piggyback')
+      eachMessage(mail.bytes, (bytes, start, end) => copies.push(hex(bytes.subarray(start, end))))
+  assert.equal(copies.filter((copy) => copy === hex(peer)).length, 4, 'one for each of its four sends')
 })
 
 test('tells a dead member that it is dead, and nothing else', () => {

@@ -1,8 +1,6 @@
 /** All ways in which a probe can go, in virtual time with the default options. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addBroadcast } from '../../../../src/actors/message-batches.ts'
-import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeSuspect } from '../../../../src/wire/messages/claim.ts'
@@ -194,9 +192,8 @@ test('asks helpers at once when the ping cannot be sent', () => {
 test('sends the suspicion with the ping to a suspect', () => {
   const lone = new LoneDetector()
   lone.peer(1, 'suspect', { incarnation: 9 })
-  const pack = new ByteBuffer()
-  addBroadcast(pack, Uint8Array.of(8, 1, 2, 3), 5)
-  lone.mail({ type: 'piggyback', number: 1, bytes: pack.take() })
+  lone.advance(999)
+  lone.piggyback([Uint8Array.of(8, 1, 2, 3)])
   const writer = new Writer()
   writeSuspect(writer, MESSAGE.suspect, { incarnation: 9, name: utf8('p1'), from: utf8('self') })
   const heard = lone.nextProbe()

@@ -1,10 +1,7 @@
-/**
- * The broadcast queue: its order, its bound, replaced messages, and messages that are
- * lent to the detector.
- */
+/** The broadcast queue: its order, its bound, and replaced messages. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Broadcast, BroadcastQueue } from '../../../../src/gossip/broadcast/broadcast-queue.ts'
+import { BroadcastQueue } from '../../../../src/gossip/broadcast/broadcast-queue.ts'
 import { ByteArena } from '../../../../src/util/bytes.ts'
 import fc from '../../../helpers/fast-check.ts'
 
@@ -71,42 +68,6 @@ test('drops the most sent, then the shortest, then the oldest when full', () => 
   add('b3')
   assert.deepEqual(gone, ['sent', 'b1'])
   assert.equal(queue.size, 3)
-})
-
-test('takes back unused sends of lent messages', () => {
-  const queue = new BroadcastQueue()
-  const limit = 4
-  let finished = 0
-  queue.add(bytes('m'), -1, MANY, () => {
-    finished += 1
-  })
-  const loans: [Broadcast, number][] = []
-  queue.reserve(100, 2, limit, 9, (item, sends) => {
-    loans.push([item, sends])
-  })
-  assert.deepEqual(
-    loans.map(([, sends]) => sends),
-    [3],
-  )
-  assert.equal(round(queue, 100, limit), 'm', 'the send that stayed')
-  assert.equal(finished, 0, 'three sends are still out')
-  for (const [item, sends] of loans) queue.release(item, sends, 1, limit)
-  assert.equal(round(queue, 100, limit), 'm', 'the send that came back')
-  assert.equal(finished, 1)
-  assert.equal(queue.size, 0)
-})
-
-test('takes back nothing for a message that was replaced while it was lent', () => {
-  const queue = new BroadcastQueue()
-  queue.add(bytes('old'), 1, MANY)
-  const loans: [Broadcast, number][] = []
-  queue.reserve(100, 2, 4, 2, (item, sends) => {
-    loans.push([item, sends])
-  })
-  queue.add(bytes('new'), 1, MANY)
-  for (const [item, sends] of loans) queue.release(item, sends, sends, 4)
-  assert.equal(round(queue, 100, 4), 'new')
-  assert.equal(queue.size, 1)
 })
 
 test('keeps the order of a sorted list for any additions and packets', () => {

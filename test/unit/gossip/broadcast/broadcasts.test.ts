@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   Broadcasts,
+  packetsOf,
   type QueueName,
   type QueueSettings,
 } from '../../../../src/gossip/broadcast/broadcasts.ts'
@@ -43,7 +44,7 @@ function packet(queues: Broadcasts): string[] {
   const packetReader = new PacketReader(FRAMING, new Counters(), (_type, bytes, start, end) => {
     found.push(`${String.fromCharCode(bytes[start])}${end - start + 1}`)
   })
-  for (const bytes of queues.packets()) packetReader.read(bytes)
+  for (const bytes of packetsOf(queues.take())) packetReader.read(bytes)
   return found
 }
 
@@ -77,11 +78,6 @@ test('sends user messages newest first, whatever their length', () => {
   const { queues } = lone()
   for (const [i, letter] of ['a', 'b', 'c', 'd'].entries())
     queues.add('events', message(letter, 20 + ((i * 7) % 10)))
-  let lent = ''
-  queues.reserve(1, (_queue, item) => {
-    lent += String.fromCharCode(item.bytes[1])
-  })
-  assert.equal(lent, 'dcba')
   assert.equal(
     packet(queues)
       .map(([letter]) => letter)
@@ -130,18 +126,6 @@ test('gives membership messages the whole packet when no user messages wait', ()
   addMany(greedy, 'events', 'e', 500, 20)
   const found = packet(greedy)
   assert.ok(bytesOf('m', found) >= 1_200 && bytesOf('e', found) < 100, found.join())
-})
-
-test('lends broadcasts for pings in the same order and with the same share', () => {
-  const { queues } = lone()
-  addMany(queues, 'membership', 'm', 500, 100)
-  addMany(queues, 'events', 'e', 500, 100)
-  queues.add('membership', message('U', 40), 0, undefined, 'first')
-  let lent = ''
-  queues.reserve(2, (_queue, item) => {
-    lent += String.fromCharCode(item.bytes[1])
-  })
-  assert.match(lent, /^Ue{2}m{10,}$/)
 })
 
 test('never exceeds the room of a packet, whatever the queues hold', () => {
@@ -204,6 +188,6 @@ test('never queues an empty message', () => {
   queues.add('events', new Uint8Array(0), -1, () => {
     isFinished = true
   })
-  assert.deepEqual(queues.packets(), [])
+  assert.deepEqual(queues.take(), [])
   assert.deepEqual([isFinished, counters.get('drop.broadcast-too-large')], [true, 1])
 })

@@ -66,6 +66,13 @@ function watcherSuspicion(from: string, name = 'peer', incarnation = 5): Uint8Ar
   return writer.copy()
 }
 
+function earlyDeath(from: string, witness: string): Uint8Array {
+  const writer = new Writer()
+  const evidence = { sign: EVIDENCE.connection, witness: utf8(witness) }
+  writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8(from), evidence })
+  return writer.copy()
+}
+
 function watcherSays(lone: LoneGossip, from: string): void {
   lone.receive(watcherSuspicion(from))
 }
@@ -121,21 +128,26 @@ test('declares a member dead when its connections to two watchers have ended', (
   assert.match(JSON.stringify(lone.replies.get(id)), /"its connections to self and a ended"/)
 })
 
-test('passes such a death on before other news in a cluster that is too large to tell each', () => {
-  const firstBytes = (members: number) => {
-    const lone = cluster(
-      {},
-      Array.from({ length: members }, (_, i) => `m${i}`),
-    )
+test('sends such a death directly to all members of a small cluster', () => {
+  const lone = cluster({ extraGossipRounds: 200 }, ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'])
+  lone.advance(10_000)
+  hold(lone)
+  end(lone)
+  answerFor(lone, 230, 'refused')
+  watcherSays(lone, 'a')
+  lone.advance(10)
+  const told = lone.sentTo(7946).filter((packet) => packet.includes(hex(earlyDeath('self', 'a'))))
+  assert.equal(told.length, 8)
+})
+
+test('passes such a death on before other broadcasts if the cluster is too large for a fan-out', () => {
+  const isFirst = (members: number) => {
+    const { lone } = largeCluster(members)
     lone.advance(10_000)
-    hold(lone)
-    end(lone)
-    answerFor(lone, 230, 'refused')
-    watcherSays(lone, 'm0')
-    assert.ok(hasFailed(lone))
-    return lone.gossip.context.broadcasts.membership.bytesSentLess(Number.POSITIVE_INFINITY, 'first')
+    lone.receive(earlyDeath('m0', 'm1'))
+    return lone.gossip.context.broadcasts.membership.bytesSentLess(Number.POSITIVE_INFINITY, 'first') > 0
   }
-  assert.deepEqual([firstBytes(20) > 0, firstBytes(40) > 0], [false, true])
+  assert.deepEqual([isFirst(20), isFirst(40)], [false, true])
 })
 
 test('forgets the end of a connection when the member answers', () => {
@@ -589,10 +601,7 @@ test('spreads a verdict without a witness only as a suspicion', () => {
   assert.ok(hasFailed(lone))
   lone.advance(1_000)
   // The member itself is told that it is dead, by a plain message.
-  const evidence = { sign: EVIDENCE.connection, witness: new Uint8Array(0) }
-  const writer = new Writer()
-  writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('self'), evidence })
-  assert.ok(!lone.hasGossiped(writer.copy()))
+  assert.ok(!lone.hasGossiped(earlyDeath('self', '')))
   assert.ok(lone.hasGossiped(suspect('peer', 5, 'self')))
 })
 

@@ -77,7 +77,7 @@ test('resolves forceLeave() at once without other members', () => {
 })
 
 test('applies a forced leave even if its broadcast times out', () => {
-  const lone = withPeer({ gossipInterval: 4_000, broadcastTimeout: 5_000, retransmitMult: 4 })
+  const lone = withPeer({ gossipInterval: 4_000, broadcastTimeout: 5_000, retransmitMult: 8 })
   lone.receive(OTHER, dead('peer', 1, 'other'))
   const id = forceLeave(lone, 'peer')
   lone.advance(5_000)
