@@ -37,42 +37,42 @@ export class LocalNode {
   isMuted = false
   /** Where another member answers to the same name, as `ip:port`; empty for nowhere. */
   contestedBy = ''
-  #place: Self = UNKNOWN_SELF
+  #identity: Self = UNKNOWN_SELF
 
-  constructor(place?: Self) {
-    if (place !== undefined) this.place = place
+  constructor(identity?: Self) {
+    if (identity !== undefined) this.identity = identity
   }
 
   /** Name, addresses and ports as they travel between the actors. */
-  get place(): Self {
-    return this.#place
+  get identity(): Self {
+    return this.#identity
   }
 
-  set place(place: Self) {
-    this.#place = place
-    this.name = new TextEncoder().encode(place.name)
+  set identity(identity: Self) {
+    this.#identity = identity
+    this.name = new TextEncoder().encode(identity.name)
     this.key = toLatin(this.name)
-    this.address = parseIp(place.ip) ?? null
+    this.address = parseIp(identity.ip) ?? null
   }
 
   /** Whether this node has its name and address. */
   get hasBegun(): boolean {
-    return this.#place !== UNKNOWN_SELF
+    return this.#identity !== UNKNOWN_SELF
   }
 
   /** The advertised address as text. */
   get ip(): string {
-    return this.#place.ip
+    return this.#identity.ip
   }
 
   /** The advertised port. */
   get port(): number {
-    return this.#place.port
+    return this.#identity.port
   }
 
   /** The port that the sockets are bound to. Port 0 in a message means this one. */
   get bindPort(): number {
-    return this.#place.bindPort
+    return this.#identity.bindPort
   }
 
   /** Whether a ping to `node` is for this node. An empty name means any node. */

@@ -40,7 +40,7 @@ export interface HandlerEnvironment {
    * milliseconds.
    */
   run(script: string, env: Readonly<Record<string, string>>, stdin: Uint8Array, timeout: number): Promise<Run>
-  later(ms: number, call: () => void): () => void
+  schedule(ms: number, call: () => void): () => void
   log(level: Level, text: string): void
   /** Reports the duration of a run in milliseconds. */
   took(handler: HandlerSpec, ms: number): void
@@ -177,7 +177,7 @@ class RunQueue {
     if (this.#stopWatching !== undefined) return
     const running = [...this.#runs].filter(({ isReported }) => !isReported)
     if (running.length === 0) return
-    this.#stopWatching = this.#environment.later(BLOCKING_SCRIPT_MS, () => {
+    this.#stopWatching = this.#environment.schedule(BLOCKING_SCRIPT_MS, () => {
       this.#stopWatching = undefined
       const still = running.filter((run) => this.#runs.has(run))
       if (this.length === 0) return
@@ -195,7 +195,7 @@ class RunQueue {
 
   async #run({ handler, name, startedAt }: Running, event: AgentEvent, self: LocalNode): Promise<void> {
     const environment = this.#environment
-    const calm = environment.later(SLOW_SCRIPT_MS, () => {
+    const calm = environment.schedule(SLOW_SCRIPT_MS, () => {
       environment.log('WARN', `agent: Script '${name}' slow, execution exceeding 1s`)
     })
     const { failure, output } = await environment.run(

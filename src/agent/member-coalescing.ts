@@ -41,8 +41,8 @@ interface Held {
 
 export class AgentCoalescer {
   readonly #periods: CoalescePeriods
-  readonly #later: (ms: number, call: () => void) => () => void
-  readonly #tell: (kind: MemberKind, members: RpcMember[]) => void
+  readonly #schedule: (ms: number, call: () => void) => () => void
+  readonly #emit: (kind: MemberKind, members: RpcMember[]) => void
   readonly #known = new Map<string, DeliveredState>()
   readonly #held = new Map<string, Held>()
   #endPeriod: (() => void) | undefined
@@ -50,12 +50,12 @@ export class AgentCoalescer {
 
   constructor(
     periods: CoalescePeriods,
-    later: (ms: number, call: () => void) => () => void,
-    tell: (kind: MemberKind, members: RpcMember[]) => void,
+    schedule: (ms: number, call: () => void) => () => void,
+    emit: (kind: MemberKind, members: RpcMember[]) => void,
   ) {
     this.#periods = periods
-    this.#later = later
-    this.#tell = tell
+    this.#schedule = schedule
+    this.#emit = emit
   }
 
   hold(kind: MemberKind, members: readonly RpcMember[]): void {
@@ -76,9 +76,9 @@ export class AgentCoalescer {
       if (event === EVENT.memberUpdate) held.hasUpdate = true
       if (event === EVENT.memberLeave || event === EVENT.memberFailed) held.departure = event
     }
-    this.#endPeriod ??= this.#later(this.#periods.first, () => this.flush())
+    this.#endPeriod ??= this.#schedule(this.#periods.first, () => this.flush())
     this.#endQuiet?.()
-    this.#endQuiet = this.#later(this.#periods.last, () => this.flush())
+    this.#endQuiet = this.#schedule(this.#periods.last, () => this.flush())
   }
 
   /** Sends the events that are held back. */
@@ -100,7 +100,7 @@ export class AgentCoalescer {
     this.#held.clear()
     for (const kind of FLUSH_ORDER) {
       const members = told.filter(({ event }) => event === MEMBER_EVENTS[kind]).map(({ member }) => member)
-      if (members.length > 0) this.#tell(kind, members)
+      if (members.length > 0) this.#emit(kind, members)
     }
   }
 }

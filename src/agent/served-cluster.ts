@@ -19,7 +19,7 @@ export interface ServedEnvironment {
   now(): number
   /** Milliseconds of the wall clock. */
   date(): number
-  later(ms: number, call: () => void): () => void
+  schedule(ms: number, call: () => void): () => void
   /** Compares secrets in a time that does not depend on them. */
   isSame(one: string, other: string): boolean
   /** Facts about the process: system, processors, versions. */

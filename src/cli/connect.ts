@@ -7,14 +7,14 @@ import { AddressError, splitHostPort } from '../agent/go/addresses.ts'
 import { goReason } from '../agent/go/errors.ts'
 import { RpcClient } from '../agent/rpc/client.ts'
 import { RPC_VERSION } from '../agent/rpc/records.ts'
-import { formatPlace } from '../wire/address.ts'
+import { formatAddress } from '../wire/address.ts'
 
 /** Milliseconds to connect, and to get the response to the handshake. */
 const CONNECT_TIMEOUT_MS = 10_000
 
 /** Resolves with a client after the handshake and, with a key, after authentication. */
 export async function dialAgent(address: string, authKey: string): Promise<RpcClient> {
-  const socket = await opened(placeOf(address))
+  const socket = await opened(targetOf(address))
   socket.setNoDelay(true)
   const client = new RpcClient({
     write: (bytes) => {
@@ -39,9 +39,9 @@ export async function dialAgent(address: string, authKey: string): Promise<RpcCl
   }
 }
 
-type Place = { path: string } | { host: string; port: number }
+type DialTarget = { path: string } | { host: string; port: number }
 
-function placeOf(address: string): Place {
+function targetOf(address: string): DialTarget {
   if (address === '') throw new Error('dial tcp: missing address')
   if (/[/\\]/.test(address)) return { path: address.replace(/^unix:(\/\/(?=\/))?/, '') }
   try {
@@ -52,11 +52,11 @@ function placeOf(address: string): Place {
   }
 }
 
-function opened(place: Place): Promise<Socket> {
-  const { host } = 'path' in place ? { host: '' } : place
-  const shown = 'path' in place ? `unix ${place.path}` : `tcp ${formatPlace(host, place.port)}`
+function opened(target: DialTarget): Promise<Socket> {
+  const { host } = 'path' in target ? { host: '' } : target
+  const shown = 'path' in target ? `unix ${target.path}` : `tcp ${formatAddress(host, target.port)}`
   return new Promise((resolve, reject) => {
-    const socket = connect(place)
+    const socket = connect(target)
     const fail = (reason: string) => {
       socket.destroy()
       reject(new Error(reason))

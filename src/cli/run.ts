@@ -34,7 +34,7 @@ export async function runCli(
   const wantsHelp = options.some(isHelp)
   if (name === 'help') return showHelp(commands, rest.find((arg) => !isHelp(arg)) ?? '', environment)
   if (name === '' && wantsHelp) return showHelp(commands, '', environment)
-  if (!Object.hasOwn(commands, name)) return refuseUnknown(commands, name, environment)
+  if (!Object.hasOwn(commands, name)) return reportUnknownCommand(commands, name, environment)
   if (wantsHelp) return showHelp(commands, name, environment)
   const command = await commands[name]()
   if (before.length > 0) {
@@ -58,12 +58,16 @@ function split(argv: readonly string[]): {
 
 /** Prints the help of a command, or the list of all commands. */
 async function showHelp(commands: Commands, name: string, environment: CliEnvironment): Promise<number> {
-  if (name !== '' && !Object.hasOwn(commands, name)) return refuseUnknown(commands, name, environment)
+  if (name !== '' && !Object.hasOwn(commands, name)) return reportUnknownCommand(commands, name, environment)
   environment.out(`${name === '' ? await overview(commands) : helpOf(await commands[name]())}\n`)
   return 0
 }
 
-async function refuseUnknown(commands: Commands, name: string, environment: CliEnvironment): Promise<number> {
+async function reportUnknownCommand(
+  commands: Commands,
+  name: string,
+  environment: CliEnvironment,
+): Promise<number> {
   if (name !== '') {
     const { distance } = await import('../options/checks.ts')
     const near = SYNONYMS[name] ?? Object.keys(commands).find((known) => distance(name, known) <= 2)

@@ -1,5 +1,5 @@
 /** `client.agent`: the agent itself, which other programs of the host may use too. */
-import { refuseNoSignal, refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions, assertSignal } from '../options/checks.ts'
 import { errorOf, type MemberPatterns } from './agent-session.ts'
 import type { Connections } from './connections.ts'
 import { type Member, memberOf } from './member.ts'
@@ -37,7 +37,7 @@ export class AgentControl {
    * hangs up on an invalid one.
    */
   async members(patterns: MemberPatterns = {}): Promise<readonly Member[]> {
-    refuseUnknown('agent.members', patterns, ['name', 'status', 'tags'])
+    assertKnownOptions('agent.members', patterns, ['name', 'status', 'tags'])
     const records = await this.#context.connections.callApart('agent.members', (agent) =>
       agent.matching(patterns),
     )
@@ -49,9 +49,9 @@ export class AgentControl {
    * beyond 512 are dropped.
    */
   async *monitor(options: MonitorOptions = {}): AsyncGenerator<string, void> {
-    refuseUnknown('agent.monitor', options, ['level', 'signal'])
+    assertKnownOptions('agent.monitor', options, ['level', 'signal'])
     const { level = 'info', signal } = options
-    refuseNoSignal('agent.monitor', signal)
+    assertSignal('agent.monitor', signal)
     const { connections, closed, address, waits } = this.#context
     const over = signal === undefined ? closed : AbortSignal.any([signal, closed])
     if (over.aborted) return

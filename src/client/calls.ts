@@ -3,14 +3,14 @@
  * the client is closed.
  */
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
-import { refuseAborted } from '../options/checks.ts'
+import { throwIfAborted } from '../options/checks.ts'
 import { errorOf } from './agent-session.ts'
 import type { Link, Session, Timers } from './link.ts'
 
 /** Calls that may wait at a time. Beyond it a call rejects at once. */
 const MAX_WAITING_CALLS = 16_384
 
-export interface CallsContext<Opened extends Session> extends Pick<Timers, 'later'> {
+export interface CallsContext<Opened extends Session> extends Pick<Timers, 'schedule'> {
   readonly link: Pick<Link<Opened>, 'whenOpen'>
   /** The agent's address, for errors. */
   readonly address: string
@@ -35,7 +35,7 @@ export class Calls<Opened extends Session> {
   }
 
   /** Throws ClientClosed. */
-  refuseClosed(call: string): void {
+  assertOpen(call: string): void {
     if (this.#isClosed) throw new ClientClosed(call)
   }
 
@@ -47,9 +47,9 @@ export class Calls<Opened extends Session> {
     run: (session: Opened, over: AbortSignal) => Promise<Value>,
     signal?: AbortSignal,
   ): Promise<Value> {
-    const { link, address, timeout, later, waits, allowMany, failure } = this.#context
-    this.refuseClosed(call)
-    refuseAborted(call, signal)
+    const { link, address, timeout, schedule, waits, allowMany, failure } = this.#context
+    this.assertOpen(call)
+    throwIfAborted(call, signal)
     if (signal !== undefined) allowMany(signal)
     if (this.#waiting.size >= MAX_WAITING_CALLS)
       throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls wait for it already`)
@@ -60,7 +60,7 @@ export class Calls<Opened extends Session> {
     this.#waiting.add(close)
     if (this.#waiting.size === 1) waits(true)
     signal?.addEventListener('abort', abort, { once: true })
-    const cancelTimeout = later(timeout, () => {
+    const cancelTimeout = schedule(timeout, () => {
       const cause = failure()
       const reason = `no answer within ${timeout} ms${cause === undefined ? '' : ` (${cause.message})`}`
       end(new AgentUnavailable(call, address, reason, cause))

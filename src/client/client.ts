@@ -4,7 +4,7 @@
  */
 
 import { EventEmitter } from 'node:events'
-import { later, warn } from '../../workers/main-thread/event-loop.ts'
+import { defer, warn } from '../../workers/main-thread/event-loop.ts'
 import { allowManyCalls } from '../../workers/runtime/abort-signals.ts'
 import { performance } from '../../workers/runtime/timers.ts'
 import type { DispatchCommand, QueryRequest } from '../actors/commands.ts'
@@ -27,12 +27,12 @@ import { areCompatible, distance } from '../detector/coordinates/coordinate.ts'
 import { ClientClosed } from '../errors/agent.ts'
 import { InvalidArgument, isFolkmootError, UnknownMember } from '../errors/errors.ts'
 import {
+  assertKnownOptions,
   checkForceLeave,
   payloadOf,
-  refuseAborted,
-  refuseUnknown,
   responseOf,
   texts,
+  throwIfAborted,
 } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import { messageOf } from '../util/error-text.ts'
@@ -117,12 +117,12 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
       answerTo: (agent, id, name) => (payload) => this.#answer(agent, id, name, payload),
       date,
       now: () => performance.now(),
-      later,
+      defer,
     })
     const connections = new Connections({
       ...settings,
       now: () => performance.now(),
-      later: hold.later,
+      schedule: hold.schedule,
       random: Math.random,
       waits: hold.change,
       allowMany: allowManyCalls,
@@ -175,7 +175,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   async #join(seeds: readonly string[], options: JoinOptions): Promise<{ reached: number }> {
     if (!Array.isArray(seeds) || seeds.length === 0 || seeds.some((seed) => typeof seed !== 'string'))
       throw new InvalidArgument('join: the seeds must be a list of addresses')
-    refuseUnknown('join', options, ['ignoreOldEvents', 'signal'])
+    assertKnownOptions('join', options, ['ignoreOldEvents', 'signal'])
     const { ignoreOldEvents = false, signal } = options
     const reached = await this.#change('join', (agent) => agent.join(seeds, !ignoreOldEvents), signal)
     return { reached }
@@ -195,8 +195,8 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     options: UserEventOptions,
   ): Promise<void> {
     const bytes = payloadOf('userEvent', name, payload)
-    refuseLong('userEvent', bytes)
-    refuseUnknown('userEvent', options, ['coalesce'])
+    assertPayloadSize('userEvent', bytes)
+    assertKnownOptions('userEvent', options, ['coalesce'])
     await this.#connections.call('userEvent', ({ agent }) =>
       agent.userEvent(name, bytes, options.coalesce ?? false),
     )
@@ -208,10 +208,10 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
    */
   query(name: string, payload?: Uint8Array | string, options: QueryOptions = {}): QueryHandle {
     const request = queryRequest(name, payload, options)
-    refuseLong('query', request.payload)
-    refuseAborted('query', options.signal)
+    assertPayloadSize('query', request.payload)
+    throwIfAborted('query', options.signal)
     if (options.signal !== undefined) allowManyCalls(options.signal)
-    this.#connections.refuseClosed('query')
+    this.#connections.assertOpen('query')
     const send = async (command: DispatchCommand) => {
       if (command.type === 'query') await this.#ask(command.query, command.request)
       return null
@@ -351,7 +351,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   #answer(agent: AgentSession, id: U64, name: string, response: unknown): Promise<void> {
     const answer = async () => {
       const payload = responseOf(response)
-      refuseLong('respond', payload)
+      assertPayloadSize('respond', payload)
       await this.#connections.call('respond', async (current) => {
         // On another connection this number is another query.
         if (current.agent !== agent) throw new Error('the query came by a connection that was lost')
@@ -368,7 +368,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   #ignorable<Value>(call: string, promise: Promise<Value>): Promise<Value> {
-    return ignorablePromise(call, promise, { later, warn }, this.#logger)
+    return ignorablePromise(call, promise, { defer, warn }, this.#logger)
   }
 
   /**
@@ -427,7 +427,7 @@ function raise(error: unknown): void {
   })
 }
 
-function refuseLong(call: string, payload: Uint8Array | null): void {
+function assertPayloadSize(call: string, payload: Uint8Array | null): void {
   if (payload !== null && payload.length > MAX_PAYLOAD_BYTES)
     throw new InvalidArgument(
       `${call}: the payload has ${payload.length} bytes, and may have ${MAX_PAYLOAD_BYTES}`,

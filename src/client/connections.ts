@@ -90,8 +90,8 @@ export class Connections {
   }
 
   /** Throws ClientClosed. */
-  refuseClosed(call: string): void {
-    this.#calls.refuseClosed(call)
+  assertOpen(call: string): void {
+    this.#calls.assertOpen(call)
   }
 
   /** Makes a short call on the lasting connection. */

@@ -1,7 +1,7 @@
 /** Connects to an agent over TCP, a socket file or a named pipe. */
 import { connect } from 'node:net'
 import { setImmediate } from '../../workers/runtime/timers.ts'
-import type { AgentPlace } from '../agent/service/address.ts'
+import type { AgentAddress } from '../agent/service/address.ts'
 import { AgentSession } from './agent-session.ts'
 import type { Hold } from './hold.ts'
 
@@ -17,7 +17,7 @@ const MAX_READ_BYTES = 8_192
 export const date = Date.now.bind(Date)
 
 export interface Dial {
-  readonly place: AgentPlace
+  readonly address: AgentAddress
   /** Read for each connection, since it may change. */
   token(): string | PromiseLike<string>
   readonly hold: Hold
@@ -29,7 +29,7 @@ export interface Dial {
  * with the reason when the connection has ended.
  */
 export async function dial<Value>(
-  { place, token, hold }: Dial,
+  { address, token, hold }: Dial,
   timeout: number,
   prepare: (agent: AgentSession) => Value | Promise<Value>,
   ended: (reason: unknown) => void = () => undefined,
@@ -38,12 +38,17 @@ export async function dial<Value>(
   const stop = new AbortController()
   const abort = () => stop.abort(over?.reason)
   over?.addEventListener('abort', abort, { once: true })
-  const cancelTimeout = hold.later(timeout, () => stop.abort(new Error(`no answer within ${timeout} ms`)))
+  const cancelTimeout = hold.schedule(timeout, () => stop.abort(new Error(`no answer within ${timeout} ms`)))
 
   const open = async () => {
     const secret = await token()
     stop.signal.throwIfAborted()
-    const socket = connect({ ...place, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
+    const socket = connect({
+      ...address,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEP_ALIVE_MS,
+    })
     const agent = new AgentSession({
       write: (bytes) => {
         socket.write(bytes)

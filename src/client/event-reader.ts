@@ -6,7 +6,7 @@
  */
 import { isMemberEventType } from '../actors/event-records.ts'
 import { eventsSettings } from '../cluster/events/events-options.ts'
-import { refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/checks.ts'
 import { AsyncQueue } from '../util/async-queue.ts'
 import type { ClientEvent, ClientEventType } from './event-types.ts'
 import type { Member } from './member.ts'
@@ -61,7 +61,7 @@ export class EventReader extends AsyncQueue<ClientEvent> {
 
   /** Throws InvalidArgument for wrong options. */
   constructor(options: EventsOptions, context: EventReaderContext) {
-    refuseUnknown('events', options, ['types', 'signal', 'buffer', 'initial'])
+    assertKnownOptions('events', options, ['types', 'signal', 'buffer', 'initial'])
     const { types, capacity, signal, startsWithMembers } = eventsSettings(options, ALL_TYPES)
     super({ capacity, signal, onClose: context.ended, onWait: context.waits })
     this.#types = types

@@ -37,7 +37,7 @@ export interface FeedContext {
   date(): number
   now(): number
   /** Runs a function in a later turn of the event loop. */
-  later(run: () => void): void
+  defer(run: () => void): void
 }
 
 /** A connection whose events and member list are known. */
@@ -119,12 +119,12 @@ export class Feed {
    * the members that are there already.
    */
   opened(followed: FollowedAgent): void {
-    const { emit, date, now, later } = this.#context
+    const { emit, date, now, defer } = this.#context
     const isFirst = this.#openedAt === undefined
     this.#openedAt = now()
     this.ownName = followed.name
     const changes = this.members.replace(followed.members, 'stay')
-    if (isFirst) return later(() => followed.begin())
+    if (isFirst) return defer(() => followed.begin())
     const missedUntil = date()
     emit({ type: 'reconnected', missedFrom: this.#heardAt, missedUntil })
     for (const event of changes) emit(event)

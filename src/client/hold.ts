@@ -43,7 +43,7 @@ export class Hold {
    * arrived by then is read first: a program that was busy for long has not read the answers yet,
    * and they are not late.
    */
-  readonly later = (ms: number, run: () => void): (() => void) => {
+  readonly schedule = (ms: number, run: () => void): (() => void) => {
     let immediate: NodeJS.Immediate | undefined
     const timer = setTimeout(() => {
       this.delete(timer)

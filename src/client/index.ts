@@ -1,9 +1,9 @@
 /** `folkmoot/client`: the cluster of an agent, for programs that have no member of their own. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { type AgentPlace, placeToDial } from '../agent/service/address.ts'
+import { type AgentAddress, addressToDial } from '../agent/service/address.ts'
 import { InvalidOption } from '../errors/errors.ts'
-import { refuseUnknown, wholeNumber } from '../options/checks.ts'
+import { assertKnownOptions, wholeNumber } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import { messageOf } from '../util/error-text.ts'
 import { decodeText } from '../util/json-text.ts'
@@ -83,11 +83,11 @@ export async function connect(
   address = process.env.SERF_RPC_ADDR || '127.0.0.1:7373',
   options: ClientOptions = {},
 ): Promise<Client> {
-  refuseUnknown('connect', options, OPTION_NAMES)
+  assertKnownOptions('connect', options, OPTION_NAMES)
   const { connectTimeout = 10_000, timeout = 30_000, logger } = options
   const hold = new Hold()
   const target = {
-    place: wholePath(placeToDial(address)),
+    address: wholePath(addressToDial(address)),
     token: tokenOf(options),
     hold,
   }
@@ -102,8 +102,8 @@ export async function connect(
 }
 
 /** The program may change its working directory later. */
-function wholePath(place: AgentPlace): AgentPlace {
-  return 'path' in place ? { path: resolve(place.path) } : place
+function wholePath(address: AgentAddress): AgentAddress {
+  return 'path' in address ? { path: resolve(address.path) } : address
 }
 
 function tokenOf({ token, tokenFile }: ClientOptions): () => string | PromiseLike<string> {

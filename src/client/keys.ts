@@ -3,7 +3,7 @@
  * its clients get the result.
  */
 import type { AgentKeyResult } from '../errors/agent.ts'
-import { refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/checks.ts'
 import { checkKey } from '../options/key.ts'
 import type { Connections } from './connections.ts'
 
@@ -39,7 +39,7 @@ export class Keys {
 
   /** All keys of all members. Rejects as `install` does. */
   async list(options: KeyOptions = {}): Promise<AgentKeyResult> {
-    refuseUnknown('keys.list', options, ['signal'])
+    assertKnownOptions('keys.list', options, ['signal'])
     return this.#connections.callApart('keys.list', (agent) => agent.listKeys(), options.signal)
   }
 
@@ -49,7 +49,7 @@ export class Keys {
     options: KeyOptions,
   ): Promise<AgentKeyResult> {
     const call = `keys.${operation}`
-    refuseUnknown(call, options, ['signal'])
+    assertKnownOptions(call, options, ['signal'])
     const text = Buffer.from(checkKey('key', key)).toString('base64')
     return this.#connections.callApart(call, (agent) => agent.changeKey(operation, text), options.signal)
   }

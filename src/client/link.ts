@@ -30,7 +30,7 @@ export interface Timers {
   /** Milliseconds of a monotonic clock. */
   now(): number
   /** Calls back once, after this many milliseconds. The returned function cancels it. */
-  later(ms: number, run: () => void): () => void
+  schedule(ms: number, run: () => void): () => void
 }
 
 export interface LinkContext<Opened extends Session> extends Timers {
@@ -76,9 +76,9 @@ export class Link<Opened extends Session> {
    * is up. Rejects with the last error.
    */
   async start(): Promise<void> {
-    const { later, isFinal, timeout } = this.#context
+    const { schedule, isFinal, timeout } = this.#context
     const over = new AbortController()
-    const cancelTimeout = later(timeout, () => over.abort())
+    const cancelTimeout = schedule(timeout, () => over.abort())
     let last: unknown = new Error(`no answer within ${timeout} ms`)
     try {
       do {
@@ -91,7 +91,7 @@ export class Link<Opened extends Session> {
           last = error
         }
         await new Promise<void>((resolve) => {
-          const cancelWait = later(this.#nextWait(), resolve)
+          const cancelWait = schedule(this.#nextWait(), resolve)
           over.signal.addEventListener('abort', () => resolve(cancelWait()), { once: true })
         })
       } while (!over.signal.aborted)
@@ -121,7 +121,7 @@ export class Link<Opened extends Session> {
     this.#session = undefined
     if (this.#context.now() - this.#openedAt >= STABLE_SESSION_MS) this.#failures = 0
     // First, since a listener of the loss may close the client, which cancels the attempt.
-    this.#tryLater()
+    this.#scheduleRetry()
     this.#context.lost(session, error)
   }
 
@@ -146,7 +146,7 @@ export class Link<Opened extends Session> {
     opened = session
     this.#session = session
     this.#openedAt = this.#context.now()
-    this.#checkLater(session)
+    this.#scheduleCheck(session)
     this.#context.opened(session)
     for (const use of [...this.#waiting]) {
       this.#waiting.delete(use)
@@ -154,11 +154,11 @@ export class Link<Opened extends Session> {
     }
   }
 
-  #tryLater(): void {
-    this.#cancel = this.#context.later(this.#nextWait(), () => {
+  #scheduleRetry(): void {
+    this.#cancel = this.#context.schedule(this.#nextWait(), () => {
       this.#open(this.#closing.signal).catch((error: unknown) => {
         if (this.#closing.signal.aborted) return
-        this.#tryLater()
+        this.#scheduleRetry()
         this.#context.failed(error)
       })
     })
@@ -170,16 +170,16 @@ export class Link<Opened extends Session> {
     return longest * (0.5 + this.#context.random() / 2)
   }
 
-  #checkLater(session: Opened): void {
-    this.#cancel = this.#context.later(CHECK_INTERVAL_MS, () => {
-      this.#cancel = this.#context.later(CHECK_TIMEOUT_MS, () =>
+  #scheduleCheck(session: Opened): void {
+    this.#cancel = this.#context.schedule(CHECK_INTERVAL_MS, () => {
+      this.#cancel = this.#context.schedule(CHECK_TIMEOUT_MS, () =>
         this.drop(session, new Error(`no answer within ${CHECK_TIMEOUT_MS} ms`)),
       )
       session.check().then(
         () => {
           if (this.#session !== session) return
           this.#cancel()
-          this.#checkLater(session)
+          this.#scheduleCheck(session)
         },
         // The session has ended, which is told by itself.
         () => undefined,

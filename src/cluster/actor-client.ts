@@ -64,7 +64,7 @@ export class ActorClient {
   }
 
   /** For calls that need a member of the cluster. Throws ClusterLeft after `leave()`. */
-  refuseAfterLeave(call: string): void {
+  assertNotLeft(call: string): void {
     this.whileRunning(call)
     if (this.state !== 'alive') throw new ClusterLeft(call)
   }

@@ -21,7 +21,7 @@ export interface EventLoop {
   /** Milliseconds of the wall clock. */
   date(): number
   /** Runs a function in a later turn. */
-  later(run: () => void): void
+  defer(run: () => void): void
 }
 
 /** The thread that the cluster was created in. */

@@ -18,7 +18,7 @@ class IgnorablePromise<Value> extends Promise<Value> {
   /** `onIgnored` gets the error of a rejection that no code waits for one turn later. */
   static of<Value>(
     promise: Promise<Value>,
-    later: (run: () => void) => void,
+    defer: (run: () => void) => void,
     onIgnored: (error: unknown) => void,
   ): IgnorablePromise<Value> {
     const ignorable: IgnorablePromise<Value> = new IgnorablePromise<Value>((resolve, reject) => {
@@ -27,7 +27,7 @@ class IgnorablePromise<Value> extends Promise<Value> {
       promise.then(resolve, (error: unknown) => {
         ignorable.#neverUnhandled()
         reject(error)
-        later(() => {
+        defer(() => {
           if (!ignorable.#isAwaited) onIgnored(error)
         })
       })
@@ -56,12 +56,12 @@ class IgnorablePromise<Value> extends Promise<Value> {
 export function ignorablePromise<Value>(
   call: string,
   promise: Promise<Value>,
-  mainThread: Pick<MainThread, 'later' | 'warn'>,
+  mainThread: Pick<MainThread, 'defer' | 'warn'>,
   logger: Logger | undefined,
 ): Promise<Value> {
   return IgnorablePromise.of(
     promise,
-    (run) => mainThread.later(run),
+    (run) => mainThread.defer(run),
     (error) =>
       mainThread.warn(error, `${call} failed, and nobody waited for it: ${messageOf(error)}`, logger),
   )

@@ -15,13 +15,13 @@ export interface JoinWarningContext {
   readonly mainThread: Pick<MainThread, 'sleep' | 'showWarning'>
   isJoined(): boolean
   /** Whether the program hears of refusals by the event `join-refused`. */
-  hearsRefusals(): boolean
+  hasRefusalListener(): boolean
 }
 
 export class JoinWarnings {
   readonly #context: JoinWarningContext
   readonly #closed = new AbortController()
-  #patience: Promise<void> | undefined
+  #gracePeriod: Promise<void> | undefined
 
   constructor(context: JoinWarningContext) {
     this.#context = context
@@ -31,11 +31,11 @@ export class JoinWarnings {
   onLog(level: LogLevel, message: string): void {
     const isUnanswered = message.startsWith(NO_RESPONSE_MESSAGE)
     if (!isUnanswered && !(level === 'warn' && message.startsWith('seeds: '))) return
-    const { mainThread, nodeName, isJoined, hearsRefusals } = this.#context
-    this.#patience ??= mainThread.sleep(WARNING_DELAY_MS, this.#closed.signal)
-    this.#patience.then(
+    const { mainThread, nodeName, isJoined, hasRefusalListener } = this.#context
+    this.#gracePeriod ??= mainThread.sleep(WARNING_DELAY_MS, this.#closed.signal)
+    this.#gracePeriod.then(
       () => {
-        if (this.#closed.signal.aborted || (isUnanswered ? isJoined() : hearsRefusals())) return
+        if (this.#closed.signal.aborted || (isUnanswered ? isJoined() : hasRefusalListener())) return
         mainThread.showWarning(`${nodeName}: ${message}`)
       },
       () => undefined,

@@ -11,7 +11,7 @@ import type { Member } from '../actors/member.ts'
 import { KEY_QUERIES, type KeyChange } from '../dispatch/files/keyring.ts'
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import { KeyOperationFailed, type KeyResult, RotationStopped } from '../errors/keys.ts'
-import { refuseAborted } from '../options/checks.ts'
+import { throwIfAborted } from '../options/checks.ts'
 import { checkKeys, toBase64 } from '../options/encryption.ts'
 import { checkKey } from '../options/key.ts'
 import { readKeyResponse, writeKeyRequest } from '../wire/messages/internal-queries.ts'
@@ -279,7 +279,7 @@ export class Keys {
     nodes: readonly string[],
     { relayFactor = 0, signal }: KeyOptions,
   ): Promise<Outcome> {
-    refuseAborted('keys', signal)
+    throwIfAborted('keys', signal)
     const isAsked = ({ name, status }: Member) =>
       nodes.length > 0 ? nodes.includes(name) : status === 'alive' || status === 'leaving'
     const numNodes = this.#context.members().filter(isAsked).length
@@ -351,8 +351,8 @@ function localChange(change: LocalKeys): { keys?: Uint8Array[] } & Partial<Verif
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined)
     throw new InvalidArgument(`keys.setLocal: there is nothing named ${JSON.stringify(unknown)} to change`)
-  refuseNonBoolean('verifyIncoming', verifyIncoming)
-  refuseNonBoolean('verifyOutgoing', verifyOutgoing)
+  assertBoolean('verifyIncoming', verifyIncoming)
+  assertBoolean('verifyOutgoing', verifyOutgoing)
   return {
     ...(encryptionKeys !== undefined && { keys: checkKeys('encryptionKeys', encryptionKeys) }),
     ...(verifyIncoming !== undefined && { verifyIncoming }),
@@ -360,7 +360,7 @@ function localChange(change: LocalKeys): { keys?: Uint8Array[] } & Partial<Verif
   }
 }
 
-function refuseNonBoolean(option: string, value: unknown): void {
+function assertBoolean(option: string, value: unknown): void {
   if (value !== undefined && typeof value !== 'boolean')
     throw new InvalidOption(option, value, 'true or false')
 }

@@ -9,7 +9,7 @@
 import type { ActorExited } from '../errors/errors.ts'
 import { BroadcastTimeout, HandlerCut, InvalidArgument, TagsTooLarge } from '../errors/errors.ts'
 import { STALL_TAG } from '../gossip/leave/main-thread-stall.ts'
-import { refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import type { ActorClient } from './actor-client.ts'
 import type { ActorEvents, MainThread } from './environment.ts'
@@ -78,7 +78,7 @@ const TURNS_BEFORE_UNTIL = { least: 8, most: 520, within: 2_000 }
 export interface LifecycleContext {
   readonly nodeName: string
   readonly actorClient: ActorClient
-  readonly mainThread: Pick<MainThread, 'sleep' | 'date' | 'later'>
+  readonly mainThread: Pick<MainThread, 'sleep' | 'date' | 'defer'>
   readonly mirror: Mirror
   readonly listeners: Listeners
   readonly handlers: Handlers
@@ -123,7 +123,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   }
 
   async drain(options: DrainOptions): Promise<Drained> {
-    refuseUnknown('drain', options, ['until', 'deadline'])
+    assertKnownOptions('drain', options, ['until', 'deadline'])
     const { until, deadline = DEFAULT_DEADLINE_MS } = options
     if (this.#drain !== undefined) return this.#drain
     if (typeof deadline !== 'number' || !(deadline >= 0 && deadline <= MAX_DEADLINE_MS)) {
@@ -132,7 +132,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const isPromise = typeof until === 'object' && until !== null && 'then' in until
     if (until !== undefined && typeof until !== 'function' && !isPromise)
       throw new InvalidArgument('drain: until must be a promise or a function')
-    this.#context.actorClient.refuseAfterLeave('drain')
+    this.#context.actorClient.assertNotLeft('drain')
     this.#drain = this.#drainOnce(until, deadline)
     return this.#drain
   }
@@ -277,7 +277,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const { least, most } = TURNS_BEFORE_UNTIL
     const endsAt = mainThread.date() + within
     for (let turn = 0; turn < least || (turn < most && mainThread.date() < endsAt); turn++)
-      await new Promise<void>((resolve) => mainThread.later(resolve))
+      await new Promise<void>((resolve) => mainThread.defer(resolve))
   }
 
   /**

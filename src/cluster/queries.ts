@@ -11,7 +11,7 @@ import type {
   QueryAnswer as SentAnswer,
 } from '../actors/commands.ts'
 import { FeatureNotSupported, InvalidArgument } from '../errors/errors.ts'
-import { refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/checks.ts'
 import { DropOldestQueue } from '../util/async-queue.ts'
 import type { CallSite } from './call-site.ts'
 import { type Payload, withMethods } from './events/payload.ts'
@@ -274,12 +274,12 @@ export function queryRequest(
       `query: names that begin with ${RESERVED_PREFIX} are Serf's own; only ${PING} without a payload may be asked`,
     )
   }
-  refuseUnknown('query', options, OPTION_NAMES)
+  assertKnownOptions('query', options, OPTION_NAMES)
   const { nodes = [], tags = {}, requestAck = false, relayFactor = 0, timeout = 0 } = options
-  refuseFilters(nodes, tags)
+  assertValidFilters(nodes, tags)
   if (typeof requestAck !== 'boolean') throw new InvalidArgument('query: requestAck must be true or false')
-  refuseNumber('relayFactor', relayFactor, MAX_RELAY_FACTOR)
-  refuseNumber('timeout', timeout, MAX_TIMEOUT_MS)
+  assertInRange('relayFactor', relayFactor, MAX_RELAY_FACTOR)
+  assertInRange('timeout', timeout, MAX_TIMEOUT_MS)
   return { name, payload: bytes, nodes: [...nodes], tags: { ...tags }, requestAck, relayFactor, timeout }
 }
 
@@ -287,14 +287,14 @@ export function queryRequest(
  * Serf has queries since protocol version 4, and refuses them below. Members that speak an older
  * version answer them all the same.
  */
-export function refuseOldProtocol(version: number): void {
+export function assertProtocolSupported(version: number): void {
   if (version >= 4) return
   throw new FeatureNotSupported(
     `query: Feature not supported: needs protocol version 4 or more, this is ${version}`,
   )
 }
 
-function refuseFilters(nodes: unknown, tags: unknown): void {
+function assertValidFilters(nodes: unknown, tags: unknown): void {
   if (!Array.isArray(nodes) || nodes.some((node) => typeof node !== 'string')) {
     throw new InvalidArgument('query: nodes must be a list of strings')
   }
@@ -306,7 +306,7 @@ function refuseFilters(nodes: unknown, tags: unknown): void {
   }
 }
 
-function refuseNumber(option: string, value: unknown, most: number): void {
+function assertInRange(option: string, value: unknown, most: number): void {
   if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= most) return
   throw new InvalidArgument(`query: ${option} must be a whole number from 0 to ${most}`)
 }

@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
 import { InvalidArgument } from '../errors/errors.ts'
-import { refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions } from '../options/checks.ts'
 import { isServerClosed } from './closing-server.ts'
 import { answerHealth, sendJson } from './health.ts'
 import { HttpInterface } from './http-interface.ts'
@@ -40,7 +40,7 @@ export interface HealthOptions {
  * there is a `token`, or `open` is true.
  */
 export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
-  refuseUnknown('dashboard', options, ['token', 'open', 'path'])
+  assertKnownOptions('dashboard', options, ['token', 'open', 'path'])
   const { token, open = false, path } = options
   // Clients send it in a header, which carries no other characters.
   if (token !== undefined && (typeof token !== 'string' || !/^[!-~]+$/.test(token)))
@@ -58,7 +58,7 @@ export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHand
  * accepts work and sees enough members. Otherwise the status is 503.
  */
 export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandler {
-  refuseUnknown('health', options, ['expect', 'path'])
+  assertKnownOptions('health', options, ['expect', 'path'])
   const { expect = 0, path } = options
   if (!Number.isInteger(expect) || expect < 0)
     throw new InvalidArgument(`health: expect must be a whole number from 0, not ${expect}`)

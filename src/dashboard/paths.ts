@@ -25,14 +25,14 @@ export async function pathRecords(cluster: Located): Promise<PathRecord[]> {
     return {
       name,
       rtt: isKnown ? rounded(distance(own, coordinate) / NS_PER_MS, 3) : null,
-      coordinate: coordinate === undefined ? null : placeOf(coordinate),
+      coordinate: coordinate === undefined ? null : coordinateOf(coordinate),
       path: paths.get(name) ?? null,
     }
   })
 }
 
 /** Rounded to microseconds, to keep the response short. */
-function placeOf({ vector, height }: NetworkCoordinate): PathRecord['coordinate'] {
+function coordinateOf({ vector, height }: NetworkCoordinate): PathRecord['coordinate'] {
   return { vector: vector.map((part) => rounded(part, 6)), height: rounded(height, 6) }
 }
 

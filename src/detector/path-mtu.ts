@@ -15,7 +15,7 @@
  * This is no probe: a lost ping accuses nobody. A single message always goes whole.
  */
 import { BoundedMap } from '../util/rate-limits.ts'
-import { formatPlace } from '../wire/address.ts'
+import { formatAddress } from '../wire/address.ts'
 import { type Checksum, COMPOUND, CRC_BYTES, longestMessage } from '../wire/framing/framing.ts'
 import { makeCompound, writePacket } from '../wire/framing/packet.ts'
 import { MESSAGE } from '../wire/message-types.ts'
@@ -78,7 +78,7 @@ export class PathMtu {
 
   /** The peer at this address has left or was declared dead. */
   forget(ip: string, port: number): void {
-    this.#paths.delete(formatPlace(ip, port))
+    this.#paths.delete(formatAddress(ip, port))
   }
 
   /** This node has a new address, and may be in another network. */
@@ -87,9 +87,9 @@ export class PathMtu {
   }
 
   #passes(ip: string, port: number): boolean {
-    const place = formatPlace(ip, port)
-    const path = this.#paths.get(place) ?? { ip, port, passes: false, lost: 0, askAt: 0 }
-    if (!this.#paths.has(place)) this.#paths.set(place, path)
+    const address = formatAddress(ip, port)
+    const path = this.#paths.get(address) ?? { ip, port, passes: false, lost: 0, askAt: 0 }
+    if (!this.#paths.has(address)) this.#paths.set(address, path)
     const { now } = this.#context.clock
     if (now >= Math.max(path.askAt, this.#nextAskAt)) {
       this.#nextAskAt = now + PROBE_SPACING_MS
@@ -147,7 +147,7 @@ export class PathMtu {
     const { clock, environment, settings } = this.#context
     if (clock.now < this.#nextReportAt) return
     this.#nextReportAt = clock.now + RESULT_TTL_MS
-    const text = `packets of ${settings.udpBufferSize} bytes do not reach ${formatPlace(ip, port)}, though short ones do`
+    const text = `packets of ${settings.udpBufferSize} bytes do not reach ${formatAddress(ip, port)}, though short ones do`
     environment.log('warn', `${text}: does a VPN or tunnel drop them? It gets shorter ones from now on`)
   }
 }

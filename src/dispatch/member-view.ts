@@ -100,9 +100,9 @@ export class MemberView {
     const eligible: EventReader[] = []
     this.each((record) => {
       if (!isEligible(record)) return
-      const place = random.below(eligible.length + 1)
-      eligible.push(eligible[place] ?? record)
-      eligible[place] = record
+      const index = random.below(eligible.length + 1)
+      eligible.push(eligible[index] ?? record)
+      eligible[index] = record
     })
     return eligible
   }

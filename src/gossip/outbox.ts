@@ -247,10 +247,10 @@ export class Outbox {
       this.#events,
       kind,
       this.#numbers(row, status),
-      members.factLengths(row),
+      members.fieldLengths(row),
       before,
     )
-    members.copyFacts(row, this.#events.bytes, at + MEMBER_HEADER_BYTES)
+    members.copyRecord(row, this.#events.bytes, at + MEMBER_HEADER_BYTES)
   }
 
   #sendPeers(): void {
@@ -264,7 +264,7 @@ export class Outbox {
     this.#isChanged.delete(row)
     const state = peerState(members, row)
     // The table has no address and name any more of a member that it has forgotten.
-    const { address, name } = state === 'forgotten' ? ZERO_LENGTHS : members.factLengths(row)
+    const { address, name } = state === 'forgotten' ? ZERO_LENGTHS : members.fieldLengths(row)
     const numbers = {
       row,
       instance: members.instance.get(row),
@@ -274,7 +274,7 @@ export class Outbox {
       protocolMax: members.versions.bytes(members.versionSet.get(row))[1],
     }
     const at = addPeerNumbers(this.#peers, numbers, address, name)
-    if (name > 0) members.copyPlace(row, this.#peers.bytes, at)
+    if (name > 0) members.copyAddressAndName(row, this.#peers.bytes, at)
   }
 
   #sendResponses(): void {

@@ -12,7 +12,7 @@
 import type { RestoredState, SnapshotMember, StateBeforeCrash } from '../actors/commands.ts'
 import { EventReader, STATUS } from '../actors/event-records.ts'
 import { fromLatin } from '../util/bytes.ts'
-import { parseIp, parsePlace } from '../wire/address.ts'
+import { parseAddress, parseIp } from '../wire/address.ts'
 import { encodeTags } from '../wire/tags.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
@@ -66,11 +66,11 @@ export class Restore {
   #addFailed({ name, address }: SnapshotMember): void {
     const { members } = this.#context
     const bytes = fromLatin(name)
-    const place = parsePlace(address)
-    const ip = place === undefined ? undefined : parseIp(place.ip)
+    const parsed = parseAddress(address)
+    const ip = parsed === undefined ? undefined : parseIp(parsed.ip)
     if (ip === undefined || members.find(bytes, 0, bytes.length) >= 0) return
     const row = members.add(bytes, 0, bytes.length, ip, encodeTags({}, MIN_TAGS_PROTOCOL))
-    members.port[row] = place?.port ?? 0
+    members.port[row] = parsed?.port ?? 0
     this.#statuses.restore(row, STATUS.failed, 0)
   }
 

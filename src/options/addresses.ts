@@ -1,6 +1,6 @@
 /** Options that hold addresses: of this node, of name servers, and of the members to join. */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
-import { formatPlace, parseIp, parsePlace } from '../wire/address.ts'
+import { formatAddress, parseAddress, parseIp } from '../wire/address.ts'
 import { flag, texts, wholeNumber } from './checks.ts'
 import type { DiscoveryOption } from './discovery.ts'
 
@@ -19,11 +19,11 @@ export function ownAddress(
   option: 'bind' | 'advertise',
   value: unknown,
 ): { ip: string; port?: number | undefined } {
-  const place = typeof value === 'string' ? parsePlace(value) : undefined
-  if (place === undefined || place.nodeName !== '')
+  const parsed = typeof value === 'string' ? parseAddress(value) : undefined
+  if (parsed === undefined || parsed.nodeName !== '')
     throw new InvalidOption(option, value, OWN_ADDRESS[option])
-  if (option === 'advertise' && isUnspecified(place.ip)) return { ip: '', port: place.port }
-  return { ip: place.ip === '' ? place.host : place.ip, port: place.port }
+  if (option === 'advertise' && isUnspecified(parsed.ip)) return { ip: '', port: parsed.port }
+  return { ip: parsed.ip === '' ? parsed.host : parsed.ip, port: parsed.port }
 }
 
 /**
@@ -36,9 +36,9 @@ export function checkDnsServers(servers: unknown): string[] {
     throw new InvalidOption('dnsServers', servers, bound)
   }
   return servers.map((server: unknown) => {
-    const place = typeof server === 'string' ? parsePlace(server) : undefined
-    if (place !== undefined && place.nodeName === '' && place.ip !== '') {
-      return formatPlace(place.ip, place.port ?? 53)
+    const parsed = typeof server === 'string' ? parseAddress(server) : undefined
+    if (parsed !== undefined && parsed.nodeName === '' && parsed.ip !== '') {
+      return formatAddress(parsed.ip, parsed.port ?? 53)
     }
     const bound = 'an IP address with or without a port, as 10.0.0.1:53 or [fd00::1]:53'
     throw new InvalidOption('dnsServers', server, bound)
@@ -238,7 +238,7 @@ function checkSeeds(option: 'seeds' | 'rejoin.seeds', seeds: unknown): string[] 
   return seeds.flatMap((seed: unknown) => {
     const text = typeof seed === 'string' ? seed.trim() : undefined
     if (text === '' || typeof seed === 'function') return []
-    if (text !== undefined && parsePlace(text) !== undefined) return text
+    if (text !== undefined && parseAddress(text) !== undefined) return text
     throw new InvalidOption(option, seed, bound)
   })
 }

@@ -72,7 +72,7 @@ export function checkAdmission(options: AdmissionOptions, nodeName: string): Adm
  * Checks that `cidrsAllowed` covers the address of this node. Without it, other members with the
  * same option would ignore this node.
  */
-export function refuseForeignSelf(cidrsAllowed: readonly string[], ip: string): void {
+export function assertSelfAllowed(cidrsAllowed: readonly string[], ip: string): void {
   const bytes = parseIp(ip)
   if (bytes === undefined || new Networks(cidrsAllowed).allows(bytes)) return
   throw new InvalidOption('cidrsAllowed', cidrsAllowed, `a list that covers our own address ${ip}`)

@@ -49,7 +49,7 @@ export function texts(option: string, value: unknown): Record<string, string> {
  * Checks that a call knows all options that it got. Without this, a misspelt filter would
  * select all members.
  */
-export function refuseUnknown(call: string, options: unknown, known: readonly string[]): void {
+export function assertKnownOptions(call: string, options: unknown, known: readonly string[]): void {
   if (typeof options !== 'object' || options === null) {
     throw new InvalidArgument(`${call}: the options must be an object`)
   }
@@ -62,7 +62,7 @@ export function refuseUnknown(call: string, options: unknown, known: readonly st
  * Checks the signal of a call, which is often its controller by mistake. Signals of polyfills and
  * of other realms are taken.
  */
-export function refuseNoSignal(call: string, signal: unknown): void {
+export function assertSignal(call: string, signal: unknown): void {
   if (signal === undefined) return
   if (typeof signal === 'object' && signal !== null && 'aborted' in signal && 'addEventListener' in signal)
     return
@@ -70,8 +70,8 @@ export function refuseNoSignal(call: string, signal: unknown): void {
 }
 
 /** Does the same, and throws the reason of a signal that is aborted. Old polyfills have none. */
-export function refuseAborted(call: string, signal: AbortSignal | undefined): void {
-  refuseNoSignal(call, signal)
+export function throwIfAborted(call: string, signal: AbortSignal | undefined): void {
+  assertSignal(call, signal)
   if (signal?.aborted) throw signal.reason ?? new DOMException('This operation was aborted', 'AbortError')
 }
 
@@ -99,7 +99,7 @@ export function responseOf(response: unknown): Uint8Array {
 /** Checks the arguments of `forceLeave()`, and applies the defaults of its options. */
 export function checkForceLeave(name: unknown, options: { prune?: boolean }): { prune: boolean } {
   if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
-  refuseUnknown('forceLeave', options, ['prune'])
+  assertKnownOptions('forceLeave', options, ['prune'])
   return { prune: options.prune ?? false }
 }
 

@@ -27,9 +27,13 @@ export function checkDiscover(value: unknown): DiscoverySettings | undefined {
   const bound = `the name of a cluster, of 1 to ${MAX_NAME_BYTES} bytes, or an object with name and interface`
   const wanted = typeof value === 'string' ? { name: value } : value
   if (typeof wanted !== 'object' || wanted === null) throw new InvalidOption('discover', value, bound)
-  const { name, interface: place = '', ...others } = { name: undefined, interface: undefined, ...wanted }
+  const {
+    name,
+    interface: interfaceName = '',
+    ...others
+  } = { name: undefined, interface: undefined, ...wanted }
   const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_NAME_BYTES
-  if (!isName || typeof place !== 'string' || Object.keys(others).length > 0)
+  if (!isName || typeof interfaceName !== 'string' || Object.keys(others).length > 0)
     throw new InvalidOption('discover', value, bound)
-  return { name, interface: place }
+  return { name, interface: interfaceName }
 }

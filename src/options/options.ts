@@ -236,7 +236,7 @@ export function checkOptions(options: ClusterOptions, hostName: string): Setting
   if (typeof options !== 'object' || options === null) {
     throw new InvalidArgument('create: the options must be an object')
   }
-  refuseUnknownOptions(options)
+  assertKnownNames(options)
   const { profile, bind, advertise, seeds, discover, logger, ...checked } = checkEach(options, hostName)
   const numbers = checkNumbers(options, PROFILES[profile])
   const { length } = encodeTags(checked.tags, numbers.protocolVersion)
@@ -312,7 +312,7 @@ function checkEach(options: ClusterOptions, hostName: string) {
   } satisfies { [Name in Exclude<keyof ClusterOptions, keyof Numbers>]-?: unknown }
 }
 
-function refuseUnknownOptions(options: ClusterOptions): void {
+function assertKnownNames(options: ClusterOptions): void {
   const known = [...Object.keys(checkEach({}, 'any')), ...Object.keys(BOUNDS)]
   for (const [name, value] of Object.entries(options)) {
     if (known.includes(name)) continue

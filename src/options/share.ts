@@ -13,7 +13,7 @@ export interface ShareOption {
 /** As in the settings. */
 export interface ShareSettings {
   /** The name, or the folder. */
-  place: string
+  location: string
   /** The tags of this process alone. The member has those of all. */
   tags: Record<string, string>
   /** Names the sockets of this process. */
@@ -55,5 +55,5 @@ export function checkShare(
     throw wanted(`the hostStall action ${action}: a process that hangs is no reason to take the others out`)
   for (const [name, reason] of Object.entries(UNSUPPORTED_OPTIONS))
     if (Reflect.get(others, name) !== undefined) throw wanted(reason)
-  return { place: share, tags, id: '', build: '' }
+  return { location: share, tags, id: '', build: '' }
 }

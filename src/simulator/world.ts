@@ -141,12 +141,12 @@ export class World {
   }
 
   join(node: SimulatedNode, ...seeds: SimulatedNode[]): PendingReply {
-    return node.command({ type: 'join', seeds: placesOf(seeds), ignoreOldEvents: false })
+    return node.command({ type: 'join', seeds: addressesOf(seeds), ignoreOldEvents: false })
   }
 
   /** Joins, and ignores events from before the join. */
   joinWithoutOldEvents(node: SimulatedNode, ...seeds: SimulatedNode[]): PendingReply {
-    return node.command({ type: 'join', seeds: placesOf(seeds), ignoreOldEvents: true })
+    return node.command({ type: 'join', seeds: addressesOf(seeds), ignoreOldEvents: true })
   }
 
   /**
@@ -252,10 +252,10 @@ export class World {
     return other && ((row) => table.hasSameMember(other, row))
   }
 
-  #resolve(host: string): { places: ResolvedAddress[]; error: string } {
+  #resolve(host: string): { addresses: ResolvedAddress[]; error: string } {
     const ips = this.names.get(host)
-    if (ips === undefined) return { places: [], error: `no such name: ${host}` }
-    return { places: ips.map((ip) => ({ ip, port: 0 })), error: '' }
+    if (ips === undefined) return { addresses: [], error: `no such name: ${host}` }
+    return { addresses: ips.map((ip) => ({ ip, port: 0 })), error: '' }
   }
 
   #onTransition(node: SimulatedNode, transition: Transition): void {
@@ -277,6 +277,6 @@ function numberOf(ip: string): number {
   return high * 256 + low
 }
 
-function placesOf(nodes: readonly SimulatedNode[]): string[] {
+function addressesOf(nodes: readonly SimulatedNode[]): string[] {
   return nodes.map(({ ip, port }) => `${ip}:${port}`)
 }

@@ -56,8 +56,8 @@ export function asIssue(error: unknown): { issues: readonly SchemaIssue[] } {
 export function issuesText(issues: readonly SchemaIssue[]): string {
   return issues
     .map(({ message, path = [] }) => {
-      const place = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.')
-      return place === '' ? message : `${place}: ${message}`
+      const location = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.')
+      return location === '' ? message : `${location}: ${message}`
     })
     .join('; ')
 }

@@ -142,15 +142,15 @@ export class CappedNames {
  */
 function printable(name: string): string {
   let text = ''
-  for (const sign of name) text += isLabelSign(sign) ? sign : '_'
+  for (const char of name) text += isLabelChar(char) ? char : '_'
   return text
 }
 
-function isLabelSign(sign: string): boolean {
+function isLabelChar(char: string): boolean {
   return (
-    (sign >= 'a' && sign <= 'z') ||
-    (sign >= 'A' && sign <= 'Z') ||
-    (sign >= '0' && sign <= '9') ||
-    '_.:/-'.includes(sign)
+    (char >= 'a' && char <= 'z') ||
+    (char >= 'A' && char <= 'Z') ||
+    (char >= '0' && char <= '9') ||
+    '_.:/-'.includes(char)
   )
 }

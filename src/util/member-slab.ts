@@ -25,7 +25,7 @@ const MIN_GARBAGE_BYTES = 1024
  * Where address, name and metadata of a record lie in `bytes`, one after the other. Valid
  * until a record is added.
  */
-export interface FactsPlace {
+export interface RecordOffsets {
   readonly bytes: Uint8Array
   readonly address: number
   readonly name: number
@@ -91,32 +91,32 @@ export class MemberSlab {
   }
 
   /** Adds a record with the name of another one. */
-  replace(number: number, address: Uint8Array, meta: Uint8Array): number {
-    const name = this.name(number)
+  replace(id: number, address: Uint8Array, meta: Uint8Array): number {
+    const name = this.name(id)
     return this.add(name, 0, name.length, address, 0, address.length, meta, 0, meta.length)
   }
 
   /** Makes the record garbage. */
-  drop(number: number): void {
-    this.#garbage += this.length(number)
+  drop(id: number): void {
+    this.#garbage += this.length(id)
   }
 
   /**
    * Frees the garbage, if there is enough of it. `records` has the numbers of all records, at the
    * indexes where `isUsed` is not 0. Numbers change.
    */
-  compact(records: NumberColumn, isUsed: Uint8Array, places: number): void {
+  compact(records: NumberColumn, isUsed: Uint8Array, count: number): void {
     if (this.#garbage <= MIN_GARBAGE_BYTES || this.#garbage * 2 <= this.#used) return
     const old = this.#slab
     const slab = new Uint8Array(Math.max(INITIAL_SLAB_BYTES, grownLength(this.#used - this.#garbage, 0)))
     let used = 0
-    for (let place = 0; place < places; place++) {
-      if (isUsed[place] === 0) continue
-      const number = records.get(place)
-      const at = number * this.#unit
-      const length = this.length(number)
+    for (let index = 0; index < count; index++) {
+      if (isUsed[index] === 0) continue
+      const id = records.get(index)
+      const at = id * this.#unit
+      const length = this.length(id)
       slab.set(old.subarray(at, at + length), used)
-      records.set(place, used / this.#unit)
+      records.set(index, used / this.#unit)
       used = this.#behind(used + length)
     }
     this.#slab = slab
@@ -125,91 +125,85 @@ export class MemberSlab {
   }
 
   // The next three return views that are valid until a record is added.
-  name(number: number): Uint8Array {
-    const start = this.#nameStart(number)
-    return this.#slab.subarray(start, start + this.nameLength(number))
+  name(id: number): Uint8Array {
+    const start = this.#nameStart(id)
+    return this.#slab.subarray(start, start + this.nameLength(id))
   }
 
-  address(number: number): Uint8Array {
-    const start = number * this.#unit + HEADER_BYTES
-    return this.#slab.subarray(start, start + this.addressLength(number))
+  address(id: number): Uint8Array {
+    const start = id * this.#unit + HEADER_BYTES
+    return this.#slab.subarray(start, start + this.addressLength(id))
   }
 
-  meta(number: number): Uint8Array {
-    const end = this.#end(number)
-    return this.#slab.subarray(end - this.metaLength(number), end)
+  meta(id: number): Uint8Array {
+    const end = this.#end(id)
+    return this.#slab.subarray(end - this.metaLength(id), end)
   }
 
   /** The same three without views. */
-  place(number: number): FactsPlace {
-    const address = number * this.#unit + HEADER_BYTES
-    const name = address + this.addressLength(number)
-    const meta = name + this.nameLength(number)
-    return { bytes: this.#slab, address, name, meta, end: meta + this.metaLength(number) }
+  offsets(id: number): RecordOffsets {
+    const address = id * this.#unit + HEADER_BYTES
+    const name = address + this.addressLength(id)
+    const meta = name + this.nameLength(id)
+    return { bytes: this.#slab, address, name, meta, end: meta + this.metaLength(id) }
   }
 
-  nameLength(number: number): number {
-    const at = number * this.#unit
+  nameLength(id: number): number {
+    const at = id * this.#unit
     return this.#slab[at] | (this.#slab[at + 1] << 8)
   }
 
-  addressLength(number: number): number {
-    return this.#slab[number * this.#unit + 2]
+  addressLength(id: number): number {
+    return this.#slab[id * this.#unit + 2]
   }
 
-  metaLength(number: number): number {
-    const at = number * this.#unit
+  metaLength(id: number): number {
+    const at = id * this.#unit
     return this.#slab[at + 3] | (this.#slab[at + 4] << 8)
   }
 
   /** Bytes of a record. */
-  length(number: number): number {
-    return HEADER_BYTES + this.nameLength(number) + this.addressLength(number) + this.metaLength(number)
+  length(id: number): number {
+    return HEADER_BYTES + this.nameLength(id) + this.addressLength(id) + this.metaLength(id)
   }
 
-  hasName(number: number, bytes: Uint8Array, start: number, end: number): boolean {
-    const from = this.#nameStart(number)
-    return isEqualRange(this.#slab, from, from + this.nameLength(number), bytes, start, end)
+  hasName(id: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const from = this.#nameStart(id)
+    return isEqualRange(this.#slab, from, from + this.nameLength(id), bytes, start, end)
   }
 
-  hasAddress(number: number, bytes: Uint8Array, start: number, end: number): boolean {
-    const from = number * this.#unit + HEADER_BYTES
-    return isEqualRange(this.#slab, from, from + this.addressLength(number), bytes, start, end)
+  hasAddress(id: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const from = id * this.#unit + HEADER_BYTES
+    return isEqualRange(this.#slab, from, from + this.addressLength(id), bytes, start, end)
   }
 
-  hasMeta(number: number, bytes: Uint8Array, start: number, end: number): boolean {
-    const until = this.#end(number)
-    return isEqualRange(this.#slab, until - this.metaLength(number), until, bytes, start, end)
+  hasMeta(id: number, bytes: Uint8Array, start: number, end: number): boolean {
+    const until = this.#end(id)
+    return isEqualRange(this.#slab, until - this.metaLength(id), until, bytes, start, end)
   }
 
   /** Copies address, name and metadata to `to`, in the order of an event record. */
-  copyFacts(number: number, to: Uint8Array, toAt: number): void {
-    copy(to, toAt, this.#slab, number * this.#unit + HEADER_BYTES, this.#end(number))
+  copyRecord(id: number, to: Uint8Array, toAt: number): void {
+    copy(to, toAt, this.#slab, id * this.#unit + HEADER_BYTES, this.#end(id))
   }
 
   /** Copies only address and name. */
-  copyPlace(number: number, to: Uint8Array, toAt: number): void {
-    copy(
-      to,
-      toAt,
-      this.#slab,
-      number * this.#unit + HEADER_BYTES,
-      this.#end(number) - this.metaLength(number),
-    )
+  copyAddressAndName(id: number, to: Uint8Array, toAt: number): void {
+    copy(to, toAt, this.#slab, id * this.#unit + HEADER_BYTES, this.#end(id) - this.metaLength(id))
   }
 
-  hash(number: number, seed: number): number {
-    const start = this.#nameStart(number)
-    return hashOf(seed, this.#slab, start, start + this.nameLength(number))
+  hash(id: number, seed: number): number {
+    const start = this.#nameStart(id)
+    return hashOf(seed, this.#slab, start, start + this.nameLength(id))
   }
 
   /**
    * Called with each new record at the end of the buffer. A subclass can return the number of an
    * equal older record instead.
    */
-  protected kept(number: number, length: number): number {
-    this.#used = this.#behind(number * this.#unit + length)
-    return number
+  protected kept(id: number, length: number): number {
+    this.#used = this.#behind(id * this.#unit + length)
+    return id
   }
 
   /** The start of the next record after one that ends here. */
@@ -217,12 +211,12 @@ export class MemberSlab {
     return Math.ceil(end / this.#unit) * this.#unit
   }
 
-  #nameStart(number: number): number {
-    return number * this.#unit + HEADER_BYTES + this.addressLength(number)
+  #nameStart(id: number): number {
+    return id * this.#unit + HEADER_BYTES + this.addressLength(id)
   }
 
-  #end(number: number): number {
-    return number * this.#unit + this.length(number)
+  #end(id: number): number {
+    return id * this.#unit + this.length(id)
   }
 
   protected get slab(): Uint8Array {

@@ -99,7 +99,7 @@ function decimal(text: string, most: number): number {
 }
 
 /** An address as users write it: `[name/]host[:port]`. */
-export interface NamedPlace {
+export interface ParsedAddress {
   /** Name of the member; empty if none is given. */
   nodeName: string
   /** An IP address without brackets, a host name, or the name of an interface. */
@@ -114,7 +114,7 @@ export interface NamedPlace {
  * brackets. Numbers that are no complete IPv4 address are refused, because the system would read
  * `10.1` as 10.0.0.1 and `010.0.0.1` as 8.0.0.1.
  */
-export function parsePlace(text: string): NamedPlace | undefined {
+export function parseAddress(text: string): ParsedAddress | undefined {
   const slash = text.indexOf('/')
   if (slash === 0) return undefined
   const nodeName = slash < 0 ? '' : text.slice(0, slash)
@@ -151,7 +151,7 @@ export function literalOf(host: string): string {
 }
 
 /** `a.b.c.d:port` or `[v6]:port`. */
-export function formatPlace(ip: string, port: number): string {
+export function formatAddress(ip: string, port: number): string {
   return ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`
 }
 

@@ -7,7 +7,7 @@ import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { ClientClosed, type ClientEvent, connect } from 'folkmoot/client'
 import { Packr } from 'msgpackr'
-import { placeToDial } from '../../src/agent/service/address.ts'
+import { addressToDial } from '../../src/agent/service/address.ts'
 import { errorOf } from '../../src/client/agent-session.ts'
 import { dial } from '../../src/client/dial.ts'
 import { Hold } from '../../src/client/hold.ts'
@@ -177,7 +177,7 @@ test('names the reason when there is no agent, or something else', async (t) => 
   const before = process.memoryUsage().rss
   for (const [address, message] of cases) {
     // One attempt, since `connect()` retries until its timeout, which would have to be short.
-    const attempt = dial({ place: placeToDial(address), token: () => '', hold }, 60_000, () => undefined)
+    const attempt = dial({ address: addressToDial(address), token: () => '', hold }, 60_000, () => undefined)
     const failure = attempt.catch((error: unknown) => Promise.reject(errorOf('connect', address, error)))
     await assert.rejects(failure, { ...UNAVAILABLE, message })
   }

@@ -22,7 +22,7 @@ test('reads what has arrived before a time limit counts, after a program was bus
   // The timer starts in the same turn as the write, so it cannot expire before it.
   await new Promise(setImmediate)
   const limit = new Promise<void>((resolve) => {
-    new Hold().later(20, () => {
+    new Hold().schedule(20, () => {
       happened.push('limit')
       resolve()
     })

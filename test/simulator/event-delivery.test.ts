@@ -79,7 +79,7 @@ class DeliveryFixture {
     const turns = {
       now: () => this.applicationTime,
       date: () => 0,
-      later: (run: () => void) => {
+      defer: (run: () => void) => {
         this.#turns.push(run)
       },
       isTraced: () => false,

@@ -51,7 +51,7 @@ export class LocalDiscovery implements Discovery {
       { ...this.#settings, disableIPv4: false, disableIPv6: false },
       {
         member: () => this.#context.member(),
-        found: (place) => this.#found.add(place),
+        found: (address) => this.#found.add(address),
         failed: (error) => this.#context.warn(`discover: ${error.message}`),
       },
     )

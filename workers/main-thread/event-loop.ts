@@ -3,7 +3,7 @@ import type { Logger } from '../../src/options/options.ts'
 import { setImmediate } from '../runtime/timers.ts'
 
 /** Runs a function in a later turn of the event loop. */
-export function later(run: () => void): void {
+export function defer(run: () => void): void {
   setImmediate(run)
 }
 

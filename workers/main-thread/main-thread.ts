@@ -8,7 +8,7 @@ import { date, performance, queueMicrotask, sleep } from '../runtime/timers.ts'
 import { SharedActors } from '../share/shared-actors.ts'
 import { isTraced, trace } from './diagnostics-channels.ts'
 import { LocalDiscovery } from './discovery.ts'
-import { later, showWarning, warn } from './event-loop.ts'
+import { defer, showWarning, warn } from './event-loop.ts'
 import { startHandlerThreads } from './handler-pool.ts'
 import { watchingStalls } from './stall-watch.ts'
 import { startActors } from './start.ts'
@@ -36,7 +36,7 @@ export const mainThread: MainThread = {
   startHandlerThreads,
   now: () => performance.now(),
   date,
-  later,
+  defer,
   sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
   randomKey: () => Uint8Array.from(randomBytes(KEY_BYTES)),
   isTraced,

@@ -17,7 +17,7 @@ import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import type { AddressChange } from '../../src/actors/mail.ts'
 import { isAddressFixed, isUnspecified } from '../../src/options/addresses.ts'
-import { refuseForeignSelf } from '../../src/options/admission.ts'
+import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isLoopback, scopeOf } from '../../src/wire/networks.ts'
 import { clearInterval, date, setInterval } from '../runtime/timers.ts'
@@ -181,7 +181,7 @@ export class AddressWatch {
     const isElsewhere =
       interfaceOf(found.ip, machine.interfaces) !== this.#interfaceName || scopeOf(found.ip) === 'link'
     if (isGone && isElsewhere && goneFor < INTERFACE_RESTART_MS) return
-    refuseForeignSelf(this.#settings.cidrsAllowed, found.ip)
+    assertSelfAllowed(this.#settings.cidrsAllowed, found.ip)
     const otherIp = await otherFamily(this.#settings, found.ip, machine)
     await this.#report({
       ip: found.ip,
@@ -204,7 +204,7 @@ export class AddressWatch {
     const { ip: bindIp, isProvisional } = await addressToBind({ bindIp: bindName, dnsServers }, machine)
     if (isProvisional || bindIp === this.#bindIp) return
     const { ip } = await addressToAdvertise({ advertiseIp, bindIp, cidrsAllowed }, machine, this.#current)
-    refuseForeignSelf(cidrsAllowed, ip)
+    assertSelfAllowed(cidrsAllowed, ip)
     if (this.#current === '') return
     const boundTo = boundIps(bindIp, machine.interfaces)
     await this.#report({ ip, goneFor: Math.max(0, now - this.#seenAt), boundIps: boundTo, bindIp })

@@ -7,9 +7,9 @@ import { createSocket } from 'node:dgram'
 import { isIP, isIPv6 } from 'node:net'
 import { InvalidOption } from '../../src/errors/errors.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
-import { refuseForeignSelf } from '../../src/options/admission.ts'
+import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { parsePlace } from '../../src/wire/address.ts'
+import { parseAddress } from '../../src/wire/address.ts'
 import { isLoopback, Networks, scopeOf } from '../../src/wire/networks.ts'
 import {
   type ChosenAddress,
@@ -75,7 +75,7 @@ export async function addressToBind(
     const [ip] = inOrder(ips).map((one) => (isLinkLocal(one) ? `${unzoned(one)}%${zone}` : one))
     if (ip !== undefined) return { ip, reason: `an address of the interface ${bindIp}` }
   }
-  refuseUnlisted('bind', bindIp, machine)
+  assertInterfacesListed('bind', bindIp, machine)
   if (infos === undefined && machine.isInterface?.(bindIp))
     return { ip: LOOPBACK, reason: `the interface ${bindIp} has no address yet`, isProvisional: true }
   const own = new Set(Object.values(interfaces).flatMap((one) => (one ?? []).map(({ address }) => address)))
@@ -89,7 +89,7 @@ export async function addressToBind(
 }
 
 /** Without the list of interfaces, a name cannot be told from an interface without an address. */
-function refuseUnlisted(option: 'bind' | 'advertise', name: string, { unlisted }: Machine): void {
+function assertInterfacesListed(option: 'bind' | 'advertise', name: string, { unlisted }: Machine): void {
   if (unlisted !== undefined) throw new InvalidOption(option, name, `an IP address here: ${unlisted}`)
 }
 
@@ -124,7 +124,7 @@ export async function addressToAdvertise(
 ): Promise<ChosenAddress> {
   if (isIP(unzoned(advertiseIp)) !== 0) return { ip: unzoned(advertiseIp), reason: '' }
   if (advertiseIp === '' && !isUnspecified(bindIp)) return { ip: unzoned(bindIp), reason: '' }
-  const seeds = (rejoin?.seeds ?? []).map((seed) => parsePlace(seed)?.ip ?? '')
+  const seeds = (rejoin?.seeds ?? []).map((seed) => parseAddress(seed)?.ip ?? '')
   const peers = [peer, ...seeds].filter((ip) => ip !== '')
   const wanted = { ...wantedBy({ bindIp, cidrsAllowed }), peers }
   if (advertiseIp === '' || advertiseIp === 'auto') return chooseAddress(wanted, machine)
@@ -165,7 +165,7 @@ async function addressByName(
 ): Promise<ChosenAddress> {
   const { families } = wanted
   const infos = machine.interfaces[name]
-  if (machine.isInterface?.(name)) refuseUnlisted('advertise', name, machine)
+  if (machine.isInterface?.(name)) assertInterfacesListed('advertise', name, machine)
   if (infos === undefined && machine.isInterface?.(name))
     return { ip: LOOPBACK, reason: `the interface ${name} has no address yet`, isProvisional: true }
   const ips =
@@ -238,7 +238,7 @@ export async function currentAdvertisedAddress(
 ): Promise<string> {
   try {
     const { ip } = await addressToAdvertise(settings, undefined, current, peer)
-    refuseForeignSelf(settings.cidrsAllowed, ip)
+    assertSelfAllowed(settings.cidrsAllowed, ip)
     return ip
   } catch {
     return ''

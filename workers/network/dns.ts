@@ -38,8 +38,8 @@ export class Dns {
    * the resolver's error.
    */
   async find(host: string): Promise<ResolvedAddress[]> {
-    const places = host.startsWith('_') ? await this.#services(host) : await this.#hosts(host, 0)
-    return places.slice(0, MAX_ADDRESSES)
+    const addresses = host.startsWith('_') ? await this.#services(host) : await this.#hosts(host, 0)
+    return addresses.slice(0, MAX_ADDRESSES)
   }
 
   /** The addresses of all targets of an SRV name, in the order of their priority. */
@@ -49,10 +49,10 @@ export class Dns {
       .sort((a, b) => a.priority - b.priority || b.weight - a.weight)
       .slice(0, MAX_SRV_TARGETS)
     const found = await Promise.allSettled(best.map(({ name, port }) => this.#hosts(name, port)))
-    const places = found.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []))
+    const addresses = found.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []))
     const failure = found.find((outcome) => outcome.status === 'rejected')
-    if (places.length === 0 && failure !== undefined) throw failure.reason
-    return places
+    if (addresses.length === 0 && failure !== undefined) throw failure.reason
+    return addresses
   }
 
   async #hosts(host: string, port: number): Promise<ResolvedAddress[]> {

@@ -45,9 +45,9 @@ const UNLISTED_MESSAGE =
  * Whether an interface of this name exists, also without an address. Systems other than Linux list
  * only interfaces with an address.
  */
-export function isInterface(name: string, folder = SYSFS_NET_DIRECTORY): boolean {
+export function isInterface(name: string, directory = SYSFS_NET_DIRECTORY): boolean {
   return (
-    isPlainName(name) && (interfacesWithAddresses()[name] !== undefined || existsSync(join(folder, name)))
+    isPlainName(name) && (interfacesWithAddresses()[name] !== undefined || existsSync(join(directory, name)))
   )
 }
 
@@ -63,24 +63,24 @@ const INTERNAL_NAMES =
  * and virtual machines are connected. Other machines cannot reach its address, and often have a
  * bridge with the same one.
  */
-export function isInternalBridge(name: string, folder = SYSFS_NET_DIRECTORY): boolean {
-  if (!isPlainName(name) || !existsSync(join(folder, name))) return INTERNAL_NAMES.test(name)
-  if (!existsSync(join(folder, name, 'bridge'))) return /^(vboxnet|vmnet)\d+$/.test(name)
-  return !entries(join(folder, name, 'brif')).some((port) => reachesOut(port, folder))
+export function isInternalBridge(name: string, directory = SYSFS_NET_DIRECTORY): boolean {
+  if (!isPlainName(name) || !existsSync(join(directory, name))) return INTERNAL_NAMES.test(name)
+  if (!existsSync(join(directory, name, 'bridge'))) return /^(vboxnet|vmnet)\d+$/.test(name)
+  return !entries(join(directory, name, 'brif')).some((port) => reachesOut(port, directory))
 }
 
 /**
  * Whether a port of a bridge is a network device, or built on one, such as a VLAN, a bond
  * or a tunnel.
  */
-function reachesOut(port: string, folder: string): boolean {
-  if (existsSync(join(folder, port, 'device'))) return true
-  return entries(join(folder, port)).some((entry) => entry.startsWith('lower_'))
+function reachesOut(port: string, directory: string): boolean {
+  if (existsSync(join(directory, port, 'device'))) return true
+  return entries(join(directory, port)).some((entry) => entry.startsWith('lower_'))
 }
 
-function entries(folder: string): string[] {
+function entries(directory: string): string[] {
   try {
-    return readdirSync(folder)
+    return readdirSync(directory)
   } catch {
     return []
   }

@@ -27,8 +27,8 @@ export interface MdnsOptions {
 export interface MdnsContext {
   /** The member that is announced; undefined while it must not be found. */
   member(): { readonly name: string; readonly address: string; readonly port: number } | undefined
-  /** Called with the place of each member that answers, as `ip:port`, this one included. */
-  found(place: string): void
+  /** Called with the address of each member that answers, as `ip:port`, this one included. */
+  found(address: string): void
   /** Another program can have the port. Then this member does not answer, but still queries. */
   failed(error: Error): void
 }
@@ -181,51 +181,53 @@ async function socketsOf(
   const responders: MulticastDNS[] = []
   const askers: MulticastDNS[] = []
   if (!disableIPv4) {
-    const place = name === '' ? undefined : addresses('IPv4')[0]?.address
-    if (name === '' || place !== undefined) {
+    const localAddress = name === '' ? undefined : addresses('IPv4')[0]?.address
+    if (name === '' || localAddress !== undefined) {
       // Bound to all addresses, since a socket with a single address does not get multicast.
       responders.push(
-        heard(makeMdns({ ...(place === undefined ? {} : { interface: place }), bind: '0.0.0.0' })),
+        heard(
+          makeMdns({ ...(localAddress === undefined ? {} : { interface: localAddress }), bind: '0.0.0.0' }),
+        ),
       )
-      askers.push(heard(await askerOf('udp4', place)))
+      askers.push(heard(await askerOf('udp4', localAddress)))
     }
   }
   if (!disableIPv6) {
-    const places = addresses('IPv6').map((found) => `::%${zoneOfInterface(found.name, all)}`)
-    for (const place of places) askers.push(heard(await askerOf('udp6', place)))
-    if (places.length > 0) responders.push(heard(responderIPv6(places, failed)))
+    const localAddresses = addresses('IPv6').map((found) => `::%${zoneOfInterface(found.name, all)}`)
+    for (const localAddress of localAddresses) askers.push(heard(await askerOf('udp6', localAddress)))
+    if (localAddresses.length > 0) responders.push(heard(responderIPv6(localAddresses, failed)))
   }
   if (askers.length === 0) throw failure('there is no address')
   return { responders, askers }
 }
 
-async function askerOf(type: 'udp4' | 'udp6', place: string | undefined): Promise<MulticastDNS> {
+async function askerOf(type: 'udp4' | 'udp6', localAddress: string | undefined): Promise<MulticastDNS> {
   const socket = createSocket(type)
   await new Promise<void>((resolve, reject) => {
     socket.once('error', reject)
     socket.bind(0, () => resolve())
   })
   socket.setMulticastTTL(255)
-  if (place !== undefined) socket.setMulticastInterface(place)
-  const ip = type === 'udp6' ? { type, ip: GROUP_IPV6, interface: place ?? '::' } : {}
+  if (localAddress !== undefined) socket.setMulticastInterface(localAddress)
+  const ip = type === 'udp6' ? { type, ip: GROUP_IPV6, interface: localAddress ?? '::' } : {}
   return makeMdns({ socket, bind: false, multicast: false, ...ip })
 }
 
 /**
  * One socket for all interfaces. With several on one port, each would get and answer all queries.
  */
-function responderIPv6(places: readonly string[], failed: (error: Error) => void): MulticastDNS {
+function responderIPv6(localAddresses: readonly string[], failed: (error: Error) => void): MulticastDNS {
   const socket = createSocket({ type: 'udp6', reuseAddr: true, ipv6Only: true })
   socket.once('listening', () => {
-    for (const place of places) {
+    for (const localAddress of localAddresses) {
       try {
-        socket.addMembership(GROUP_IPV6, place)
+        socket.addMembership(GROUP_IPV6, localAddress)
       } catch (error) {
         // The interface no longer exists.
         failed(error instanceof Error ? error : new Error(String(error)))
       }
     }
   })
-  const first = places[0]
+  const first = localAddresses[0]
   return makeMdns({ socket, type: 'udp6', ip: GROUP_IPV6, interface: first, bind: '::', multicast: false })
 }

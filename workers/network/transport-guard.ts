@@ -23,13 +23,13 @@ export type ReportFault = (where: string, error: unknown) => void
  */
 class CallGuard {
   readonly report: ReportFault
-  readonly #patience: typeof TIMEOUTS_MS
+  readonly #timeouts: typeof TIMEOUTS_MS
   #calls = 0
   readonly #waiting: (() => void)[] = []
 
-  constructor(report: ReportFault, patience: typeof TIMEOUTS_MS) {
+  constructor(report: ReportFault, timeouts: typeof TIMEOUTS_MS) {
     this.report = report
-    this.#patience = patience
+    this.#timeouts = timeouts
   }
 
   /** Calls the transport. Returns false if it throws. */
@@ -53,12 +53,12 @@ class CallGuard {
    * false if too many wait.
    */
   emit(event: () => void): boolean {
-    if (this.#calls > 0 || this.#waiting.length > 0) return this.later(event)
+    if (this.#calls > 0 || this.#waiting.length > 0) return this.defer(event)
     event()
     return true
   }
 
-  later(event: () => void): boolean {
+  defer(event: () => void): boolean {
     if (this.#waiting.length >= MAX_QUEUED_EVENTS) return false
     this.#waiting.push(event)
     if (this.#waiting.length === 1) setImmediate(() => this.#emitWaiting())
@@ -78,11 +78,11 @@ class CallGuard {
 
   /** Rejects if the transport takes too long. */
   async inTime<Value>(where: keyof typeof TIMEOUTS_MS, run: () => Promise<Value>): Promise<Value> {
-    const patience = this.#patience[where]
+    const timeouts = this.#timeouts[where]
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
-      const text = `the transport's ${where} took more than ${patience} ms`
-      timer = setTimeout(() => reject(new Error(text)), patience)
+      const text = `the transport's ${where} took more than ${timeouts} ms`
+      timer = setTimeout(() => reject(new Error(text)), timeouts)
     })
     try {
       return await Promise.race([run(), late])
@@ -97,8 +97,8 @@ class CallGuard {
 }
 
 /** The transport with all checks. */
-export function guardTransport(transport: Transport, report: ReportFault, patience = TIMEOUTS_MS): Transport {
-  const guard = new CallGuard(report, patience)
+export function guardTransport(transport: Transport, report: ReportFault, timeouts = TIMEOUTS_MS): Transport {
+  const guard = new CallGuard(report, timeouts)
   return {
     packets: (events) => new GuardedPackets(transport, guard, events),
     streams: (events) => new GuardedStreams(transport, guard, events),
@@ -137,7 +137,7 @@ class GuardedPackets implements Packets {
   send(packet: Uint8Array, ip: string, port: number, seqNo: number): void {
     if (this.#isClosed) return
     if (this.#guard.call('send', () => this.#packets.send(packet, ip, port, seqNo)) || seqNo === 0) return
-    this.#guard.later(() => this.#unsent(seqNo, new Error('the transport threw')))
+    this.#guard.defer(() => this.#unsent(seqNo, new Error('the transport threw')))
   }
 
   close(): Promise<void> {

@@ -103,7 +103,7 @@ export class DiskFiles {
         await writeInPlace(target, bytes)
       }
     }
-    await syncFolder(dirname(target))
+    await syncDirectory(dirname(target))
     return EMPTY
   }
 
@@ -122,9 +122,9 @@ async function openToRead(path: string): Promise<FileHandle> {
   try {
     return await open(path, 'r')
   } catch (error) {
-    const folder = dirname(path)
-    if (await isThere(folder)) throw error
-    throw Object.assign(new Error(`the folder ${folder} is not there`), { code: 'ENOTDIR' })
+    const directory = dirname(path)
+    if (await isThere(directory)) throw error
+    throw Object.assign(new Error(`the folder ${directory} is not there`), { code: 'ENOTDIR' })
   }
 }
 
@@ -182,7 +182,7 @@ async function changeInPlace(target: string, written: string, bytes: Uint8Array)
   const copy = copyOf(target)
   const before = await readFile(target)
   await rename(written, copy)
-  await syncFolder(dirname(target))
+  await syncDirectory(dirname(target))
   try {
     await writeInPlace(target, bytes)
   } catch (error) {
@@ -238,10 +238,10 @@ async function renameWithRetries(from: string, to: string): Promise<void> {
  * Writes the new name to the disk, so that it survives a power failure. Not every system supports
  * it, and errors are ignored.
  */
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, 'r').catch(() => undefined)
-  await folder?.sync().catch(() => undefined)
-  await folder?.close().catch(() => undefined)
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, 'r').catch(() => undefined)
+  await directory?.sync().catch(() => undefined)
+  await directory?.close().catch(() => undefined)
 }
 
 async function outcomeOf(run: () => Promise<Uint8Array>): Promise<FileOutcome> {

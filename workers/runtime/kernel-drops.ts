@@ -29,11 +29,11 @@ export function kernelDrops(ip: string, port: number): number | undefined {
 
 /** The number in the text of the table. */
 export function dropsIn(table: string, ip: string, port: number): number | undefined {
-  const place = `${hexOf(ip)}:${port.toString(16).toUpperCase().padStart(4, '0')}`
+  const address = `${hexOf(ip)}:${port.toString(16).toUpperCase().padStart(4, '0')}`
   let drops: number | undefined
   for (const line of table.split('\n').slice(1)) {
     const columns = line.trim().split(/\s+/)
-    if (columns[1] === place) drops = (drops ?? 0) + Number(columns[columns.length - 1])
+    if (columns[1] === address) drops = (drops ?? 0) + Number(columns[columns.length - 1])
   }
   return drops
 }

@@ -1,7 +1,7 @@
 /** Decides whether a process can attach to a shared member. */
 import { type Hello, PROTOCOL } from './handshake.ts'
 
-export interface HostFacts {
+export interface HostInfo {
   readonly pid: number
   readonly version: string
   readonly nodeName: string
@@ -22,7 +22,7 @@ export type Admission =
  * Only a process that wants another member is refused. Any other obstacle goes away when the old
  * processes exit, and a process manager stops those even if the new ones have failed to start.
  */
-export function admissionOf(hello: Hello, host: HostFacts): Admission {
+export function admissionOf(hello: Hello, host: HostInfo): Admission {
   const subject = `the host process ${host.pid}`
   for (const option of ['nodeName', 'label'] as const) {
     if (hello[option] === host[option]) continue

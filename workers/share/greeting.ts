@@ -7,7 +7,7 @@ import { Frames } from './frames.ts'
 import type { Hello, HelloResponse, MemberState } from './handshake.ts'
 import { Link, type LinkEvents } from './link.ts'
 import type { ToAttached, ToHost } from './mail.ts'
-import type { Claimant } from './place.ts'
+import type { Claimant } from './rendezvous.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000
 

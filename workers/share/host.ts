@@ -17,7 +17,7 @@ import { BUILD, type Hello, isHello } from './handshake.ts'
 import { HOST_ID, type HostStart, HostState } from './host-state.ts'
 import { LocalServer } from './local-server.ts'
 import type { ToAttached, ToHost } from './mail.ts'
-import { memberPath } from './place.ts'
+import { memberPath } from './rendezvous.ts'
 
 /** A process with more unread bytes is disconnected. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
@@ -47,7 +47,7 @@ export class Host {
     this.#settings = settings
     this.#memory = new Uint8Array(memory)
     this.#server = new LocalServer(
-      () => memberPath(share.place, share.id),
+      () => memberPath(share.location, share.id),
       (socket) => this.accept(socket),
     )
   }

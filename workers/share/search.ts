@@ -13,7 +13,7 @@ import { Greeting, type GreetingEvents } from './greeting.ts'
 import type { Link } from './link.ts'
 import { isAddressInUse } from './local-server.ts'
 import { replicaOf } from './member-state.ts'
-import { BEAT_INTERVAL_MS, type Claimant, type Place } from './place.ts'
+import { BEAT_INTERVAL_MS, type Claimant, type Rendezvous } from './rendezvous.ts'
 import { type Inheritance, PreparedThread, runMember, type SettingsOfShare } from './take-over.ts'
 
 /** The pause between two looks grows from the first value to the second, plus up to 100% jitter. */
@@ -24,7 +24,7 @@ const CREATE_TIMEOUT_MS = 30_000
 
 export interface SearchContext extends Omit<GreetingEvents, 'vacant' | 'prepare' | 'dismiss'> {
   readonly settings: SettingsOfShare
-  readonly place: Place
+  readonly rendezvous: Rendezvous
   readonly actorEvents: ActorEvents
   /** Whether `create()` has resolved. From then on the search does not give up. */
   hasStarted(): boolean
@@ -52,16 +52,16 @@ export class Search {
    * previous host process has chosen.
    */
   async find(inherited?: Inheritance, successor?: Link['successor']): Promise<void> {
-    const { place } = this.#context
+    const { rendezvous } = this.#context
     const startedAt = performance.now()
     this.#inherited = inherited
     // After a crash, the processes that were attached have the member's state.
-    if (inherited === undefined ? place.hasMemberFile : successor === 'other')
+    if (inherited === undefined ? rendezvous.hasMemberFile : successor === 'other')
       this.#election.yieldUntil(startedAt + HEAD_START_MS)
     const attempt = { isChosen: successor === 'you', mayRetryBind: true, startedAt }
     for (let retry = FIRST_RETRY_MS; !this.#isStopped; retry = Math.min(MAX_RETRY_MS, retry * 1.5)) {
       const result = await this.#look(attempt).catch((error: unknown) => {
-        place.release()
+        rendezvous.release()
         throw error
       })
       if (result === 'found') return
@@ -83,27 +83,27 @@ export class Search {
   }
 
   async #look(attempt: Attempt): Promise<'found' | 'again' | 'later'> {
-    const { place, hasStarted, hasLeft } = this.#context
-    const others = await place.others()
+    const { rendezvous, hasStarted, hasLeft } = this.#context
+    const others = await rendezvous.others()
     for (const other of others) if (other.isServing && (await this.#greet(other))) return 'found'
     if (this.#isStopped) return 'again'
     if (hasLeft()) {
       if (others.length === 0) throw new ClusterLeft('share')
-      place.release()
+      rendezvous.release()
       return 'later'
     }
     const now = performance.now()
     if (!hasStarted() && now - attempt.startedAt > CREATE_TIMEOUT_MS) throw unanswered(others)
     const port = this.#portOf(this.#inherited?.self.bindPort)
-    const self = { id: place.id, port, isChosen: attempt.isChosen, hasClaim: place.hasClaim }
+    const self = { id: rendezvous.id, port, isChosen: attempt.isChosen, hasClaim: rendezvous.hasClaim }
     const step = this.#election.next(self, others, now)
-    if (step === 'release') place.release()
+    if (step === 'release') rendezvous.release()
     if (step === 'release' || step === 'keep') return 'later'
     try {
-      if (step === 'claim') await place.claim(port)
+      if (step === 'claim') await rendezvous.claim(port)
       else await this.#run()
       if (step === 'run') return 'found'
-      return place.hasClaim ? 'again' : 'later'
+      return rendezvous.hasClaim ? 'again' : 'later'
     } catch (error) {
       this.#failed(error, attempt)
       return 'later'
@@ -140,7 +140,7 @@ export class Search {
   }
 
   async #prepare(link: Link): Promise<void> {
-    const { settings, actorEvents, place, hasLeft } = this.#context
+    const { settings, actorEvents, rendezvous, hasLeft } = this.#context
     if (this.#isStopped || hasLeft()) return link.report('unable')
     link.report('preparing')
     const prepared = new PreparedThread(settings, actorEvents, link.replica.memory)
@@ -153,7 +153,7 @@ export class Search {
     try {
       if (!hasStarted) throw new ActorExited('gossip')
       // The claim keeps new processes from starting another member during the hand-over.
-      await place.claim(this.#portOf(link.self.bindPort))
+      await rendezvous.claim(this.#portOf(link.self.bindPort))
       link.report('ready')
     } catch {
       this.#dismiss()
@@ -165,27 +165,27 @@ export class Search {
   #dismiss(): void {
     this.#cancelled = Promise.all([this.#cancelled, this.#prepared?.cancel()]).then(() => undefined)
     this.#prepared = undefined
-    this.#context.place.release()
+    this.#context.rendezvous.release()
   }
 
   async #run(): Promise<void> {
-    const { settings, actorEvents, place, hosting } = this.#context
+    const { settings, actorEvents, rendezvous, hosting } = this.#context
     const prepared = this.#prepared
     const inherited = this.#inherited
     this.#prepared = undefined
     const starting =
       prepared && inherited ? prepared.run(inherited) : runMember(settings, actorEvents, inherited)
     // Files that remain only cost the next look some time.
-    const [supervisor] = await Promise.all([starting, place.clean().catch(() => undefined)])
+    const [supervisor] = await Promise.all([starting, rendezvous.clean().catch(() => undefined)])
     this.#inherited = undefined
-    place.removePort()
+    rendezvous.removePort()
     hosting(supervisor)
   }
 
   /** Throws unless a later attempt, or another process, may be able to run the member. */
   #failed(error: unknown, attempt: Attempt): void {
-    const { place, hasStarted, wait } = this.#context
-    place.release()
+    const { rendezvous, hasStarted, wait } = this.#context
+    rendezvous.release()
     this.#election.failed(performance.now())
     attempt.isChosen = false
     if (hasStarted()) {
@@ -199,7 +199,7 @@ export class Search {
     if (!isPortTaken(error)) throw error
     // A host process whose socket files were removed creates them again within a second.
     if (attempt.mayRetryBind) attempt.mayRetryBind = false
-    else throw explained(error, place.location)
+    else throw explained(error, rendezvous.location)
   }
 }
 

@@ -21,8 +21,8 @@ import { type Call, CallQueue } from './call-queue.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
 import { Link, Moved, SILENCE_MS } from './link.ts'
 import type { TagsSet } from './mail.ts'
-import { Place } from './place.ts'
 import { ReceivedEvents } from './received-events.ts'
+import { Rendezvous } from './rendezvous.ts'
 import { Search } from './search.ts'
 import type { Inheritance, SettingsOfShare } from './take-over.ts'
 import { placeholderOf, replyWhileWaiting } from './waiting.ts'
@@ -42,7 +42,7 @@ const CLOCK = {
 export class SharedActors implements Actors {
   readonly #settings: SettingsOfShare
   readonly #events: ActorEvents
-  readonly #place: Place
+  readonly #rendezvous: Rendezvous
   readonly #search: Search
   readonly #queue = new CallQueue()
   readonly #accepted = new AcceptedEvents()
@@ -71,19 +71,19 @@ export class SharedActors implements Actors {
   #shutdown: Promise<void> | undefined
 
   private constructor(settings: SettingsOfShare, events: ActorEvents) {
-    const place = new Place(settings.share.place)
+    const rendezvous = new Rendezvous(settings.share.location)
     this.#events = events
-    this.#place = place
-    this.#settings = { ...settings, share: { ...settings.share, id: place.id, build: BUILD } }
+    this.#rendezvous = rendezvous
+    this.#settings = { ...settings, share: { ...settings.share, id: rendezvous.id, build: BUILD } }
     this.#search = new Search({
       settings: this.#settings,
-      place,
+      rendezvous,
       actorEvents: {
         ...events,
         receive: (mail) => this.#receive(mail),
         ended: (death) => {
           // Another process may be able to run the member.
-          place.release()
+          rendezvous.release()
           events.ended(death)
         },
       },
@@ -139,12 +139,12 @@ export class SharedActors implements Actors {
     this.#stop(new ActorExited('gossip'))
     await Promise.all([this.#search.stop(), this.#searching])
     const actors = this.#actors
-    const place = this.#place
+    const rendezvous = this.#rendezvous
     const isHost = actors !== undefined && !(actors instanceof Link)
     // The claim must not keep the next host process from starting, and Windows has only one.
-    if (isHost && (await actors.handOver(() => place.served(SUCCESSOR_TIMEOUT_MS)))) place.release()
+    if (isHost && (await actors.handOver(() => rendezvous.served(SUCCESSOR_TIMEOUT_MS)))) rendezvous.release()
     await actors?.shutdown(isRestart)
-    place.release()
+    rendezvous.release()
   }
 
   #hello(): Hello {

@@ -204,7 +204,7 @@ export class Session implements Caller {
       return
     }
     return new Promise((_resolve, reject) => {
-      this.agent.environment.later(WRONG_TOKEN_DELAY_MS, () =>
+      this.agent.environment.schedule(WRONG_TOKEN_DELAY_MS, () =>
         reject(new Error('Invalid authentication token')),
       )
     })

@@ -1,5 +1,5 @@
 /** `host:port` as Go's `net` package parses it, with the same errors. */
-import { formatPlace, parsePlace } from '../../wire/address.ts'
+import { formatAddress, parseAddress } from '../../wire/address.ts'
 
 /** An invalid address. The message is Go's, without the operation. */
 export class AddressError extends Error {
@@ -15,10 +15,11 @@ export interface HostPort {
 /** Parses `host:port`. The port is required. Throws AddressError. */
 export function splitHostPort(address: string): HostPort {
   const isPortAlone = address.startsWith(':')
-  const place = parsePlace(isPortAlone ? `0.0.0.0${address}` : address)
-  if (place !== undefined && place.nodeName === '') {
-    if (place.port !== undefined) return { host: isPortAlone ? '' : place.ip || place.host, port: place.port }
-    const isBare = place.host.includes(':') && !address.startsWith('[')
+  const parsed = parseAddress(isPortAlone ? `0.0.0.0${address}` : address)
+  if (parsed !== undefined && parsed.nodeName === '') {
+    if (parsed.port !== undefined)
+      return { host: isPortAlone ? '' : parsed.ip || parsed.host, port: parsed.port }
+    const isBare = parsed.host.includes(':') && !address.startsWith('[')
     throw new AddressError(`address ${address}: ${isBare ? 'too many colons' : 'missing port'} in address`)
   }
   const colon = address.lastIndexOf(':')
@@ -30,7 +31,7 @@ export function splitHostPort(address: string): HostPort {
 }
 
 export function joinHostPort({ host, port }: HostPort): string {
-  return formatPlace(host, port)
+  return formatAddress(host, port)
 }
 
 /**
@@ -38,7 +39,7 @@ export function joinHostPort({ host, port }: HostPort): string {
  * an error can name it.
  */
 export function withPort(address: string, port: number): string {
-  const place = parsePlace(address)
-  if (place === undefined) return address.includes(':') ? address : `${address}:${port}`
-  return place.port === undefined ? formatPlace(place.ip || place.host, port) : address
+  const parsed = parseAddress(address)
+  if (parsed === undefined) return address.includes(':') ? address : `${address}:${port}`
+  return parsed.port === undefined ? formatAddress(parsed.ip || parsed.host, port) : address
 }

@@ -90,7 +90,7 @@ export function parseFlags(specs: Readonly<Record<string, FlagSpec>>, args: read
       if (at >= args.length) throw new FlagError(`flag needs an argument: -${name}`)
       given = args[at]
     }
-    refuseWrong(name, spec, given)
+    assertValidValue(name, spec, given)
     flags.push([name, given])
   }
   return new Flags(flags, args.slice(at))
@@ -105,7 +105,7 @@ function splitFlag(arg: string): { name: string; value: string | undefined } {
   return { name: body.slice(0, equals), value: body.slice(equals + 1) }
 }
 
-function refuseWrong(name: string, spec: FlagSpec, value: string): void {
+function assertValidValue(name: string, spec: FlagSpec, value: string): void {
   if (spec.kind === 'bool' && !TRUE_VALUES.has(value) && !FALSE_VALUES.has(value)) {
     throw new FlagError(`invalid boolean value ${JSON.stringify(value)} for -${name}: parse error`)
   }

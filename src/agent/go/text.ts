@@ -85,9 +85,9 @@ function unprintable(character: string): string | undefined {
 }
 
 /** Bytes as Go's `%#v` writes them: `[]byte` at the top level, `[]uint8` inside a value. */
-export function goBytes(bytes: Uint8Array, place: 'top' | 'inside'): string {
+export function goBytes(bytes: Uint8Array, level: 'top' | 'inside'): string {
   const items = Array.from(bytes, (byte) => `0x${byte.toString(16)}`)
-  return `${place === 'top' ? '[]byte' : '[]uint8'}{${items.join(', ')}}`
+  return `${level === 'top' ? '[]byte' : '[]uint8'}{${items.join(', ')}}`
 }
 
 /** Numbers from 128 on are unsigned in msgpack. Go shows unsigned numbers in hexadecimal. */

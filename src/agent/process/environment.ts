@@ -12,7 +12,7 @@ import type { ServedEnvironment } from '../served-cluster.ts'
 export const processEnvironment: ServedEnvironment = {
   now: () => performance.now(),
   date: () => date(),
-  later: (ms, call) => {
+  schedule: (ms, call) => {
     const timer = setTimeout(call, ms)
     timer.unref()
     return () => clearTimeout(timer)

@@ -132,7 +132,7 @@ class AgentProcess {
       return undefined
     const listener = new RpcListener((text) => agentLog.log('ERR', text))
     const listening = listenAddress(config.rpcAddr)
-      .then((place) => listener.listen(place))
+      .then((address) => listener.listen(address))
       .then(
         () => '',
         (error: unknown) => listenFailure(config.rpcAddr, error),
@@ -322,10 +322,10 @@ const files = {
   },
   /** The files in a folder, without the folders in it. */
   list: (path: string) =>
-    isFolder(path) ? readdirSync(path).filter((name) => !isFolder(join(path, name))) : undefined,
+    isDirectory(path) ? readdirSync(path).filter((name) => !isDirectory(join(path, name))) : undefined,
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 

@@ -34,7 +34,7 @@ export class MdnsDiscovery {
       { name, ...mdns },
       {
         member: () => agent.cluster.localMember(),
-        found: (place) => discovery.#onFound(place),
+        found: (address) => discovery.#onFound(address),
         failed: (error) => agent.log('ERR', `agent.mdns: ${error.message}`),
       },
     )
@@ -58,18 +58,18 @@ export class MdnsDiscovery {
     )
   }
 
-  #onFound(place: string): void {
-    if (this.#handled.has(place) || this.#handled.size >= MAX_JOINED_ADDRESSES) return
-    this.#found.add(place)
+  #onFound(address: string): void {
+    if (this.#handled.has(address) || this.#handled.size >= MAX_JOINED_ADDRESSES) return
+    this.#found.add(address)
     clearTimeout(this.#quiet)
     this.#quiet = setTimeout(() => void this.#join(), JOIN_DELAY_MS)
   }
 
   async #join(): Promise<void> {
-    const places = [...this.#found]
+    const addresses = [...this.#found]
     this.#found.clear()
-    for (const place of places) this.#handled.add(place)
-    const { joined, error } = await joinCluster(this.#agent, { existing: places, replay: this.#replay })
+    for (const address of addresses) this.#handled.add(address)
+    const { joined, error } = await joinCluster(this.#agent, { existing: addresses, replay: this.#replay })
     if (joined > 0) this.#agent.log('INFO', `agent.mdns: Joined ${joined} hosts`)
     else this.#agent.log('ERR', `agent.mdns: Failed to join: ${error}`)
   }

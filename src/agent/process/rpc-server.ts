@@ -13,7 +13,7 @@ import type { ServedCluster } from '../served-cluster.ts'
  * Open connections. A new one beyond this replaces the oldest one without a handshake, or is
  * refused. Half of the files that the process can open are left for handlers, files and peers.
  */
-const MAX_CONNECTIONS = Math.min(1_024, Math.floor(mostOpenFiles() / 2))
+const MAX_CONNECTIONS = Math.min(1_024, Math.floor(maxOpenFiles() / 2))
 /** Milliseconds until a connection without a handshake is closed. Serf waits without limit. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 /** Milliseconds that a client has to read its last response when the agent ends. */
@@ -21,7 +21,7 @@ const CLOSE_TIMEOUT_MS = 500
 const OWNER_ONLY_MODE = 0o600
 
 /** A port, or the path of a socket file or named pipe. */
-export type RpcPlace = { readonly host: string; readonly port: number } | { readonly path: string }
+export type RpcAddress = { readonly host: string; readonly port: number } | { readonly path: string }
 
 export class RpcListener {
   readonly #server: Server
@@ -42,17 +42,17 @@ export class RpcListener {
   }
 
   /** Resolves when clients can connect. Rejects with the error of the system. */
-  listen(place: RpcPlace): Promise<void> {
+  listen(address: RpcAddress): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject)
       // In a worker of `node:cluster`, the primary would otherwise spread clients over all workers.
-      this.#server.listen({ ...place, exclusive: true }, () => {
+      this.#server.listen({ ...address, exclusive: true }, () => {
         this.#server.off('error', reject)
         resolve()
       })
       // The file has the rights that the umask leaves. If another process has it, nothing listens.
-      if ('path' in place && this.#server.listening && process.platform !== 'win32')
-        chmodSync(place.path, OWNER_ONLY_MODE)
+      if ('path' in address && this.#server.listening && process.platform !== 'win32')
+        chmodSync(address.path, OWNER_ONLY_MODE)
     })
   }
 
@@ -134,7 +134,7 @@ export class RpcListener {
 }
 
 /** The number of files that the process can open, or 1,024 if the system does not tell it. */
-function mostOpenFiles(): number {
+function maxOpenFiles(): number {
   try {
     const limits = readFileSync('/proc/self/limits', 'utf8')
     return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 1_024)

@@ -9,7 +9,7 @@ import { dirname } from 'node:path'
 import { interfacesWithAddresses, isInterface, whyUnlisted } from '../../../workers/network/interfaces.ts'
 import { readKept } from '../../../workers/runtime/disk-files.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
-import { parsePlace } from '../../wire/address.ts'
+import { parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import { wrongByte } from '../commands/key-commands.ts'
 import type { AgentConfig } from '../config/config.ts'
@@ -32,7 +32,7 @@ export async function resolveAddresses(config: AgentConfig, print: (text: string
     config.shown.bind = joinHostPort({ ...bind, host })
     // If it is bound by the interface's name, the member follows a change of its address. Some
     // names cannot be followed by a port.
-    const isPlain = parsePlace(`${name}:${bind.port}`)?.host === name
+    const isPlain = parseAddress(`${name}:${bind.port}`)?.host === name
     bind.host = isPlain && isUnspecified(bind.host) ? name : host
   }
   if (config.discover !== '' && config.mdns.interface !== '' && !isInterface(config.mdns.interface))

@@ -14,7 +14,7 @@ export interface Sink {
 }
 
 /** Parses `host:port`. The default port is that of statsd. */
-const placeOf = (address: string) => splitHostPort(withPort(address, STATSD_PORT))
+const endpointOf = (address: string) => splitHostPort(withPort(address, STATSD_PORT))
 
 type Send = (lines: readonly string[]) => void
 
@@ -51,7 +51,7 @@ function lasting(open: (ready: (send: Send) => void, failed: () => void) => () =
  * packets are ignored.
  */
 export function statsd(address: string): Sink {
-  const { host, port } = placeOf(address)
+  const { host, port } = endpointOf(address)
   return lasting((ready, failed) => {
     const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4').unref()
     socket.on('error', failed)
@@ -69,7 +69,7 @@ export function statsd(address: string): Sink {
 }
 
 export function statsite(address: string): Sink {
-  const { host, port } = placeOf(address)
+  const { host, port } = endpointOf(address)
   return lasting((ready, failed) => {
     const socket = connect({ host, port }).unref()
     socket.on('error', () => undefined)

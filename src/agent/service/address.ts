@@ -1,10 +1,10 @@
 /** The address of an agent, as people type it. */
 import { InvalidOption } from '../../errors/errors.ts'
 import { isUnspecified } from '../../options/addresses.ts'
-import { parsePlace } from '../../wire/address.ts'
+import { parseAddress } from '../../wire/address.ts'
 
 /** A socket file or named pipe, or a host and its port. */
-export type AgentPlace = { readonly path: string } | { readonly host: string; readonly port: number }
+export type AgentAddress = { readonly path: string } | { readonly host: string; readonly port: number }
 
 const DEFAULT_PORT = 7373
 const LOOPBACK = '127.0.0.1'
@@ -17,7 +17,7 @@ const EXPECTED = 'host[:port], the path of a socket as /run/serf.sock, or a name
  *     /run/serf.sock, ./serf.sock, unix:/run/serf.sock     a socket file
  *     \\.\pipe\serf, //./pipe/serf                         a named pipe of Windows
  */
-export function agentPlace(address: unknown): AgentPlace {
+export function parseAgentAddress(address: unknown): AgentAddress {
   if (typeof address !== 'string') throw new InvalidOption('address', address, EXPECTED)
   const text = address.trim().replace(/^tcp:(\/\/)?/i, '')
   const path = /^unix:/i.test(text) ? text.slice(5).replace(/^\/\/(?=\/)/, '') : text
@@ -25,17 +25,17 @@ export function agentPlace(address: unknown): AgentPlace {
     if (path === '' || path.includes('\0')) throw new InvalidOption('address', address, EXPECTED)
     return { path }
   }
-  const place = parsePlace(text.startsWith(':') && !text.startsWith('::') ? `${LOOPBACK}${text}` : text)
-  if (place === undefined) throw new InvalidOption('address', address, EXPECTED)
-  return { host: place.ip || place.host, port: place.port ?? DEFAULT_PORT }
+  const parsed = parseAddress(text.startsWith(':') && !text.startsWith('::') ? `${LOOPBACK}${text}` : text)
+  if (parsed === undefined) throw new InvalidOption('address', address, EXPECTED)
+  return { host: parsed.ip || parsed.host, port: parsed.port ?? DEFAULT_PORT }
 }
 
 /** The same for a client. */
-export function placeToDial(address: unknown): AgentPlace {
-  const place = agentPlace(address)
-  if ('path' in place) return place
-  const { host, port } = place
+export function addressToDial(address: unknown): AgentAddress {
+  const parsed = parseAgentAddress(address)
+  if ('path' in parsed) return parsed
+  const { host, port } = parsed
   if (port === 0) throw new InvalidOption('address', address, EXPECTED)
   // The setting of an agent that listens on all addresses is often copied.
-  return isUnspecified(host) ? { host: host === '::' ? '::1' : LOOPBACK, port } : place
+  return isUnspecified(host) ? { host: host === '::' ? '::1' : LOOPBACK, port } : parsed
 }

@@ -4,7 +4,7 @@
  */
 import { lstatSync } from 'node:fs'
 import { sleep } from '../../../workers/runtime/timers.ts'
-import { RpcListener, type RpcPlace } from '../process/rpc-server.ts'
+import { type RpcAddress, RpcListener } from '../process/rpc-server.ts'
 import type { ServedCluster } from '../served-cluster.ts'
 import { Holder } from './holder.ts'
 import { recordOwner, removeStaleSocket, socketIdOf } from './socket-file.ts'
@@ -21,7 +21,7 @@ interface Listening {
 }
 
 export class Endpoint {
-  readonly #place: RpcPlace
+  readonly #address: RpcAddress
   /** Undefined for ports and for the named pipes of Windows. */
   readonly #file: string | undefined
   readonly #log: (text: string) => void
@@ -30,9 +30,9 @@ export class Endpoint {
   #holder: Holder | undefined
   #keeping: Promise<void> | undefined
 
-  constructor(place: RpcPlace, log: (text: string) => void) {
-    this.#place = place
-    this.#file = 'path' in place && process.platform !== 'win32' ? place.path : undefined
+  constructor(address: RpcAddress, log: (text: string) => void) {
+    this.#address = address
+    this.#file = 'path' in address && process.platform !== 'win32' ? address.path : undefined
     this.#log = log
   }
 
@@ -50,7 +50,7 @@ export class Endpoint {
     }
     // A failed attempt is no error of the service.
     const listener = new RpcListener((text) => this.listener === listener && this.#log(text))
-    await listener.listen(this.#place)
+    await listener.listen(this.#address)
     // If the file was removed just now, the next attempt repairs what closing the old listener breaks.
     void this.#stopListening()
     try {
@@ -73,7 +73,7 @@ export class Endpoint {
   }
 
   /** Listens whenever the address is free, until `close()`. `dialed`: the address for clients. */
-  keepListening(member: ServedCluster, dialed: RpcPlace): void {
+  keepListening(member: ServedCluster, dialed: RpcAddress): void {
     // It rejects only when it is closed.
     this.#keeping = this.#keepListening(member, dialed).catch(() => undefined)
   }
@@ -86,7 +86,7 @@ export class Endpoint {
     await this.#stopListening()
   }
 
-  async #keepListening(member: ServedCluster, dialed: RpcPlace): Promise<void> {
+  async #keepListening(member: ServedCluster, dialed: RpcAddress): Promise<void> {
     const { signal } = this.#closing
     for (let retry = MIN_RETRY_MS; ; retry = Math.min(2 * retry, MAX_RETRY_MS)) {
       if (this.#listening !== undefined && this.#file === undefined) return

@@ -1,6 +1,6 @@
 /** A connection to the process that listens at the address of `serveAgent()`. */
 import { connect } from 'node:net'
-import type { RpcPlace } from '../process/rpc-server.ts'
+import type { RpcAddress } from '../process/rpc-server.ts'
 import { RpcClient, RpcClosed } from '../rpc/client.ts'
 import { RpcMalformed } from '../rpc/reader.ts'
 import { RPC_VERSION } from '../rpc/records.ts'
@@ -14,8 +14,8 @@ export class Holder {
   readonly #rpc: RpcClient
   readonly #handshake: Promise<void>
 
-  constructor(place: RpcPlace) {
-    const socket = connect(place).unref()
+  constructor(address: RpcAddress) {
+    const socket = connect(address).unref()
     const rpc = new RpcClient({ write: (bytes) => void socket.write(bytes), close: () => socket.destroy() })
     this.#rpc = rpc
     // The listener closes idle connections that have no handshake.

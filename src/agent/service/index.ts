@@ -7,13 +7,13 @@ import { resolve } from 'node:path'
 import { clearTimeout, setImmediate, setTimeout } from '../../../workers/runtime/timers.ts'
 import { Cluster, followLog, isShared, logWarning, setOperatorTags } from '../../cluster/cluster.ts'
 import { BindFailed, ClusterClosed, InvalidArgument, InvalidOption } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
-import { formatPlace } from '../../wire/address.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
+import { formatAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import { loggerOf, openLog, processEnvironment } from '../process/environment.ts'
-import type { RpcPlace } from '../process/rpc-server.ts'
+import type { RpcAddress } from '../process/rpc-server.ts'
 import { ProgramMember } from '../program-member.ts'
-import { agentPlace, placeToDial } from './address.ts'
+import { addressToDial, parseAgentAddress } from './address.ts'
 import { Endpoint } from './endpoint.ts'
 import { Holder } from './holder.ts'
 
@@ -66,16 +66,16 @@ const NAMED_PIPE = /^[\\/]{2}[.?][\\/]pipe[\\/]./i
 export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): Promise<ServedAgent> {
   if (!(cluster instanceof Cluster))
     throw new InvalidArgument('serveAgent: the first argument must be a Cluster')
-  refuseUnknown('serveAgent', options, ['address', 'token', 'leave'])
+  assertKnownOptions('serveAgent', options, ['address', 'token', 'leave'])
   const { address = DEFAULT_ADDRESS, leave } = options
   const token = checkToken(options.token)
   if (leave !== undefined && typeof leave !== 'function')
     throw new InvalidOption('leave', leave, 'a function that ends the member')
-  const place = checkPlace(address)
+  const target = checkAddress(address)
   if (cluster.state === 'shutdown') throw new ClusterClosed('serveAgent')
 
   const agentLog = openLog('INFO')
-  const endpoint = new Endpoint(place, (text) => agentLog.log('ERR', text))
+  const endpoint = new Endpoint(target, (text) => agentLog.log('ERR', text))
   try {
     await endpoint.listen()
   } catch (error) {
@@ -84,7 +84,7 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
     if (!isStandby) throw new BindFailed(address, error)
   }
   const { listener } = endpoint
-  if (token === '' && !(listener?.isLocal ?? (await isLocal(place)))) {
+  if (token === '' && !(listener?.isLocal ?? (await isLocal(target)))) {
     await endpoint.close()
     throw new InvalidOption('token', undefined, `set: whoever reaches ${address} controls this member`)
   }
@@ -99,9 +99,9 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
     end ??= endpoint.close()
     return end
   }
-  const served = 'path' in place ? place.path : formatPlace(place.host, listener?.port ?? place.port)
+  const served = 'path' in target ? target.path : formatAddress(target.host, listener?.port ?? target.port)
   listener?.open(member)
-  if (isShared(cluster)) endpoint.keepListening(member, placeToDial(served))
+  if (isShared(cluster)) endpoint.keepListening(member, addressToDial(served))
   // The response to a `leave` command is written first.
   void closed.then(() => setImmediate(close))
   return { address: served, close, [Symbol.asyncDispose]: close }
@@ -112,7 +112,7 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
  * process does not respond, and rejecting would make a reload fail.
  */
 async function mayBeOwn(cluster: Cluster, address: string, token: string): Promise<boolean> {
-  const holder = new Holder(placeToDial(address))
+  const holder = new Holder(addressToDial(address))
   const timeout = setTimeout(() => holder.close(), IDENTIFY_TIMEOUT_MS)
   const identity = await holder.identify(cluster.localMember().name, token)
   clearTimeout(timeout)
@@ -123,8 +123,8 @@ async function mayBeOwn(cluster: Cluster, address: string, token: string): Promi
 }
 
 /** Whether only this machine can connect to an address at which this process does not listen yet. */
-async function isLocal(place: RpcPlace): Promise<boolean> {
-  return 'path' in place || isLoopback((await lookup(place.host)).address)
+async function isLocal(address: RpcAddress): Promise<boolean> {
+  return 'path' in address || isLoopback((await lookup(address.host)).address)
 }
 
 /** Resolves when the cluster was shut down, by the program or after crashes. */
@@ -139,12 +139,12 @@ function checkToken(token: unknown): string {
   throw new InvalidOption('token', '(not shown)', `a string of 1 to ${MAX_TOKEN_BYTES} bytes`)
 }
 
-function checkPlace(address: unknown): RpcPlace {
-  const place = agentPlace(address)
-  if (!('path' in place)) return place
-  const path = resolve(place.path)
+function checkAddress(address: unknown): RpcAddress {
+  const endpoint = parseAgentAddress(address)
+  if (!('path' in endpoint)) return endpoint
+  const path = resolve(endpoint.path)
   if (process.platform === 'win32') {
-    if (!NAMED_PIPE.test(place.path))
+    if (!NAMED_PIPE.test(endpoint.path))
       throw new InvalidOption(
         'address',
         address,

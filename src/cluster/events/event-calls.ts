@@ -19,14 +19,14 @@ const FLUSH_TIMEOUT_MS = 1_500
 
 export class EventCalls {
   readonly #client: Pick<ActorClient, 'ask' | 'actors' | 'death'>
-  readonly #mainThread: Pick<MainThread, 'later' | 'sleep'>
+  readonly #mainThread: Pick<MainThread, 'defer' | 'sleep'>
   #calls = 0
   #bytes = 0
   #sent = 0
 
   constructor(
     client: Pick<ActorClient, 'ask' | 'actors' | 'death'>,
-    mainThread: Pick<MainThread, 'later' | 'sleep'>,
+    mainThread: Pick<MainThread, 'defer' | 'sleep'>,
   ) {
     this.#client = client
     this.#mainThread = mainThread
@@ -42,7 +42,7 @@ export class EventCalls {
     const endsTurn = this.#sent % CALLS_PER_TURN === 0
     try {
       const accepted = await this.#client.ask('userEvent', command)
-      if (endsTurn) await new Promise<void>((resolve) => this.#mainThread.later(resolve))
+      if (endsTurn) await new Promise<void>((resolve) => this.#mainThread.defer(resolve))
       return accepted
     } finally {
       this.#calls -= 1

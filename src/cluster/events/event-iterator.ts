@@ -13,7 +13,7 @@
 import { isMemberEventType } from '../../actors/event-records.ts'
 import type { Member } from '../../actors/member.ts'
 import { InvalidArgument, SubscriptionOverflow } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import { AsyncQueue } from '../../util/async-queue.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
@@ -101,7 +101,7 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
 
   /** Throws InvalidArgument for wrong options. */
   constructor(options: EventsOptions, context: IteratorContext) {
-    refuseUnknown('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
+    assertKnownOptions('events', options, ['types', 'signal', 'buffer', 'policy', 'initial'])
     const { types, capacity, signal, startsWithMembers } = eventsSettings(options, ALL_TYPES)
     const policy = checkPolicy(options.policy)
     super({ capacity, signal, onClose: context.ended })

@@ -130,7 +130,7 @@ export class EventQueue {
   #schedule(): void {
     if (this.#isRunning || !this.#isOpen || this.#deliveries.length === 0) return
     this.#isRunning = true
-    this.#eventLoop.later(() => {
+    this.#eventLoop.defer(() => {
       this.#isRunning = false
       this.#emitSome()
       this.#schedule()

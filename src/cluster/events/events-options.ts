@@ -1,6 +1,6 @@
 /** The options that `events()` of a cluster and of a client have in common. */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { refuseNoSignal } from '../../options/checks.ts'
+import { assertSignal } from '../../options/checks.ts'
 
 const DEFAULT_BUFFER_EVENTS = 4_096
 
@@ -26,7 +26,7 @@ export function eventsSettings<Type extends string>(
   allTypes: Readonly<Record<Type, true>>,
 ): EventsSettings<Type> {
   const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
-  refuseNoSignal('events', signal)
+  assertSignal('events', signal)
   if (!Number.isInteger(buffer) || buffer < 1)
     throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)
   if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')

@@ -272,12 +272,12 @@ function settle(options: HandlerOptions): HandlerSettings {
   if (typeof name !== 'string' || name === '') {
     throw new InvalidArgument('handle: export must be the name of an export, or left out')
   }
-  refuseNumber('concurrency', concurrency, MAX_THREADS)
-  if (timeout !== undefined) refuseNumber('timeout', timeout, MAX_TIMEOUT_MS)
+  assertInRange('concurrency', concurrency, MAX_THREADS)
+  if (timeout !== undefined) assertInRange('timeout', timeout, MAX_TIMEOUT_MS)
   return { module: location, name, timeout, concurrency }
 }
 
-function refuseNumber(option: string, value: unknown, most: number): void {
+function assertInRange(option: string, value: unknown, most: number): void {
   if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= most) return
   throw new InvalidArgument(`handle: ${option} must be a whole number from 1 to ${most}`)
 }

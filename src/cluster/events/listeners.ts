@@ -39,7 +39,7 @@ export interface Emitter {
 
 export type ListenerThread = Pick<
   MainThread,
-  'now' | 'date' | 'later' | 'sleep' | 'isTraced' | 'trace' | 'raise' | 'warn'
+  'now' | 'date' | 'defer' | 'sleep' | 'isTraced' | 'trace' | 'raise' | 'warn'
 >
 
 /** Mail back to dispatch. */

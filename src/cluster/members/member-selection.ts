@@ -1,7 +1,7 @@
 /** Filters of members. */
 import { type Member, STATUSES } from '../../actors/member.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import { hasTagValue } from '../../wire/tags.ts'
 import type { MemberFilter } from '../event-types.ts'
 import { isReady } from './member.ts'
@@ -32,7 +32,7 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
    * its tags may not show it yet.
    */
   select(members: readonly One[], filter: MemberFilter, draining?: string): readonly One[] {
-    refuseUnknown('members', filter, FILTER_KEYS)
+    assertKnownOptions('members', filter, FILTER_KEYS)
     const { name, status, tags, ready } = filter
     const statuses = Object.values(STATUSES)
     if (status !== undefined && !statuses.includes(status))

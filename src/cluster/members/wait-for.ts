@@ -5,7 +5,7 @@
 
 import type { Member } from '../../actors/member.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
-import { refuseAborted, refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
 import type { MemberFilter } from '../event-types.ts'
 
 /**
@@ -39,7 +39,7 @@ export class MemberWaits<Of = Member> {
     options: WaitOptions = {},
   ): Promise<readonly Of[]> {
     if (this.#closed !== undefined) throw this.#closed
-    refuseUnknown('waitFor', options, ['signal'])
+    assertKnownOptions('waitFor', options, ['signal'])
     const { signal } = options
     if ((typeof selector !== 'object' && typeof selector !== 'function') || selector === null) {
       throw new InvalidArgument('waitFor: the selector must be a filter or a function')
@@ -47,7 +47,7 @@ export class MemberWaits<Of = Member> {
     if (!Number.isInteger(count) || count < 1)
       throw new InvalidArgument('waitFor: the count must be a whole number from 1')
     if (this.#waiting.size >= MAX_WAITS) throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls wait already`)
-    refuseAborted('waitFor', signal)
+    throwIfAborted('waitFor', signal)
     const select = () =>
       typeof selector === 'function'
         ? this.#members().filter((member) => selector(member))

@@ -49,7 +49,7 @@ export class MapLayout {
   readonly #angles = new Map<string, number>()
 
   /** `self` is the serving member, which stands in the centre. */
-  place(paths: readonly PathRecord[], self: string): Layout {
+  layOut(paths: readonly PathRecord[], self: string): Layout {
     const own = paths.find(({ name }) => name === self)?.coordinate?.vector
     const others = paths.filter(({ name }) => name !== self)
     const known = others.flatMap(({ name, rtt, coordinate }) =>

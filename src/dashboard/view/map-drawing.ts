@@ -58,7 +58,7 @@ export function drawMap(
     const strength = row.condition === 'alive' && spots.length > 500 ? 0.5 : 1
     context.globalAlpha = isChosen ? strength : strength * 0.15
     if (row.condition === 'half-open' && hasDetours) drawDetour(context, middle, spot, colors['half-open'])
-    drawSign(context, row.condition, spot, size, colors)
+    drawIcon(context, row.condition, spot, size, colors)
   }
   context.globalAlpha = 1
   const taken = drawRingNames(context, circles, middle, radius, colors)
@@ -148,7 +148,7 @@ function drawDetour(context: CanvasRenderingContext2D, from: Point, to: Point, c
 }
 
 /** The same shapes as in the table. */
-function drawSign(
+function drawIcon(
   context: CanvasRenderingContext2D,
   condition: Condition,
   { x, y }: Point,

@@ -4,7 +4,7 @@ import { rttText } from '../page/durations.ts'
 import type { HistoryRecord, Versions } from '../records.ts'
 import type { Details } from './feed.ts'
 import { details, selected, self, table } from './store.ts'
-import { Ago, Moment, Name, Sign } from './texts.tsx'
+import { Ago, Moment, Name, StatusIcon } from './texts.tsx'
 
 export function MemberDetails() {
   const name = selected.value ?? ''
@@ -35,12 +35,12 @@ export function MemberDetails() {
         ✕
       </button>
       {loaded === 'gone' && <p class="empty">This member is not in the cluster any more.</p>}
-      {loaded !== 'gone' && loaded !== undefined && <Facts {...loaded} />}
+      {loaded !== 'gone' && loaded !== undefined && <Properties {...loaded} />}
     </section>
   )
 }
 
-function Facts({ member, path, history }: Details) {
+function Properties({ member, path, history }: Details) {
   const condition = table.row(member.name)?.condition ?? member.status
   const tags = Object.entries(member.tags)
   return (
@@ -48,7 +48,7 @@ function Facts({ member, path, history }: Details) {
       <dl>
         <dt>Status</dt>
         <dd>
-          <Sign condition={condition} /> {condition}
+          <StatusIcon condition={condition} /> {condition}
           {member.changedAt !== null && (
             <>
               , changed <Ago at={member.changedAt} />

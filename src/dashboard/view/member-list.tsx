@@ -18,7 +18,7 @@ import {
   sortedBy,
   table,
 } from './store.ts'
-import { Ago, Name, Sign } from './texts.tsx'
+import { Ago, Name, StatusIcon } from './texts.tsx'
 
 const ROW_HEIGHT = { wide: 36, narrow: 60 }
 /** Rows above and below those in sight, so that scrolling shows no gaps. */
@@ -73,7 +73,7 @@ function Conditions() {
               condition.value = condition.value === one ? undefined : one
             }}
           >
-            <Sign condition={one} /> {counts.value[one].toLocaleString('en')} {one}
+            <StatusIcon condition={one} /> {counts.value[one].toLocaleString('en')} {one}
           </button>
         ),
       )}
@@ -229,7 +229,7 @@ function MemberRow({ row, index, top, isActive, open }: MemberRowProps) {
         {member.name === self.value && <span class="faint"> (here)</span>}
       </div>
       <div role="gridcell" class="condition" data-condition={row.condition}>
-        <Sign condition={row.condition} /> <span>{row.condition}</span>
+        <StatusIcon condition={row.condition} /> <span>{row.condition}</span>
       </div>
       <div role="gridcell" class="rtt">
         {path?.rtt == null ? <span class="faint">–</span> : rttText(path.rtt)}

@@ -10,7 +10,7 @@ import { edgePoint, type Point } from '../page/map-layout.ts'
 import { CONDITIONS, type Row } from '../page/member-table.ts'
 import { drawMap, type Spot } from './map-drawing.ts'
 import { counts, isDark, layout, rows, selected, self, table } from './store.ts'
-import { Name, Sign } from './texts.tsx'
+import { Name, StatusIcon } from './texts.tsx'
 
 const HIT_RADIUS_PX = 18
 /** Changes of this time are drawn together, in milliseconds. */
@@ -106,7 +106,7 @@ function Legend() {
     <ul class="legend" aria-hidden="true">
       {shown.map((condition) => (
         <li key={condition}>
-          <Sign condition={condition} /> {condition}
+          <StatusIcon condition={condition} /> {condition}
         </li>
       ))}
     </ul>

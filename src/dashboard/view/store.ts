@@ -93,7 +93,7 @@ export const listener: Listener = {
   paths(paths: readonly PathRecord[]) {
     batch(() => {
       table.locate(paths)
-      layout.value = mapLayout.place(paths, self.value)
+      layout.value = mapLayout.layOut(paths, self.value)
       revision.value += 1
     })
   },

@@ -45,7 +45,7 @@ export function Ago({ at }: { at: number | null }) {
 }
 
 /** Each condition has its own shape, so that it can be recognised without colours. */
-export function Sign({ condition }: { condition: Condition }) {
+export function StatusIcon({ condition }: { condition: Condition }) {
   return (
     <svg
       class="sign"

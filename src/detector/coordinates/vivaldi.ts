@@ -4,7 +4,7 @@
  *
  *     round trip --> median of the last three with this peer --> position and error --> adjustment --> gravity
  */
-import { isPlace } from '../../wire/messages/coordinate.ts'
+import { isInRange } from '../../wire/messages/coordinate.ts'
 import {
   applyForce,
   areCompatible,
@@ -85,7 +85,7 @@ export class Vivaldi {
     this.#updateGravity()
     // A peer at almost the same position can make the height grow without limit. The samples are
     // dropped too: one that is not finite would spoil all later adjustments.
-    if (!isPlace(this.#own)) {
+    if (!isInRange(this.#own)) {
       this.#resets += 1
       this.#own = this.#origin
       this.#adjustments.fill(0)

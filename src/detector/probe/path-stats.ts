@@ -34,7 +34,7 @@ interface Entry extends Path {
   name: string
   instance: number
   /** The address that was probed, if the peer did not answer directly; empty otherwise. */
-  place: string
+  address: string
   /** When the last packet came from that address. */
   heardAt: number
 }
@@ -93,19 +93,19 @@ export class PathStats {
       this.keepOnly(row, instance)
       const key = toLatin(name)
       const counts = { direct: 0, indirect: 0, tcp: 0, none: 0 }
-      entry = { name: key, instance, ...counts, last: path, place: '', heardAt: Number.NEGATIVE_INFINITY }
+      entry = { name: key, instance, ...counts, last: path, address: '', heardAt: Number.NEGATIVE_INFINITY }
       this.#entries.set(row, entry)
       this.#rows.set(key, row)
     }
     entry[path] += 1
     entry.last = path
-    this.#setPlace(entry, path === 'direct' ? '' : placeOf(ip, port))
+    this.#setAddress(entry, path === 'direct' ? '' : addressKey(ip, port))
   }
 
   /** A packet has come from this address. */
   onPacket(ip: string, port: number): void {
     if (this.#impaired.size === 0) return
-    const entry = this.#impaired.get(placeOf(ip, port))
+    const entry = this.#impaired.get(addressKey(ip, port))
     if (entry !== undefined) entry.heardAt = this.#clock.now
   }
 
@@ -113,7 +113,7 @@ export class PathStats {
   keepOnly(row: number, instance: number | undefined): void {
     const entry = this.#entries.get(row)
     if (entry === undefined || entry.instance === instance) return
-    this.#setPlace(entry, '')
+    this.#setAddress(entry, '')
     this.#entries.delete(row)
     if (this.#rows.get(entry.name) === row) this.#rows.delete(entry.name)
   }
@@ -128,12 +128,12 @@ export class PathStats {
   }
 
   /** Lists the peer as impaired at this address, or with an empty one not at all. */
-  #setPlace(entry: Entry, place: string): void {
-    if (entry.place === place) return
-    if (this.#impaired.get(entry.place) === entry) this.#impaired.delete(entry.place)
-    entry.place = place
+  #setAddress(entry: Entry, address: string): void {
+    if (entry.address === address) return
+    if (this.#impaired.get(entry.address) === entry) this.#impaired.delete(entry.address)
+    entry.address = address
     entry.heardAt = Number.NEGATIVE_INFINITY
-    if (place !== '') this.#impaired.set(place, entry)
+    if (address !== '') this.#impaired.set(address, entry)
   }
 
   #isHeard({ heardAt }: Entry): boolean {
@@ -141,6 +141,6 @@ export class PathStats {
   }
 }
 
-function placeOf(ip: string, port: number): string {
+function addressKey(ip: string, port: number): string {
   return `${ip} ${port}`
 }

@@ -13,7 +13,7 @@
  */
 import { toLatin } from '../../util/bytes.ts'
 import { LAMPORT_LIMIT } from '../../util/lamport-clock.ts'
-import { parsePlace } from '../../wire/address.ts'
+import { parseAddress } from '../../wire/address.ts'
 
 /** The result of reading a line. */
 export type LineOutcome = 'applied' | 'skipped' | 'damaged'
@@ -120,7 +120,7 @@ export class SnapshotContent {
   #applyMember(text: string, form: 'raw' | 'escaped', status: 'alive' | 'failed'): LineOutcome {
     const blank = text.lastIndexOf(' ')
     const address = text.slice(blank + 1)
-    if (blank < 1 || !isPlace(address)) return 'damaged'
+    if (blank < 1 || !isAddress(address)) return 'damaged'
     const name = form === 'raw' ? text.slice(0, blank) : unescaped(text.slice(0, blank))
     if (status === 'alive') this.setAlive(name, address)
     else this.setFailed(name, address)
@@ -145,9 +145,9 @@ function failedLine(name: string, address: string): string {
   return `# failed: ${escaped(name)} ${address}\n`
 }
 
-function isPlace(address: string): boolean {
-  const place = parsePlace(address)
-  return place !== undefined && place.nodeName === '' && place.ip !== '' && (place.port ?? 0) > 0
+function isAddress(address: string): boolean {
+  const parsed = parseAddress(address)
+  return parsed !== undefined && parsed.nodeName === '' && parsed.ip !== '' && (parsed.port ?? 0) > 0
 }
 
 function isControl(code: number): boolean {

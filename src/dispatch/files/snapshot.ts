@@ -18,7 +18,7 @@ import type { FileOutcome } from '../../actors/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import type { Counters } from '../../util/counters.ts'
 import { LAMPORT_LIMIT } from '../../util/lamport-clock.ts'
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { FileError, FileRequests } from './file-requests.ts'
 import { aliveLine, failedLines, goneLine, SnapshotContent } from './snapshot-format.ts'
 
@@ -176,7 +176,7 @@ export class Snapshot implements TimedPart {
   #addMember(reader: EventReader): void {
     const name = toLatin(reader.name)
     const ip = formatIp(reader.address)
-    const address = formatPlace(ip, reader.port)
+    const address = formatAddress(ip, reader.port)
     // Such a member cannot be rejoined.
     if (name === '' || ip === '') return
     const { alive, failed } = this.#content

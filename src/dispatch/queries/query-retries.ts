@@ -34,6 +34,6 @@ export function resendTo(
   )
   if (receivers.length === 0) return
   counters.add('folkmoot.query.sent-again', receivers.length)
-  const places = receivers.map(({ address, port }) => ({ ip: formatIp(address), port }))
-  gossip.send({ type: 'resend-query', lamportTime, places })
+  const addresses = receivers.map(({ address, port }) => ({ ip: formatIp(address), port }))
+  gossip.send({ type: 'resend-query', lamportTime, addresses })
 }

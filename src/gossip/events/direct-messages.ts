@@ -52,9 +52,9 @@ export class DirectMessages {
   }
 
   /** Sends a message to several addresses; nothing if there is no message any more. */
-  sendToAll(places: readonly { ip: string; port: number }[], message: Uint8Array | undefined): void {
+  sendToAll(addresses: readonly { ip: string; port: number }[], message: Uint8Array | undefined): void {
     if (message === undefined) return
-    for (const { ip, port } of places) this.send(ip, port, message)
+    for (const { ip, port } of addresses) this.send(ip, port, message)
   }
 
   /** Relays the message inside of another one: memberlist's type byte at `start`, then Serf's. */

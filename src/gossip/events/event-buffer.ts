@@ -122,9 +122,9 @@ export class SeenEvents {
       return
     }
     if (slot === undefined) {
-      const place = lamportTime % length
-      while (this.#slots.length < place) this.#slots.push(undefined)
-      this.#slots[place] = { lamportTime, events: [event], bytes, index: undefined }
+      const index = lamportTime % length
+      while (this.#slots.length < index) this.#slots.push(undefined)
+      this.#slots[index] = { lamportTime, events: [event], bytes, index: undefined }
       return
     }
     // The slot and its list are reused. Otherwise each event would leave three objects as garbage.
@@ -139,7 +139,7 @@ export class SeenEvents {
 
   /** All slots in the order of a push/pull. Empty ones are undefined. */
   get slots(): readonly (Readonly<Slot> | undefined)[] {
-    return Array.from({ length: this.#length }, (_, place) => this.#slots[place])
+    return Array.from({ length: this.#length }, (_, index) => this.#slots[index])
   }
 }
 

@@ -23,7 +23,7 @@ import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Doubt, Refusal } from '../../errors/errors.ts'
 import type { Settings } from '../../options/options.ts'
 import { BoundedMap } from '../../util/rate-limits.ts'
-import { formatPlace } from '../../wire/address.ts'
+import { formatAddress } from '../../wire/address.ts'
 import type { Outbox } from '../outbox.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange, OldEvents } from '../streams/exchange.ts'
@@ -239,7 +239,9 @@ export class JoinConfirmation {
   #isNameTaken({ result, reached }: Waiting): boolean {
     const { contestedBy } = this.#context.self
     if (contestedBy === '' || result !== undefined) return false
-    return reached.some(({ peerEntry }) => peerEntry.state === 'elsewhere' && peerEntry.place === contestedBy)
+    return reached.some(
+      ({ peerEntry }) => peerEntry.state === 'elsewhere' && peerEntry.address === contestedBy,
+    )
   }
 
   #advance(waiting: Waiting): void {
@@ -364,10 +366,10 @@ export function nameTaken({ name }: Pick<LocalNode, 'name'>, place: string): Joi
 
 /** The result of a join that was not confirmed in time. */
 function resultAfterTimeout({ reached }: Waiting, self: LocalNode): JoinResult {
-  const textOf = ({ place, error }: Reached) => `${formatPlace(place.ip, place.port)}: ${error}`
-  const places = reached.map(({ place }) => formatPlace(place.ip, place.port)).join(', ')
+  const textOf = ({ place, error }: Reached) => `${formatAddress(place.ip, place.port)}: ${error}`
+  const places = reached.map(({ place }) => formatAddress(place.ip, place.port)).join(', ')
   const elsewhere = reached.find(({ peerEntry }) => peerEntry.state === 'elsewhere')
-  if (elsewhere !== undefined) return nameTaken(self, elsewhere.peerEntry.place)
+  if (elsewhere !== undefined) return nameTaken(self, elsewhere.peerEntry.address)
   if (reached.some(hasThisNode)) {
     const detail = `no packet comes back from ${places}, although TCP works: is UDP blocked on the way, or our advertised address wrong?`
     return { kind: 'unconfirmed', reason: 'firewall', detail }
@@ -375,7 +377,7 @@ function resultAfterTimeout({ reached }: Waiting, self: LocalNode): JoinResult {
   const absent = reached.find(({ peerEntry, laterStates }) => laterStates > 0 && peerEntry.state === 'absent')
   if (absent !== undefined) {
     const { ip, port } = absent.place
-    const detail = `${formatPlace(ip, port)} answers and does not list us: a rule there does not let us in`
+    const detail = `${formatAddress(ip, port)} answers and does not list us: a rule there does not let us in`
     return { kind: 'refused', reason: 'rule', detail }
   }
   const failed = reached.filter(({ error }) => error !== '')

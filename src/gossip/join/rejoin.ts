@@ -22,10 +22,10 @@ import type { Connection } from '../../actors/notices.ts'
 import type { SeedOutcome } from '../../errors/errors.ts'
 import { isMapped, parseIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import type { LeftPlaces } from '../membership/left-places.ts'
+import type { LeftAddresses } from '../membership/left-addresses.ts'
 import type { OldEvents } from '../streams/exchange.ts'
 import { isActive } from '../table/protocol-rules.ts'
-import { placesOf, type Remembered } from '../table/remembered.ts'
+import { type Remembered, rememberedMembers } from '../table/remembered.ts'
 import type { JoinRequest } from './seed-dialer.ts'
 
 /**
@@ -59,7 +59,7 @@ const HAS_LEFT = 'the member there has left the cluster'
 
 export class Rejoin {
   readonly #context: GossipContext
-  readonly #leftPlaces: LeftPlaces
+  readonly #leftAddresses: LeftAddresses
   readonly #seeds = new Set<string>()
   /** Names by address. */
   readonly #recalled = new Map<string, Uint8Array>()
@@ -76,9 +76,9 @@ export class Rejoin {
   /** Whether seeds were added since the last try. */
   hasUntriedSeeds = false
 
-  constructor(context: GossipContext, leftPlaces: LeftPlaces) {
+  constructor(context: GossipContext, leftAddresses: LeftAddresses) {
     this.#context = context
-    this.#leftPlaces = leftPlaces
+    this.#leftAddresses = leftAddresses
     this.#wait = context.settings.rejoin.minInterval
   }
 
@@ -225,7 +225,7 @@ export class Rejoin {
         oldEvents: this.oldEvents,
         memberAt: (seed) =>
           this.#seeds.has(seed) || this.#found.has(seed) ? undefined : this.#recalled.get(seed),
-        objection: ({ ip, port }) => (this.#leftPlaces.has(ip, port) ? HAS_LEFT : ''),
+        objection: ({ ip, port }) => (this.#leftAddresses.has(ip, port) ? HAS_LEFT : ''),
         done: (outcomes) => this.#onEnd(outcomes),
         ...(choose && { choose }),
       },
@@ -291,7 +291,7 @@ function keyOf(address: Uint8Array, port: number): number {
 /** Whether this node was in a cluster with others before its restart. */
 export function lifeOf(restored: RestoredState | undefined, self: Self): Life {
   if (restored === undefined) return 'first'
-  if (placesOf(restored.members, self).length > 0) return 'later'
+  if (rememberedMembers(restored.members, self).length > 0) return 'later'
   if (restored.crash === undefined) return 'first'
   let members = 0
   for (const reader = new EventReader(restored.crash.knownMembers); !reader.atEnd; reader.next()) {

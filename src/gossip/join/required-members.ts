@@ -4,7 +4,7 @@
  * member that answers proves nothing about those. This part starts push/pulls with one fitting
  * member after the other, until the state of one has this node or the timeout of a join is over.
  */
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import { decodeTags, hasTagValue } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
@@ -124,7 +124,7 @@ export class RequiredMembers {
       if (!wanted.every(([tag, value]) => hasTagValue(memberTags, tag, value))) continue
       const ip = formatIp(members.address(row))
       const port = members.port[row]
-      fitting.push({ name: members.name(row).slice(), ip, port, place: formatPlace(ip, port) })
+      fitting.push({ name: members.name(row).slice(), ip, port, place: formatAddress(ip, port) })
     }
     return fitting
   }
@@ -140,15 +140,15 @@ export class RequiredMembers {
       return { kind: 'refused', reason: 'rule', detail }
     }
     // A dead member keeps its name for a while, and its address with it.
-    if (peerEntry !== undefined && peerEntry.place !== this.#ownPlace)
-      return nameTaken(this.#context.self, peerEntry.place)
+    if (peerEntry !== undefined && peerEntry.address !== this.#ownPlace)
+      return nameTaken(this.#context.self, peerEntry.address)
     const detail = error === '' ? `${place} holds us for gone` : `${place}: ${error}`
     return { kind: 'unconfirmed', reason: 'silent', detail }
   }
 
   get #ownPlace(): string {
     const { ip, port } = this.#context.self
-    return formatPlace(ip, port)
+    return formatAddress(ip, port)
   }
 
   #conclude(waiting: Waiting, result: JoinResult): void {

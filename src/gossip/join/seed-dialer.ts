@@ -20,7 +20,7 @@ import type { Refusal, SeedOutcome } from '../../errors/errors.ts'
 import type { Settings } from '../../options/options.ts'
 import type { Random } from '../../util/random.ts'
 import { BoundedMap } from '../../util/rate-limits.ts'
-import { formatPlace, literalOf, parsePlace } from '../../wire/address.ts'
+import { formatAddress, literalOf, parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { OldEventLimit } from '../events/old-events.ts'
@@ -293,7 +293,7 @@ export class SeedDialer {
   /** Finds the addresses of a seed. */
   #locate(join: Join, outcome: SeedOutcome): void {
     const { settings, self } = this.#context
-    const place = parsePlace(outcome.seed)
+    const place = parseAddress(outcome.seed)
     if (place === undefined || place.port === 0) {
       note(join, outcome, 'not an address: expected [name/]host[:port]')
       return
@@ -322,7 +322,7 @@ export class SeedDialer {
   }
 
   #add(join: Join, outcome: SeedOutcome, place: ResolvedAddress): void {
-    const text = formatPlace(place.ip, place.port)
+    const text = formatAddress(place.ip, place.port)
     if (place.ip === '') return
     if (outcome.addresses.includes(text)) return
     outcome.addresses.push(text)
@@ -366,7 +366,7 @@ export class SeedDialer {
     const { self } = this.#context
     if (ip === self.ip && port === self.port) return true
     if (port !== self.bindPort) return false
-    if (self.place.boundIps?.includes(ip)) return true
+    if (self.identity.boundIps?.includes(ip)) return true
     return this.#isBoundToAll && isLoopback(ip)
   }
 
@@ -459,7 +459,7 @@ export class SeedDialer {
     const { ip, port } = dial.place
     const tries = dial.tries > 1 ? ` (${dial.tries} tries)` : ''
     for (const outcome of dial.outcomes) {
-      note(join, outcome, `${formatPlace(ip, port)}: ${error}${tries}`)
+      note(join, outcome, `${formatAddress(ip, port)}: ${error}${tries}`)
       if (refusal !== undefined) outcome.refusal ??= refusal
     }
   }

@@ -69,7 +69,7 @@ export class ForceLeaves {
   }
 
   #refusal(text: string, name: Uint8Array, afterwards: Afterwards): Error | undefined {
-    if (text === this.#context.self.place.name)
+    if (text === this.#context.self.identity.name)
       return new InvalidArgument('forceLeave: we leave with leave()')
     if (this.#statuses.find(name) < 0) return new UnknownMember(text)
     const isFull = afterwards === 'prune' && this.#waiting.length >= MAX_QUEUED_PRUNES

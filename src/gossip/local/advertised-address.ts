@@ -21,7 +21,7 @@ import type { SnapshotMember } from '../../actors/commands.ts'
 import type { AddressChange } from '../../actors/mail.ts'
 import { isAddressFixed } from '../../options/addresses.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { formatIp, formatPlace, parseIp } from '../../wire/address.ts'
+import { formatAddress, formatIp, parseIp } from '../../wire/address.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import { writeAlive, writeSuspect } from '../../wire/messages/claim.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
@@ -32,7 +32,7 @@ import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
 import { NODE_STATE, suspicionMin } from '../table/protocol-rules.ts'
-import { placesOf, type Remembered } from '../table/remembered.ts'
+import { type Remembered, rememberedMembers } from '../table/remembered.ts'
 import type { EncryptionKeys } from './encryption-keys.ts'
 
 /** `apart`: the old address is gone, and no member can be reached. */
@@ -119,7 +119,7 @@ export class AdvertisedAddress {
     this.#isLookingUp = false
     const isNamed = settings.advertiseIp !== '' && settings.advertiseIp !== 'auto'
     if (isNamed && members.aliveCount <= 1) this.#knownUntil = clock.now
-    this.change({ ip, goneFor: undefined, boundIps: self.place.boundIps ?? [] })
+    this.change({ ip, goneFor: undefined, boundIps: self.identity.boundIps ?? [] })
   }
 
   /**
@@ -132,7 +132,7 @@ export class AdvertisedAddress {
     if (peer === '' || isLoopback(peer)) return
     this.#noteKnown()
     if (clock.now < Math.max(this.#knownUntil, this.#heldUntil) || this.#isInactive) return
-    const { ip: before, otherIp, boundIps = [] } = self.place
+    const { ip: before, otherIp, boundIps = [] } = self.identity
     const isOtherFamily = otherIp !== undefined && isSameFamily(peer, otherIp)
     const ip = this.#environment.addressFor?.(peer) ?? (isOtherFamily ? otherIp : before)
     this.#heldUntil = clock.now + PEER_ADDRESS_HOLD_MS
@@ -151,12 +151,12 @@ export class AdvertisedAddress {
     const { self, outbox, members, clock } = this.#context
     if (this.#isInactive || parseIp(change.ip) === undefined) return undefined
     if (change.bindIp !== undefined) {
-      self.place = { ...self.place, bindIp: change.bindIp }
-      outbox.toDetector({ type: 'self', self: self.place })
+      self.identity = { ...self.identity, bindIp: change.bindIp }
+      outbox.toDetector({ type: 'self', self: self.identity })
     }
-    const { boundIps = [] } = self.place
+    const { boundIps = [] } = self.identity
     // Addresses beside it may have changed alone.
-    if (change.ip === self.ip) self.place = { ...self.place, boundIps: change.boundIps }
+    if (change.ip === self.ip) self.identity = { ...self.identity, boundIps: change.boundIps }
     this.#noteKnown()
     if (this.#step !== 'settled' && this.#step !== 'arriving') {
       if (change.goneFor !== undefined) this.#next = change
@@ -174,7 +174,7 @@ export class AdvertisedAddress {
     if (change.goneFor === undefined) return undefined
     this.#next = change
     // Peers send acks to the address in the ping, so the detector needs the new one now.
-    outbox.toDetector({ type: 'self', self: { ...self.place, ip: change.ip } })
+    outbox.toDetector({ type: 'self', self: { ...self.identity, ip: change.ip } })
     if (members.aliveCount > 1) this.#enter(change.goneFor < MAYBE_DEAD_AFTER_MS ? 'ending' : 'returning')
     else this.#enter('apart')
     return this.#membersToJoin()
@@ -259,12 +259,12 @@ export class AdvertisedAddress {
     counters.add('folkmoot.address-changed')
     this.#next = undefined
     this.#conflicts.rememberAddress(row)
-    members.setFacts(row, address, members.meta(row).slice())
+    members.setAddressAndMeta(row, address, members.meta(row).slice())
     const suspected = this.#membership.refutation.release()
     members.incarnation.set(row, Math.max(members.incarnation.get(row), suspected))
-    self.place = { ...self.place, ip, boundIps, otherIp }
+    self.identity = { ...self.identity, ip, boundIps, otherIp }
     this.#keys.warnIfPublic()
-    outbox.toDetector({ type: 'self', self: self.place })
+    outbox.toDetector({ type: 'self', self: self.identity })
     this.#environment.addressTaken?.(ip)
     this.#enter('arriving')
   }
@@ -294,10 +294,10 @@ export class AdvertisedAddress {
     const others: SnapshotMember[] = []
     for (let row = 0; row < members.rowCount && others.length < MAX_DIRECT_PEERS; row++) {
       if (!members.isUsed(row) || row === self.row || members.state[row] === NODE_STATE.left) continue
-      const address = formatPlace(formatIp(members.address(row)), members.port[row])
+      const address = formatAddress(formatIp(members.address(row)), members.port[row])
       others.push({ name: toLatin(members.name(row)), address, status: 'failed' })
     }
-    return placesOf(others, self.place)
+    return rememberedMembers(others, self.identity)
   }
 }
 

@@ -23,7 +23,7 @@ import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import { type Forward, isActive, NODE_STATE } from '../table/protocol-rules.ts'
 import type { Intent, RecentIntents, Ties } from './intents.ts'
-import type { LeftPlaces } from './left-places.ts'
+import type { LeftAddresses } from './left-addresses.ts'
 import type { Reaper } from './reaper.ts'
 import { RestartDetection } from './restart-detection.ts'
 
@@ -47,23 +47,23 @@ export class MemberStatuses {
   readonly #context: GossipContext
   readonly #intents: RecentIntents
   readonly #reaper: Reaper
-  readonly #leftPlaces: LeftPlaces
+  readonly #leftAddresses: LeftAddresses
   readonly #restarts: RestartDetection
   readonly #writer = new Writer()
   /** Lamport time of the last join intent of this node. */
   #joinTime = -1
 
-  constructor(context: GossipContext, intents: RecentIntents, reaper: Reaper, leftPlaces: LeftPlaces) {
+  constructor(context: GossipContext, intents: RecentIntents, reaper: Reaper, leftAddresses: LeftAddresses) {
     this.#context = context
     this.#intents = intents
     this.#reaper = reaper
-    this.#leftPlaces = leftPlaces
+    this.#leftAddresses = leftAddresses
     this.#restarts = new RestartDetection(context)
   }
 
   /** Whether nothing is known about members that are not in the table. */
   get isUntold(): boolean {
-    return this.#intents.size === 0 && this.#leftPlaces.size === 0
+    return this.#intents.size === 0 && this.#leftAddresses.size === 0
   }
 
   /** memberlist has a new member, or one that has returned. */
@@ -298,7 +298,7 @@ export class MemberStatuses {
   }
 
   #emit(kind: MemberEventKind, row: number, before?: Before): void {
-    this.#leftPlaces.onMemberEvent(kind, row)
+    this.#leftAddresses.onMemberEvent(kind, row)
     this.#context.outbox.memberEvent(kind, row, before)
   }
 

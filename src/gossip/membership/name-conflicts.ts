@@ -16,7 +16,7 @@
 
 import { toLatin } from '../../util/bytes.ts'
 import { BoundedMap, Throttle } from '../../util/rate-limits.ts'
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import { Claim, readAlive, writeAlive } from '../../wire/messages/claim.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
@@ -32,12 +32,12 @@ export type Proof = 'none' | 'owner-silent' | 'answers'
 /** Applies an alive message again, with what pings have shown. */
 export type Retry = (claim: Claim, proof: Proof) => void
 
-interface Place {
+interface Address {
   ip: string
   port: number
 }
 
-interface Move extends Place {
+interface Move extends Address {
   instance: number
   at: number
 }
@@ -135,7 +135,7 @@ export class NameConflicts {
     })
   }
 
-  #isLate(row: number, claimed: Place): boolean {
+  #isLate(row: number, claimed: Address): boolean {
     const { members, self, clock } = this.#context
     const move = this.#moves.get(row)
     return (
@@ -151,7 +151,7 @@ export class NameConflicts {
    * Pings the owner of a name, then the other member. For the name of this node only the
    * other one is pinged.
    */
-  #askBoth(row: number, claim: Claim, claimed: Place, retry: Retry): void {
+  #askBoth(row: number, claim: Claim, claimed: Address, retry: Retry): void {
     const { members, self, counters } = this.#context
     const name = members.name(row).slice()
     const instance = members.instance.get(row)
@@ -187,7 +187,7 @@ export class NameConflicts {
     })
   }
 
-  #report(row: number, other: Place): void {
+  #report(row: number, other: Address): void {
     const { members, self, counters, outbox, clock } = this.#context
     counters.add('memberlist.conflict')
     const name = members.name(row)
@@ -202,7 +202,7 @@ export class NameConflicts {
       other,
     } as const
     outbox.toDispatch({ type: 'conflict', conflict })
-    if (row === self.row) self.contestedBy = formatPlace(other.ip, other.port)
+    if (row === self.row) self.contestedBy = formatAddress(other.ip, other.port)
   }
 
   /**

@@ -18,13 +18,13 @@ const WINDOW_MS = 5_000
 /** Signs of each kind that are remembered. */
 const MAX_HINTS = 1_024
 
-interface Sign {
+interface Hint {
   /** Recognises the member if another one has got its row. */
   instance: number
   at: number
 }
 
-interface Growth extends Sign {
+interface Growth extends Hint {
   previous: MemberRestart['previous']
 }
 
@@ -32,7 +32,7 @@ export class RestartDetection {
   readonly #context: GossipContext
   /** By row. */
   readonly #grown = new BoundedMap<number, Growth>(MAX_HINTS)
-  readonly #joined = new BoundedMap<number, Sign>(MAX_HINTS)
+  readonly #joined = new BoundedMap<number, Hint>(MAX_HINTS)
 
   constructor(context: GossipContext) {
     this.#context = context

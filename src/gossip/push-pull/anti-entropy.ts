@@ -10,7 +10,7 @@
  * after a push/pull with it has failed is reported.
  */
 import { Throttle } from '../../util/rate-limits.ts'
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { Exchange } from '../streams/exchange.ts'
 import { chooseRows } from '../table/node-list.ts'
@@ -131,22 +131,22 @@ export class AntiEntropy {
     if (row === undefined) return false
     const [name, ip, port] = [members.name(row).slice(), formatIp(members.address(row)), members.port[row]]
     const ended: Exchange['done'] = (error, { overload }) => {
-      const place = formatPlace(ip, port)
+      const address = formatAddress(ip, port)
       // A member that is too busy was reached.
-      if (error !== '' && overload === undefined) this.#noteFailure(place, name, error)
-      else if (this.#failures.delete(place)) this.#countFailures()
+      if (error !== '' && overload === undefined) this.#noteFailure(address, name, error)
+      else if (this.#failures.delete(address)) this.#countFailures()
       done()
     }
     this.#pushPull.startWith(name, ip, port, { reason: 'sync', oldEvents: 'unasked', done: ended })
     return true
   }
 
-  #noteFailure(place: string, name: Uint8Array, error: string): void {
+  #noteFailure(address: string, name: Uint8Array, error: string): void {
     const { clock, settings } = this.#context
-    const before = this.#failures.get(place)
+    const before = this.#failures.get(address)
     if (this.#failures.size >= MAX_FAILED_PEERS && before === undefined) return
     const reportAt = before?.reportAt ?? clock.now + DETECTION_INTERVALS * settings.probeInterval
-    this.#failures.set(place, { name, error, failedAt: clock.now, reportAt })
+    this.#failures.set(address, { name, error, failedAt: clock.now, reportAt })
   }
 
   /**
@@ -156,18 +156,18 @@ export class AntiEntropy {
   #reportFailures(): void {
     const { clock, members, log } = this.#context
     if (this.#failures.size === 0) return
-    for (const [place, failure] of this.#failures) {
+    for (const [address, failure] of this.#failures) {
       const { name, error, failedAt, reportAt } = failure
       if (clock.now < reportAt && reportAt !== Number.POSITIVE_INFINITY) continue
       const row = members.find(name, 0, name.length)
       const isAlive = row >= 0 && members.state[row] === NODE_STATE.alive
       if (!isAlive || clock.now >= failedAt + REPORT_INTERVAL_MS) {
-        this.#failures.delete(place)
+        this.#failures.delete(address)
         continue
       }
       failure.reportAt = Number.POSITIVE_INFINITY
       if (this.#reports.allows('tcp', clock.now))
-        log('warn', `no exchange of states with ${place}, though it is alive: ${error}. ${hintFor(error)}`)
+        log('warn', `no exchange of states with ${address}, though it is alive: ${error}. ${hintFor(error)}`)
     }
     this.#countFailures()
   }

@@ -160,7 +160,7 @@ export class StateMerger {
     const { members, outbox } = this.#context
     const nodes = claims.length
     if (nodes < LARGE_CLUSTER_MEMBERS || members.size * 2 > nodes) return
-    members.reserve(nodes - members.size, claims.factBytes)
+    members.reserve(nodes - members.size, claims.recordBytes)
     outbox.expected = nodes
   }
 

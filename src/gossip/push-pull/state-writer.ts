@@ -9,7 +9,7 @@
 import type { SeenEvent } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
-import { writePlacedNode, writePushPullHeader } from '../../wire/messages/claim.ts'
+import { writeNodeFromSlab, writePushPullHeader } from '../../wire/messages/claim.ts'
 import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-series.ts'
 import { type EventSlot, writePushPullState } from '../../wire/messages/push-pull-state.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
@@ -76,9 +76,9 @@ export class StateWriter {
         this.#nextPart = row
         break
       }
-      const place = members.place(row)
+      const offsets = members.offsets(row)
       if (members.state[row] !== NODE_STATE.forgotten) {
-        writePlacedNode(body, place, {
+        writeNodeFromSlab(body, offsets, {
           incarnation: members.incarnation.get(row),
           port: members.port[row],
           versions: members.versions.bytes(members.versionSet.get(row)),
@@ -89,7 +89,7 @@ export class StateWriter {
       if (members.status[row] === STATUS.none) continue
       inSerf.push(row)
       const names = members.status[row] === STATUS.left ? 2 : 1
-      timeBytes += TIME_BYTES + (place.meta - place.name) * names
+      timeBytes += TIME_BYTES + (offsets.meta - offsets.name) * names
     }
     const nodesLength = body.length
     this.#writeUserState(body, inSerf, streams)
@@ -137,7 +137,7 @@ export class StateWriter {
         count: known.length,
         each: (visit) => {
           for (const row of known) {
-            const { bytes, name, meta } = members.place(row)
+            const { bytes, name, meta } = members.offsets(row)
             visit(bytes, timeInState(members, row), name, meta)
           }
         },

@@ -25,7 +25,7 @@ import {
   partOf,
   type Template,
 } from '../../util/columns.ts'
-import { type FactsPlace, MemberSlab } from '../../util/member-slab.ts'
+import { MemberSlab, type RecordOffsets } from '../../util/member-slab.ts'
 import type { Random } from '../../util/random.ts'
 import { formatIp, isMapped } from '../../wire/address.ts'
 import type { AliveFields, Claim } from '../../wire/messages/claim.ts'
@@ -209,7 +209,7 @@ export class MemberTable {
     this.versionSet.set(row, 0)
     this.size += 1
     if (this.size * 4 > this.#slots.length * 3) this.#rehash(this.#slots.length * 2)
-    else this.#place(row)
+    else this.#addToIndex(row)
     return row
   }
 
@@ -250,12 +250,12 @@ export class MemberTable {
     this.#slab.drop(this.#record.get(row))
     this.size -= 1
     this.#free.push(row)
-    this.#unplace(row)
+    this.#removeFromIndex(row)
     this.#compact()
   }
 
   /** Replaces address and encoded tags. */
-  setFacts(row: number, address: Uint8Array, meta: Uint8Array): void {
+  setAddressAndMeta(row: number, address: Uint8Array, meta: Uint8Array): void {
     const before = this.#record.get(row)
     if (!this.hasAddressBytes(row, address, 0, address.length)) this.changes += 1
     this.#record.set(row, this.#slab.replace(before, address, meta))
@@ -296,22 +296,22 @@ export class MemberTable {
   }
 
   /** Where address, name and encoded tags lie. */
-  place(row: number): FactsPlace {
-    return this.#slab.place(this.#record.get(row))
+  offsets(row: number): RecordOffsets {
+    return this.#slab.offsets(this.#record.get(row))
   }
 
   /** Copies address, name and encoded tags to `to`, in the order of an event record. */
-  copyFacts(row: number, to: Uint8Array, at: number): void {
-    this.#slab.copyFacts(this.#record.get(row), to, at)
+  copyRecord(row: number, to: Uint8Array, at: number): void {
+    this.#slab.copyRecord(this.#record.get(row), to, at)
   }
 
   /** Copies only address and name. */
-  copyPlace(row: number, to: Uint8Array, at: number): void {
-    this.#slab.copyPlace(this.#record.get(row), to, at)
+  copyAddressAndName(row: number, to: Uint8Array, at: number): void {
+    this.#slab.copyAddressAndName(this.#record.get(row), to, at)
   }
 
   /** Bytes of address, name and encoded tags. */
-  factLengths(row: number): { address: number; name: number; meta: number } {
+  fieldLengths(row: number): { address: number; name: number; meta: number } {
     const records = this.#slab
     const at = this.#record.get(row)
     return { address: records.addressLength(at), name: records.nameLength(at), meta: records.metaLength(at) }
@@ -369,7 +369,7 @@ export class MemberTable {
   }
 
   /** A copy of all that an alive message can replace. */
-  facts(row: number): Before {
+  snapshot(row: number): Before {
     const [incarnation, port] = [this.incarnation.get(row), this.port[row]]
     return { incarnation, port, address: this.address(row).slice(), meta: this.meta(row).slice() }
   }
@@ -414,7 +414,7 @@ export class MemberTable {
     return this.#slab.hash(this.#record.get(row), this.#seed)
   }
 
-  #place(row: number): void {
+  #addToIndex(row: number): void {
     const mask = this.#slots.length - 1
     let slot = this.#hashOf(row) & mask
     while (this.#slots[slot] !== 0) slot = (slot + 1) & mask
@@ -422,7 +422,7 @@ export class MemberTable {
   }
 
   /** Removes a row from the hash table, and closes the gap in its chain. */
-  #unplace(row: number): void {
+  #removeFromIndex(row: number): void {
     const mask = this.#slots.length - 1
     let hole = this.#hashOf(row) & mask
     while (this.#slots[hole] !== row + 1) hole = (hole + 1) & mask
@@ -437,7 +437,7 @@ export class MemberTable {
 
   #rehash(length: number): void {
     this.#slots = columnBelow(length, length)
-    for (let row = 0; row < this.rowCount; row++) if (this.#isUsed[row] === 1) this.#place(row)
+    for (let row = 0; row < this.rowCount; row++) if (this.#isUsed[row] === 1) this.#addToIndex(row)
   }
 
   // Simulator

@@ -13,7 +13,7 @@ export class NodeList {
   /** Empty while the list is 0, 1, 2 and so on. */
   #rows = new Uint32Array(0)
   /** By row: its index in `#rows`, if it is on the list. */
-  #places = new Uint32Array(0)
+  #positions = new Uint32Array(0)
   #size = 0
 
   get size(): number {
@@ -21,20 +21,23 @@ export class NodeList {
   }
 
   /** The row at an index from 0 to `size` - 1. */
-  at(place: number): number {
-    return this.#isPlain ? place : this.#rows[place]
+  at(position: number): number {
+    return this.#isPlain ? position : this.#rows[position]
   }
 
   /** Adds a row that is not on the list. */
   add(row: number): void {
     if (this.#isPlain && row !== this.#size) this.#writeOut()
     if (!this.#isPlain) {
-      if (row >= this.#places.length)
-        this.#places = longer(this.#places, new Uint32Array(grownLength(this.#places.length, row + 1)))
+      if (row >= this.#positions.length)
+        this.#positions = longer(
+          this.#positions,
+          new Uint32Array(grownLength(this.#positions.length, row + 1)),
+        )
       if (this.#size === this.#rows.length)
         this.#rows = longer(this.#rows, new Uint32Array(grownLength(this.#size, 0)))
       this.#rows[this.#size] = row
-      this.#places[row] = this.#size
+      this.#positions[row] = this.#size
     }
     this.#size += 1
   }
@@ -44,10 +47,10 @@ export class NodeList {
     if (this.#isPlain && row !== this.#size - 1) this.#writeOut()
     this.#size -= 1
     if (this.#isPlain) return
-    const place = this.#places[row]
+    const position = this.#positions[row]
     const last = this.#rows[this.#size]
-    this.#rows[place] = last
-    this.#places[last] = place
+    this.#rows[position] = last
+    this.#positions[last] = position
   }
 
   get #isPlain(): boolean {
@@ -56,10 +59,10 @@ export class NodeList {
 
   #writeOut(): void {
     this.#rows = new Uint32Array(grownLength(this.#size, INITIAL_ROWS))
-    this.#places = new Uint32Array(this.#rows.length)
+    this.#positions = new Uint32Array(this.#rows.length)
     for (let row = 0; row < this.#size; row++) {
       this.#rows[row] = row
-      this.#places[row] = row
+      this.#positions[row] = row
     }
   }
 }
@@ -85,9 +88,9 @@ function shuffled(list: NodeList, random: Random, isEligible: (row: number) => b
   for (let i = 0; i < list.size; i++) {
     const row = list.at(i)
     if (!isEligible(row)) continue
-    const place = random.below(rows.length + 1)
-    rows.push(rows[place] ?? row)
-    rows[place] = row
+    const position = random.below(rows.length + 1)
+    rows.push(rows[position] ?? row)
+    rows[position] = row
   }
   return rows
 }

@@ -3,7 +3,7 @@
  */
 
 import type { LocalNode } from '../../actors/local-node.ts'
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import { isAtAddress, isSameEntry, portOf } from './claim-checks.ts'
@@ -29,10 +29,10 @@ export type EntryState = 'current' | 'older' | 'gone' | 'elsewhere' | 'absent'
 export interface PeerEntry {
   state: EntryState
   /** The address in the entry, as `ip:port`; empty without an entry. */
-  place: string
+  address: string
 }
 
-export const ABSENT: PeerEntry = { state: 'absent', place: '' }
+export const ABSENT: PeerEntry = { state: 'absent', address: '' }
 
 /** Whether a claim is about this node. */
 export function isAboutSelf({ members, self }: Context, { bytes, nodeStart, nodeEnd }: Claim): boolean {
@@ -53,11 +53,11 @@ export function isOwnMessage(context: Context, claim: Claim): boolean {
 export function entryOf(context: Context, claim: Claim): PeerEntry {
   const { members, self } = context
   const ip = formatIp(claim.bytes, claim.addressStart, claim.addressEnd)
-  const place = formatPlace(ip, portOf(self, claim))
-  if (claim.state !== STATE.alive && claim.state !== STATE.suspect) return { state: 'gone', place }
-  if (!isAtAddress(context, self.row, claim)) return { state: 'elsewhere', place }
+  const address = formatAddress(ip, portOf(self, claim))
+  if (claim.state !== STATE.alive && claim.state !== STATE.suspect) return { state: 'gone', address }
+  if (!isAtAddress(context, self.row, claim)) return { state: 'elsewhere', address }
   const isCurrent = claim.state === STATE.alive && isSameEntry(members, self.row, claim)
-  return { state: isCurrent ? 'current' : 'older', place }
+  return { state: isCurrent ? 'current' : 'older', address }
 }
 
 /** The row of another member that is alive at the address in a claim, or -1. */

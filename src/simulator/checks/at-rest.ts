@@ -100,10 +100,10 @@ function holdingsOf(world: World, node: SimulatedNode): string[] {
   return (world.checks.life(node)?.table.holdings ?? [])
     .filter(({ status }) => status !== STATUS.none)
     .map((holding) => {
-      const { status, incarnation, place, held } = holding
+      const { status, incarnation, endpoint, held } = holding
       // The mirror does not show suspicions and their incarnations.
       const number = held === NODE_STATE.alive ? incarnation : ''
-      return `${nameOf(holding)} ${STATUS_NAMES[status]} ${place} ${number}`
+      return `${nameOf(holding)} ${STATUS_NAMES[status]} ${endpoint} ${number}`
     })
 }
 

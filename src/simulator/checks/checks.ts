@@ -83,9 +83,9 @@ export class Checks {
     const { member } = transition
     const holding = member && life?.table.of(member.name)
     if (member === undefined || holding === undefined) return
-    const place = `${member.address}:${member.port}`
-    const highest = life?.highest.get(`${member.name} ${place}`) ?? holding.incarnation
-    if (holding.place !== place || member.incarnation <= highest) return
+    const endpoint = `${member.address}:${member.port}`
+    const highest = life?.highest.get(`${member.name} ${endpoint}`) ?? holding.incarnation
+    if (holding.endpoint !== endpoint || member.incarnation <= highest) return
     const what = `${node.name} shows ${member.name} at ${member.incarnation}, its table has ${holding.incarnation}`
     throw new InvariantBroken('a mirror is never ahead of the table', what)
   }
@@ -101,14 +101,14 @@ export class Checks {
     if (before?.held !== after.held) this.sometimes.add(`table: ${from} > ${HELD_NAMES[after.held]}`)
     const name = nameOf(after)
     const highest = this.#lives.get(node)?.highest
-    const where = `${name} ${after.place}`
+    const where = `${name} ${after.endpoint}`
     highest?.set(where, Math.max(highest.get(where) ?? 0, after.incarnation))
     if (!this.#names.has(name)) throw this.#broken('nobody is invented', node, change)
     // A row with a suspicion at a later incarnation still has the address and tags of the
     // earlier one.
     if (this.#reused.has(name) || after.held !== NODE_STATE.alive) return
     const key = `${after.name} ${after.incarnation}`
-    const current = `${after.place} ${after.meta}`
+    const current = `${after.endpoint} ${after.meta}`
     const announced = this.#announced.get(key) ?? current
     this.#announced.set(key, announced)
     if (announced !== current) throw this.#broken('a member says one thing at one incarnation', node, change)

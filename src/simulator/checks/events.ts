@@ -27,7 +27,7 @@ interface Seen {
   incarnation: number
   known: DeliveredState
   /** Address and port. A name can return at another address with any incarnation. */
-  place: string
+  endpoint: string
   isGone: boolean
   goneAt: number
   /**
@@ -41,7 +41,7 @@ interface Seen {
 const NEVER: Seen = {
   incarnation: 0,
   known: 'nothing',
-  place: '',
+  endpoint: '',
   isGone: false,
   goneAt: 0,
   gone: '',
@@ -100,8 +100,8 @@ export class EventChecks {
       throw broken('a running member never shows itself failed', transition)
     }
     const { incarnation, status, address, port } = member
-    const place = `${address}:${port}`
-    if (before !== NEVER) this.#checkIncarnation(transition, before, place, incarnation)
+    const endpoint = `${address}:${port}`
+    if (before !== NEVER) this.#checkIncarnation(transition, before, endpoint, incarnation)
     const isGone = status === 'failed' || status === 'left'
     this.#seen.set(name, {
       incarnation,
@@ -111,23 +111,23 @@ export class EventChecks {
           : event === undefined
             ? known
             : stateAfter(known, event),
-      place,
+      endpoint,
       isGone,
       goneAt: isGone && !before.isGone ? at : before.goneAt,
-      gone: isGone ? place : before.gone,
+      gone: isGone ? endpoint : before.gone,
       goneWith: isGone ? incarnation : before.goneWith,
     })
   }
 
-  #checkIncarnation(transition: Transition, before: Seen, place: string, incarnation: number): void {
+  #checkIncarnation(transition: Transition, before: Seen, endpoint: string, incarnation: number): void {
     const { at, kind } = transition
     // memberlist can have forgotten the member and its incarnation.
     const wasGone = before.known === 'failed' || before.known === 'left'
     if ((before.isGone || wasGone) && at - before.goneAt >= this.#forgottenAfter) return
-    if (place === before.place && incarnation < before.incarnation) {
+    if (endpoint === before.endpoint && incarnation < before.incarnation) {
       throw broken('an incarnation never falls while a member stays', transition)
     }
-    if (kind === 'join' && wasGone && place === before.gone && incarnation <= before.goneWith) {
+    if (kind === 'join' && wasGone && endpoint === before.gone && incarnation <= before.goneWith) {
       throw broken('nobody rises from the dead at the same incarnation', transition)
     }
   }

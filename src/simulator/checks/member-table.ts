@@ -19,7 +19,7 @@ export interface Holding {
   address: Uint8Array
   port: number
   /** Address and port as text. */
-  place: string
+  endpoint: string
   meta: string
 }
 
@@ -74,7 +74,7 @@ function isStaying(before: Holding | undefined, after: Holding): before is Holdi
     before !== undefined &&
     before.held !== NODE_STATE.forgotten &&
     after.held !== NODE_STATE.forgotten &&
-    before.place === after.place
+    before.endpoint === after.endpoint
   )
 }
 
@@ -159,7 +159,7 @@ function holdingOf(table: MemberTable, row: number): Holding {
     statusTime: table.statusTime(row),
     address: table.address(row).slice(),
     port: table.port[row],
-    place: `${formatIp(table.address(row))}:${table.port[row]}`,
+    endpoint: `${formatIp(table.address(row))}:${table.port[row]}`,
     meta: toLatin(table.meta(row)),
   }
 }

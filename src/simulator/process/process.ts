@@ -235,7 +235,7 @@ export class SimulatedProcess {
       startHandlerThreads: (module, name) => simulatedHandlers(module, name, { timers, thread, hold }),
       now: () => world.now,
       date: () => date() + node.clockError,
-      later: (task) => void timers.next(thread, task),
+      defer: (task) => void timers.next(thread, task),
       sleep: (milliseconds, signal) => sleeping(timers, thread, milliseconds, signal),
       randomKey: () => keyFrom(random),
       raise: failed,

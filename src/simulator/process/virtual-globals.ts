@@ -79,11 +79,11 @@ function callbacksOf({ timers: virtual, thread }: VirtualTime) {
   const start =
     (how: 'once' | 'again') =>
     (task: Task, delay: number, ...args: unknown[]): VirtualTimer => {
-      refuseNoFunction(task)
+      assertFunction(task)
       return virtual.start(thread(), how, Number(delay), () => task(...args))
     }
   const next = (task: Task, ...args: unknown[]): VirtualTimer => {
-    refuseNoFunction(task)
+    assertFunction(task)
     return virtual.next(thread(), () => task(...args))
   }
   const stop = (handle: unknown): void => virtual.stop(handle)
@@ -97,7 +97,7 @@ function callbacksOf({ timers: virtual, thread }: VirtualTime) {
   }
 }
 
-function refuseNoFunction(task: unknown): void {
+function assertFunction(task: unknown): void {
   if (typeof task === 'function') return
   const code = 'ERR_INVALID_ARG_TYPE'
   throw Object.assign(new TypeError('The "callback" argument must be of type function'), { code })

@@ -3,7 +3,7 @@
  * and work that only one node does.
  */
 
-import { later, warn } from '../../../workers/main-thread/event-loop.ts'
+import { defer, warn } from '../../../workers/main-thread/event-loop.ts'
 import { sleep } from '../../../workers/runtime/timers.ts'
 import { untilAborted } from '../../cluster/actor-client.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -233,6 +233,6 @@ export class ConsulNode implements Leading, AsyncDisposable {
   }
 
   #call<Value>(name: string, promise: Promise<Value>): Promise<Value> {
-    return ignorablePromise(name, promise, { later, warn }, this.#logger)
+    return ignorablePromise(name, promise, { defer, warn }, this.#logger)
   }
 }

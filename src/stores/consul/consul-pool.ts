@@ -1,6 +1,6 @@
 /** The options that make a member a node of a Consul datacenter, as Consul's client agents are. */
 import { InvalidOption } from '../../errors/errors.ts'
-import { refuseUnknown, texts } from '../../options/checks.ts'
+import { assertKnownOptions, texts } from '../../options/checks.ts'
 import type { ClusterOptions } from '../../options/options.ts'
 import { VERSION } from '../../util/version.ts'
 import { admissionModule } from './admission-module.ts'
@@ -31,7 +31,7 @@ export function consulPoolOptions(
   given: ConsulPoolOptions,
   digest: (text: string) => string,
 ): ClusterOptions & { nodeName: string; fixedTags: Record<string, string> } {
-  refuseUnknown('consulPool', given, OPTION_NAMES)
+  assertKnownOptions('consulPool', given, OPTION_NAMES)
   const { nodeName, forgetAfter } = given
   if (typeof nodeName !== 'string' || nodeName === '')
     throw new InvalidOption('nodeName', nodeName, 'a name that no other node of the datacenter has')

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import type { SecureContextOptions } from 'node:tls'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { InvalidOption } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import type { ClusterOptions, Logger } from '../../options/options.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type Credentials, withCredentials } from '../lead/credentials.ts'
@@ -81,7 +81,7 @@ export function consulPool(options: ConsulPoolOptions): ClusterOptions {
  * InvalidArgument and InvalidOption.
  */
 export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNode {
-  refuseUnknown('consul', options, ['url', 'token', 'tls', 'services', 'coordinates', 'logger'])
+  assertKnownOptions('consul', options, ['url', 'token', 'tls', 'services', 'coordinates', 'logger'])
   const { url, services = [], coordinates = true, logger } = options
   const access = consulAccess(process.env, typeof url === 'string' ? [url] : url)
   const credentials = credentialsOf(options.token, access)

@@ -3,15 +3,15 @@
  * process does.
  */
 import { hostname } from 'node:os'
-import { later, warn } from '../../../workers/main-thread/event-loop.ts'
+import { defer, warn } from '../../../workers/main-thread/event-loop.ts'
 import { sleep } from '../../../workers/runtime/timers.ts'
 import type { Member } from '../../actors/member.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
-import { formatPlace } from '../../wire/address.ts'
+import { formatAddress } from '../../wire/address.ts'
 import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
 import { endingOf } from '../lead/cluster-ending.ts'
 import type { LeadOptions } from '../lead/lead.ts'
@@ -90,7 +90,7 @@ export class Etcd implements Leading, AsyncDisposable {
   }
 
   async #meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal }): Promise<void> {
-    refuseUnknown('meet', options, ['signal'])
+    assertKnownOptions('meet', options, ['signal'])
     const { name } = cluster.localMember()
     const leaving = endingOf(cluster, 'etcd')
     const ending = AbortSignal.any([leaving, this.#over.signal])
@@ -120,12 +120,12 @@ export class Etcd implements Leading, AsyncDisposable {
   }
 
   #call<Value>(name: string, promise: Promise<Value>): Promise<Value> {
-    return ignorablePromise(name, promise, { later, warn }, this.#logger)
+    return ignorablePromise(name, promise, { defer, warn }, this.#logger)
   }
 }
 
 function addressOf({ address, port }: Member): string {
-  return formatPlace(address, port)
+  return formatAddress(address, port)
 }
 
 function checkedName(call: string, name: unknown): string {

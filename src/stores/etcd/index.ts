@@ -2,7 +2,7 @@
  * `folkmoot/etcd`: members that find each other through etcd, and work that only one process does.
  */
 import { InvalidOption } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
 import type { Certificates } from '../lead/http-client.ts'
 import { EtcdClient } from './etcd-client.ts'
@@ -40,7 +40,7 @@ const DEFAULT_URL = 'http://127.0.0.1:2379'
 
 /** Connects this process with etcd, over HTTP. Throws InvalidArgument and InvalidOption. */
 export function etcd(options: EtcdOptions = {}): Etcd {
-  refuseUnknown('etcd', options, ['url', 'user', 'tls', 'logger'])
+  assertKnownOptions('etcd', options, ['url', 'user', 'tls', 'logger'])
   const { url = DEFAULT_URL, user, tls, logger } = options
   const currentUser =
     user === undefined ? undefined : () => checkedUser(typeof user === 'function' ? user() : user)

@@ -11,7 +11,7 @@ export function endingOf(cluster: Cluster, call: string): AbortSignal {
   const ending = new AbortController()
   const found = new AbortController()
   const { name } = cluster.localMember()
-  const signs = [
+  const selectors = [
     { name, tags: { [DRAIN_TAG]: 'true' } },
     { name, status: 'leaving' },
     { name, status: 'left' },
@@ -20,6 +20,6 @@ export function endingOf(cluster: Cluster, call: string): AbortSignal {
     found.abort()
     ending.abort(new ClusterLeft(call))
   }
-  for (const sign of signs) cluster.waitFor(sign, 1, { signal: found.signal }).then(end, end)
+  for (const selector of selectors) cluster.waitFor(selector, 1, { signal: found.signal }).then(end, end)
   return ending.signal
 }

@@ -41,7 +41,7 @@ interface Endpoint {
   /** Without user and password. */
   readonly shown: string
   readonly isSecure: boolean
-  readonly place: { host: string; port: string } | { socketPath: string }
+  readonly target: { host: string; port: string } | { socketPath: string }
   readonly credentials: string
   /** Path in front of that of each request, for a proxy. */
   readonly prefix: string
@@ -168,7 +168,7 @@ export class HttpClient {
     const agent = endpoint.isSecure ? this.#agents.secure : this.#agents.plain
     const send = endpoint.isSecure ? tlsRequest : plainRequest
     const answer = await new Promise<StoreAnswer>((resolve, reject) => {
-      const sent = send({ ...endpoint.place, method, path: `${endpoint.prefix}${path}`, headers, agent })
+      const sent = send({ ...endpoint.target, method, path: `${endpoint.prefix}${path}`, headers, agent })
       const abort = () => sent.destroy(new Error('the request was given up'))
       const timer = setTimeout(() => {
         if (waits === true) resolve(NO_CHANGE)
@@ -227,7 +227,7 @@ function endpointOf(url: string, example: string): Endpoint {
     return {
       shown: `unix://${pathname}`,
       isSecure,
-      place: { socketPath: pathname },
+      target: { socketPath: pathname },
       credentials: '',
       prefix: '',
     }
@@ -236,7 +236,7 @@ function endpointOf(url: string, example: string): Endpoint {
   return {
     shown: `${protocol}//${hostname}:${port || (isSecure ? 443 : 80)}`,
     isSecure,
-    place: { host: hostname.replace(/^\[|\]$/g, ''), port: port || (isSecure ? '443' : '80') },
+    target: { host: hostname.replace(/^\[|\]$/g, ''), port: port || (isSecure ? '443' : '80') },
     credentials: username === '' ? '' : Buffer.from(pair).toString('base64'),
     prefix: pathname.replace(/\/$/, ''),
   }

@@ -3,7 +3,7 @@
  * member leaves.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { refuseUnknown } from '../../options/checks.ts'
+import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
 import { type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
 import type { Clock, Lock } from './lock.ts'
@@ -49,7 +49,7 @@ export class Leads implements Leading {
     if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_CHARS)
       throw new InvalidArgument(`lead: the name must be a string of 1 to ${MAX_NAME_CHARS} characters`)
     if (typeof work !== 'function') throw new InvalidArgument('lead: the work must be a function')
-    refuseUnknown('lead', options, ['ttl', 'signal'])
+    assertKnownOptions('lead', options, ['ttl', 'signal'])
     const { lockOf, clock, random, logger } = this.#options
     const ttl = ttlOf(options.ttl, this.#options.ttl)
     const ending = this.#ending.signal

@@ -19,7 +19,7 @@ export class ClaimList {
   readonly #copies = new Map<number, Uint8Array>()
   #length = 0
   /** Bytes of all names, addresses and tags. */
-  factBytes = 0
+  recordBytes = 0
 
   constructor(bytes: Uint8Array, members: number) {
     this.#bytes = bytes
@@ -48,7 +48,7 @@ export class ClaimList {
     numbers[at + 10] = claim.versionsEnd
     if (claim.bytes !== this.#bytes) this.#copies.set(this.#length, claim.bytes)
     this.#length += 1
-    this.factBytes +=
+    this.recordBytes +=
       claim.nodeEnd -
       claim.nodeStart +
       claim.addressEnd -

@@ -2,7 +2,7 @@
  * What a peer says about a member: alive, suspect and dead messages, and the members of a
  * push/pull. `Claim` is reused and holds only offsets, so reading one creates no objects.
  */
-import type { FactsPlace } from '../../util/member-slab.ts'
+import type { RecordOffsets } from '../../util/member-slab.ts'
 import { MESSAGE } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
@@ -129,38 +129,38 @@ function nodeFields(claim: Claim, reader: Reader): void {
 }
 
 function node(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.nodeStart = reader.rawStart + shift
   claim.nodeEnd = reader.rawEnd + shift
 }
 
 function from(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.fromStart = reader.rawStart + shift
   claim.fromEnd = reader.rawEnd + shift
 }
 
 function witness(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.witnessStart = reader.rawStart + shift
   claim.witnessEnd = reader.rawEnd + shift
 }
 
 function address(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.addressStart = reader.rawStart + shift
   claim.addressEnd = reader.rawEnd + shift
 }
 
 function meta(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.metaStart = reader.rawStart + shift
   claim.metaEnd = reader.rawEnd + shift
   claim.metaNil = reader.rawNil
 }
 
 function versions(claim: Claim, reader: Reader): void {
-  const shift = placed(claim, reader)
+  const shift = readRawShift(claim, reader)
   claim.versionsStart = reader.rawStart + shift
   claim.versionsEnd = reader.rawEnd + shift
 }
@@ -170,7 +170,7 @@ function versions(claim: Claim, reader: Reader): void {
  * `claim.bytes`. That is 0, unless it was written as a list of numbers: then it is appended to a
  * copy of the message.
  */
-function placed(claim: Claim, reader: Reader): number {
+function readRawShift(claim: Claim, reader: Reader): number {
   reader.raw()
   if (reader.rawBytes === reader.bytes) return 0
   const shift = claim.bytes.length
@@ -278,9 +278,9 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
  * Does the same for a member whose address, name and meta lie one after the other, so that no views
  * need be made of them.
  */
-export function writePlacedNode(
+export function writeNodeFromSlab(
   writer: Writer,
-  { bytes, address, name, meta, end }: FactsPlace,
+  { bytes, address, name, meta, end }: RecordOffsets,
   numbers: Pick<AliveFields, 'incarnation' | 'port' | 'versions'> & { state: number },
 ): void {
   writer.map(7)

@@ -66,7 +66,7 @@ export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoo
     throw error
   }
   if (coordinate.vector.length !== dimensions) return 'dimensions'
-  return isPlace(coordinate) ? coordinate : 'range'
+  return isInRange(coordinate) ? coordinate : 'range'
 }
 
 function readVector(reader: Reader, dimensions: number): number[] {
@@ -82,7 +82,7 @@ function readVector(reader: Reader, dimensions: number): number[] {
  * Whether all numbers are usable. NaN fails every comparison. A negative error or height would
  * reverse the forces of Vivaldi.
  */
-export function isPlace({ vector, error, adjustment, height }: WireCoordinate): boolean {
+export function isInRange({ vector, error, adjustment, height }: WireCoordinate): boolean {
   const isNear = (value: number) => Math.abs(value) <= MAX_SECONDS
   return (
     vector.every(isNear) && isNear(error) && isNear(adjustment) && isNear(height) && error >= 0 && height >= 0

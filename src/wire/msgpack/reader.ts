@@ -188,7 +188,7 @@ export class Reader {
         continue
       }
       left -= 1
-      if (extensions === 'timestamps') this.#refuseExtension()
+      if (extensions === 'timestamps') this.#assertNoExtension()
       const inside = this.#skipOne()
       if (inside === 0) continue
       if (around.length + 1 >= MAX_DEPTH) throw TOO_DEEP
@@ -198,7 +198,7 @@ export class Reader {
   }
 
   /** Throws if the next value is an extension other than a timestamp, whose type is -1. */
-  #refuseExtension(): void {
+  #assertNoExtension(): void {
     const type = this.bytes[this.at]
     const isFixed = type >= 0xd4 && type <= 0xd8
     if (!isFixed && !(type >= 0xc7 && type <= 0xc9)) return

@@ -7,7 +7,7 @@ export const TARGETS: readonly Target[] = [
   {
     source: 'src/agent/service/address.ts',
     tests,
-    accepted: { "placeToDial: 'path' in place -> false": 'It narrows the type.' },
+    accepted: { "addressToDial: 'path' in parsed -> false": 'It narrows the type.' },
   },
   { source: 'src/client/agent-control.ts', tests },
   { source: 'src/client/agent-session.ts', tests },

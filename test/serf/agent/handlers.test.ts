@@ -112,7 +112,7 @@ function handlersOf(scripts: string[], limits = { timeout: 20_000, concurrency: 
   const handlers = new EventHandlers(specs, limits, {
     run: runScript,
     // No warnings about slow scripts, since a busy machine can slow down any script.
-    later: () => () => undefined,
+    schedule: () => () => undefined,
     log: (level, line) => lines.push(`${level} ${line}`),
     took: () => undefined,
     now: () => performance.now(),
@@ -197,7 +197,7 @@ function heldHandlers(scripts: string[], concurrency: number) {
         ran.push(`${script} ${env.SERF_USER_EVENT ?? ''}`)
         return new Promise((resolve) => ends.push(() => resolve({ failure: '', output: bytes('') })))
       },
-      later: (ms, call) => {
+      schedule: (ms, call) => {
         const timer = { at: time + ms, call }
         timers.push(timer)
         return () => {

@@ -1,12 +1,12 @@
 /** Addresses of agents as people type them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AgentPlace, agentPlace, placeToDial } from '../../../src/agent/service/address.ts'
+import { type AgentAddress, addressToDial, parseAgentAddress } from '../../../src/agent/service/address.ts'
 import { InvalidOption } from '../../../src/errors/errors.ts'
 
-const at = (host: string, port = 7373): AgentPlace => ({ host, port })
+const at = (host: string, port = 7373): AgentAddress => ({ host, port })
 
-const RIGHT: Record<string, AgentPlace> = {
+const RIGHT: Record<string, AgentAddress> = {
   '127.0.0.1:7373': at('127.0.0.1'),
   '10.0.0.1:17373': at('10.0.0.1', 17_373),
   ' 10.0.0.1\n': at('10.0.0.1'),
@@ -31,13 +31,14 @@ const RIGHT: Record<string, AgentPlace> = {
 }
 
 test('reads addresses as people type them', () => {
-  for (const [address, place] of Object.entries(RIGHT)) assert.deepEqual(placeToDial(address), place, address)
+  for (const [address, place] of Object.entries(RIGHT))
+    assert.deepEqual(addressToDial(address), place, address)
 })
 
 test('lets a server listen on all addresses, and on any port', () => {
-  assert.deepEqual(agentPlace('0.0.0.0'), at('0.0.0.0'))
-  assert.deepEqual(agentPlace('[::]:0'), at('::', 0))
-  assert.throws(() => placeToDial('10.0.0.1:0'), InvalidOption)
+  assert.deepEqual(parseAgentAddress('0.0.0.0'), at('0.0.0.0'))
+  assert.deepEqual(parseAgentAddress('[::]:0'), at('::', 0))
+  assert.throws(() => addressToDial('10.0.0.1:0'), InvalidOption)
 })
 
 test('refuses everything else with the address in the message', () => {
@@ -52,5 +53,5 @@ test('refuses everything else with the address in the message', () => {
     'a b',
   ]
   for (const address of [...wrong, 7373, null, '/run/\0'])
-    assert.throws(() => agentPlace(address), InvalidOption, String(address))
+    assert.throws(() => parseAgentAddress(address), InvalidOption, String(address))
 })

@@ -22,7 +22,7 @@ function setUp() {
     },
     address: 'here',
     timeout: 1_000,
-    later: timers.later,
+    schedule: timers.schedule,
     failure: () => undefined,
     allowMany: (signal) => log.push(signal),
     waits: (isWaiting) => log.push(isWaiting),
@@ -81,5 +81,5 @@ test('rejects calls beyond its limit, and all calls when it is closed', async ()
   await assert.rejects(beyond, { code: 'ERR_AGENT_UNAVAILABLE', message: /16384 calls/ })
   const codes = (await waiting).map((result) => result.status === 'rejected' && result.reason.code)
   assert.deepEqual([[...new Set(codes)], timers.count], [['ERR_CLIENT_CLOSED'], 0])
-  assert.throws(() => calls.refuseClosed('c'), { code: 'ERR_CLIENT_CLOSED' })
+  assert.throws(() => calls.assertOpen('c'), { code: 'ERR_CLIENT_CLOSED' })
 })

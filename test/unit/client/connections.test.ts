@@ -28,11 +28,11 @@ class Bench {
     answerTo: () => async () => undefined,
     date: this.timers.now,
     now: this.timers.now,
-    later: () => undefined,
+    defer: () => undefined,
   })
   readonly connections = new Connections({
     now: this.timers.now,
-    later: this.timers.later,
+    schedule: this.timers.schedule,
     address: 'here',
     connectTimeout: 10_000,
     timeout: 30_000,

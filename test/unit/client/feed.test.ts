@@ -15,7 +15,7 @@ class Bench {
     answerTo: (_agent, id) => async () => void this.answered.push(id),
     date: () => this.now,
     now: () => this.now,
-    later: setImmediate,
+    defer: setImmediate,
   })
 
   /** Connects with an agent that lists these members. */

@@ -20,7 +20,7 @@ class Bench {
   readonly link = new Link<Session>({
     timeout: 10_000,
     now: this.#timers.now,
-    later: this.#timers.later,
+    schedule: this.#timers.schedule,
     random: () => 1,
     isFinal: () => this.state === 'refusing',
     open: async (ended, over) => {

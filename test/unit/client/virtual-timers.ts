@@ -10,7 +10,7 @@ export class VirtualTimers implements Timers {
 
   readonly now = (): number => this.#now
 
-  readonly later = (ms: number, run: () => void): (() => void) => {
+  readonly schedule = (ms: number, run: () => void): (() => void) => {
     const timer = { at: this.#now + ms, run }
     this.#timers.add(timer)
     return () => void this.#timers.delete(timer)

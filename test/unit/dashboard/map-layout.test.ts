@@ -15,7 +15,7 @@ const radius = ({ x, y }: Point) => Math.hypot(x, y)
 
 test('puts this member in the centre, near ones around it, and those without a coordinate at the edge', () => {
   const paths = [path('self', null), path('near', 1, 10), path('far', 100, 100), path('lost', null)]
-  const { points, rings } = new MapLayout().place(paths, 'self')
+  const { points, rings } = new MapLayout().layOut(paths, 'self')
   const of = (name: string) => radius(points.get(name) ?? { x: 9, y: 9 })
   assert.equal(of('self'), 0)
   assert.ok(of('near') < of('far') && of('far') < of('lost'))
@@ -31,7 +31,7 @@ test('puts members of one place beside each other, and leaves them there', () =>
   const members = Array.from({ length: 60 }, (_, i) => path(`m${i}`, 10 + (i % 7), (i % 3) * 120 + (i % 10)))
   const angleOf = ({ x, y }: Point) => Math.atan2(y, x)
   const place = () => {
-    const { points } = layout.place([path('self', null), ...members], 'self')
+    const { points } = layout.layOut([path('self', null), ...members], 'self')
     return members.map(({ name }) => angleOf(points.get(name) ?? { x: 0, y: 0 }))
   }
   const first = place()
@@ -46,6 +46,6 @@ test('puts members of one place beside each other, and leaves them there', () =>
 })
 
 test('lays out a cluster of which nothing is known yet', () => {
-  const { points, rings } = new MapLayout().place([path('self', null), path('b', null)], 'self')
+  const { points, rings } = new MapLayout().layOut([path('self', null), path('b', null)], 'self')
   assert.deepEqual([points.size, rings.length], [2, 0])
 })

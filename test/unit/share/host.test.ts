@@ -8,7 +8,7 @@ import { checkOptions } from '../../../src/options/options.ts'
 import type { Placement } from '../../../workers/runtime/placement.ts'
 import { BUILD } from '../../../workers/share/handshake.ts'
 import { Host } from '../../../workers/share/host.ts'
-import { memberPath } from '../../../workers/share/place.ts'
+import { memberPath } from '../../../workers/share/rendezvous.ts'
 import { helloOf, OK, SELF } from '../../helpers/actors/lone-host.ts'
 import { bytesOf, FakeSocket } from '../../helpers/fake-socket.ts'
 import { folderOf } from '../../helpers/local.ts'
@@ -16,7 +16,7 @@ import { folderOf } from '../../helpers/local.ts'
 const settings = checkOptions({ share: 'web', nodeName: 'web' }, 'host')
 
 function hostOf(t: TestContext, build = BUILD) {
-  const share = { place: folderOf(t, 'share-'), tags: {}, id: 'a-1', build }
+  const share = { location: folderOf(t, 'share-'), tags: {}, id: 'a-1', build }
   const host = new Host(settings, share, newCrashMemory())
   const calls: string[] = []
   const member: Placement = {
@@ -39,7 +39,7 @@ function hostOf(t: TestContext, build = BUILD) {
     socket.emit('data', bytesOf(...messages))
     return socket
   }
-  return { host, served, calls, connect, path: memberPath(share.place, share.id) }
+  return { host, served, calls, connect, path: memberPath(share.location, share.id) }
 }
 
 test('a thread of another build does not start', (t) => {

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  formatAddress,
   formatIp,
-  formatPlace,
   isUnicast,
   literalOf,
+  parseAddress,
   parseIp,
-  parsePlace,
 } from '../../../src/wire/address.ts'
 import { isCovered, parseCidr } from '../../../src/wire/networks.ts'
 import fc from '../../helpers/fast-check.ts'
@@ -100,7 +100,7 @@ const TABLE: readonly (readonly [text: string, name?: string, host?: string, ip?
 
 for (const [text, nodeName, host, ip, port] of TABLE) {
   test(`${host === undefined ? 'rejects' : 'parses'} the place '${text.slice(0, 60)}'`, () => {
-    const place = parsePlace(text)
+    const place = parseAddress(text)
     if (host === undefined) assert.equal(place, undefined)
     else assert.deepEqual(place, { nodeName, host, ip, port })
   })
@@ -118,7 +118,7 @@ test('parses every address that it has formatted', () => {
   fc.assert(
     fc.property(address, fc.integer({ min: 0, max: 65_535 }), (bytes, port) => {
       const ip = formatIp(bytes)
-      const place = parsePlace(formatPlace(ip, port))
+      const place = parseAddress(formatAddress(ip, port))
       assert.deepEqual([place?.ip, place?.port], [ip, port])
       assert.equal(literalOf(ip), ip)
       const again = parseIp(ip)
@@ -136,7 +136,7 @@ test('never throws, and returns only places with a host', () => {
         fc.array(letters).map((all) => all.join('')),
       ),
       (text) => {
-        const place = parsePlace(text)
+        const place = parseAddress(text)
         assert.ok(place === undefined || place.host.length > 0)
       },
     ),

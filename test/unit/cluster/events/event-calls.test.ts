@@ -13,7 +13,7 @@ function calls() {
   const client = new ActorClient(async () => undefined)
   client.actors = Object({ ask: () => new Promise((resolve) => replies.push(resolve)) })
   const eventCalls = new EventCalls(client, {
-    later: (run) => void timers.push(run),
+    defer: (run) => void timers.push(run),
     sleep: () => new Promise((resolve) => timers.push(resolve)),
   })
   const send = (payload: Uint8Array | null = null) =>

@@ -50,7 +50,7 @@ function application() {
   const later = (work: () => void) => {
     turn = work
   }
-  const queue = new EventQueue(sink, { now: () => 0, date: () => 0, later }, delivered, (number) =>
+  const queue = new EventQueue(sink, { now: () => 0, date: () => 0, defer: later }, delivered, (number) =>
     handled.push(number),
   )
   queue.open()

@@ -72,7 +72,7 @@ class Pool {
     // Each turn runs at once.
     this.#stage = new EventQueue(
       sink,
-      { now: () => 0, date: () => 0, later: (serve) => serve() },
+      { now: () => 0, date: () => 0, defer: (serve) => serve() },
       new DeliveredMembers(new Mirror()),
       () => undefined,
     )

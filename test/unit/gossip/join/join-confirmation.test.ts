@@ -16,7 +16,10 @@ import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
 
 const INTERVAL = 1_000
 const PLACE = { ip: '10.0.0.1', port: 7946 }
-const peerEntry = (state: PeerEntry['state'], place = '10.0.0.9:7946'): PeerEntry => ({ state, place })
+const peerEntry = (state: PeerEntry['state'], place = '10.0.0.9:7946'): PeerEntry => ({
+  state,
+  address: place,
+})
 const ABSENT = peerEntry('absent', '')
 const LISTED = peerEntry('current')
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { AdmitRules } from '../../../../src/options/admission.ts'
-import { refuseForeignSelf } from '../../../../src/options/admission.ts'
+import { assertSelfAllowed } from '../../../../src/options/admission.ts'
 import { checkOptions } from '../../../../src/options/options.ts'
 import { parseIp } from '../../../../src/wire/address.ts'
 import { Networks } from '../../../../src/wire/networks.ts'
@@ -162,11 +162,11 @@ test('rejects invalid admission options by name', () => {
       message,
     })
   }
-  assert.throws(() => refuseForeignSelf(['10.0.0.0/8'], '192.168.0.1'), {
+  assert.throws(() => assertSelfAllowed(['10.0.0.0/8'], '192.168.0.1'), {
     code: 'ERR_INVALID_OPTION',
     message: /192\.168\.0\.1/,
   })
-  refuseForeignSelf([], '192.168.0.1')
+  assertSelfAllowed([], '192.168.0.1')
 })
 
 test('dials only seeds with a name when node names are required', () => {

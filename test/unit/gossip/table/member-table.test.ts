@@ -19,7 +19,7 @@ function find(table: MemberTable, name: string): number {
 function add(table: MemberTable, name: string, meta = ''): number {
   const raw = bytes(name)
   const row = table.add(raw, 0, raw.length)
-  table.setFacts(row, Uint8Array.of(127, 0, 0, 1), bytes(meta))
+  table.setAddressAndMeta(row, Uint8Array.of(127, 0, 0, 1), bytes(meta))
   table.setVersions(row, VERSIONS, 0)
   return row
 }
@@ -45,7 +45,7 @@ test('equals a plain map after any additions, changes and removals', () => {
           table.remove(row)
           model.delete(name)
         } else if (action === 'meta' && row >= 0) {
-          table.setFacts(row, table.address(row).slice(), bytes(meta))
+          table.setAddressAndMeta(row, table.address(row).slice(), bytes(meta))
           model.set(name, meta)
         }
       }

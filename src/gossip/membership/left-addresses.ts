@@ -5,53 +5,53 @@
  */
 import { EVENT, type MemberEventKind, STATUS } from '../../actors/event-records.ts'
 import { BoundedMap } from '../../util/rate-limits.ts'
-import { formatIp, formatPlace } from '../../wire/address.ts'
+import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { MemberTable } from '../table/member-table.ts'
 
 const MAX_ADDRESSES = 8_192
 
-export class LeftPlaces {
+export class LeftAddresses {
   readonly #members: MemberTable
   /**
    * `seen`: the leave happened since the actors started. `restored`: it was known before an actor
    * crashed.
    */
-  readonly #places = new BoundedMap<string, 'seen' | 'restored'>(MAX_ADDRESSES)
+  readonly #addresses = new BoundedMap<string, 'seen' | 'restored'>(MAX_ADDRESSES)
 
   constructor(members: MemberTable) {
     this.#members = members
   }
 
   get size(): number {
-    return this.#places.size
+    return this.#addresses.size
   }
 
   /** An event about the member in a row is about to be sent. */
   onMemberEvent(kind: MemberEventKind, row: number): void {
     const status = this.#members.status[row]
-    if (kind === EVENT.memberLeave) this.#places.set(this.#placeOf(row), 'seen')
+    if (kind === EVENT.memberLeave) this.#addresses.set(this.#addressOf(row), 'seen')
     else if (kind === EVENT.memberRestored && status === STATUS.left)
-      this.#places.set(this.#placeOf(row), 'restored')
-    else if (this.#places.size > 0 && status === STATUS.alive) this.#places.delete(this.#placeOf(row))
+      this.#addresses.set(this.#addressOf(row), 'restored')
+    else if (this.#addresses.size > 0 && status === STATUS.alive) this.#addresses.delete(this.#addressOf(row))
   }
 
   has(ip: string, port: number): boolean {
-    const place = formatPlace(ip, port)
-    const known = this.#places.get(place)
+    const address = formatAddress(ip, port)
+    const known = this.#addresses.get(address)
     // Members of a snapshot come in no order, so another one may have been there later.
-    return known === 'seen' || (known === 'restored' && !this.#isInUse(place))
+    return known === 'seen' || (known === 'restored' && !this.#isInUse(address))
   }
 
-  #isInUse(place: string): boolean {
+  #isInUse(address: string): boolean {
     const { status, rowCount } = this.#members
     for (let row = 0; row < rowCount; row++) {
       const isThere = status[row] === STATUS.alive || status[row] === STATUS.failed
-      if (isThere && this.#members.isUsed(row) && this.#placeOf(row) === place) return true
+      if (isThere && this.#members.isUsed(row) && this.#addressOf(row) === address) return true
     }
     return false
   }
 
-  #placeOf(row: number): string {
-    return formatPlace(formatIp(this.#members.address(row)), this.#members.port[row])
+  #addressOf(row: number): string {
+    return formatAddress(formatIp(this.#members.address(row)), this.#members.port[row])
   }
 }

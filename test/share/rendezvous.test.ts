@@ -4,7 +4,7 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, rmSync, statSync, writeFi
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { Place } from '../../workers/share/place.ts'
+import { Rendezvous } from '../../workers/share/rendezvous.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
 import { hostAmong, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
@@ -21,7 +21,7 @@ test('calls of create() with one process ID in one millisecond have one member',
   const share = shareFolder(t)
   const clusters = await Promise.all([1, 2, 3].map(() => create(t, share)))
   assert.equal(new Set(clusters.map(addressOf)).size, 1)
-  assert.equal(new Set(Array.from({ length: 50 }, () => new Place(share).id)).size, 50)
+  assert.equal(new Set(Array.from({ length: 50 }, () => new Rendezvous(share).id)).size, 50)
 })
 
 test('socket files that a cleaner has removed are created again', async (t) => {
@@ -53,7 +53,7 @@ test('a directory that was opened to a group is closed again', async (t) => {
 })
 
 test('on macOS, a claim that refuses connections counts while its process exists', async (t) => {
-  const place = new Place(shareFolder(t))
+  const place = new Rendezvous(shareFolder(t))
   const owner = await SharingProcess.fork(t)
   // Like a socket with a full backlog on macOS, a plain file refuses connections.
   writeFileSync(join(place.location, `00000000-${owner.child.pid}.claim`), '')

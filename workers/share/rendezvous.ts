@@ -46,7 +46,7 @@ export function memberPath(share: string, id: string): string {
   return pathOf(share, id, MEMBER_SUFFIX)
 }
 
-export class Place {
+export class Rendezvous {
   readonly id = IS_WINDOWS ? PIPE_ID : newId()
   readonly #share: string
   readonly #claim = new LocalServer(
