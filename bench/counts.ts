@@ -25,7 +25,7 @@ export type Counts = Record<string, number>
 const FILE = join(import.meta.dirname, '..', '..', 'bench', 'counts.json')
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const MEMBERS = 10_000
-const ORIGIN = { source: bytes('member-000002'), processNumber: 3_000_000_000, number: 1_000 }
+const ORIGIN = { source: bytes('member-000002'), processNumber: 3_000_000_000, seq: 1_000 }
 
 /** The length of messages as they are sent, with memberlist's type byte. */
 function messages(): Counts {

@@ -126,7 +126,7 @@ for (const members of [30, 1_000]) {
   member.receiveEach(members, (writer, source, i) => {
     writer.byte(MESSAGE.user)
     const sent = { lamportTime: 1 + i, name: utf8('change'), payload: PAYLOAD, coalesce: false }
-    writeUserEvent(writer, sent, { source, processNumber: 0x8000_0000 + i, number: 1 })
+    writeUserEvent(writer, sent, { source, processNumber: 0x8000_0000 + i, seq: 1 })
   })
   const stateWithAllSenders = member.stateBytes()
   console.log(

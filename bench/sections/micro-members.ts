@@ -69,7 +69,7 @@ export function listeners(bench: Bench): void {
   const event = bytes('deploy')
   const payload = new Uint8Array(32)
   const all = new Uint8Array([...event, ...payload])
-  const origin = { sourceStart: 0, sourceEnd: 0, processNumber: 0, number: 0 }
+  const origin = { sourceStart: 0, sourceEnd: 0, processNumber: 0, seq: 0 }
   const fields = { bytes: all, nameStart: 0, nameEnd: 6, payloadStart: 6, payloadEnd: all.length, ...origin }
   for (let i = 0; i < EVENTS; i++) writeUserEvent(pack, i, 'single', fields)
   const buffer = pack.take()
@@ -85,10 +85,10 @@ export function listeners(bench: Bench): void {
     respond: async () => undefined,
   }
   let run: (() => void) | undefined
-  const later = (work: () => void) => {
+  const defer = (work: () => void) => {
     run = work
   }
-  const turns = { now: () => 0, date: () => 0, later }
+  const turns = { now: () => 0, date: () => 0, defer }
   const queue = new EventQueue(sink, turns, new DeliveredMembers(new Mirror()), () => undefined)
   queue.open()
   const empty = emptyDelivery()
@@ -109,16 +109,16 @@ export function buffers(bench: Bench): void {
   const event: SeenEvent = {
     ...{ bytes: message, nameStart: 0, nameEnd: 6, payloadStart: 7, payloadEnd: message.length },
     payloadNil: false,
-    ...{ sourceStart: 0, sourceEnd: 0, processNumber: 0, number: 0 },
+    ...{ sourceStart: 0, sourceEnd: 0, processNumber: 0, seq: 0 },
   }
   let time = 0
   bench.add('ring of events: a new one', () => {
     time += 1
-    const novelty = seen.novelty(time, time + 1, event)
+    const novelty = seen.statusOf(time, time + 1, event)
     seen.add(time, event)
     return novelty
   })
-  bench.add('ring of events: one seen before', () => seen.novelty(time, time + 1, event))
+  bench.add('ring of events: one seen before', () => seen.statusOf(time, time + 1, event))
   const suspicions = new SuspicionTimers({
     probeInterval: 1_000,
     suspicionMult: 4,

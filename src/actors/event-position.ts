@@ -30,24 +30,24 @@ export interface SeriesPosition {
   lamportTime: number
 }
 
-export class HeardEvents {
+export class EventPositionTracker {
   readonly #first: number
   #next: number
-  readonly #series = new BoundedMap<string, SeriesPosition>(MAX_STREAMS)
+  readonly #streams = new BoundedMap<string, SeriesPosition>(MAX_STREAMS)
   /** Most events continue the stream of the one before. */
   #last: SeriesPosition | undefined
 
   constructor({ first, next, series }: EventPosition) {
     this.#first = first
     this.#next = next
-    for (const one of series) this.#series.set(`${one.processNumber} ${one.source}`, { ...one })
+    for (const one of series) this.#streams.set(`${one.processNumber} ${one.source}`, { ...one })
   }
 
   get position(): EventPosition {
     return {
       first: this.#first,
       next: this.#next,
-      series: [...this.#series.values()].map((one) => ({ ...one })),
+      series: [...this.#streams.values()].map((one) => ({ ...one })),
     }
   }
 
@@ -63,19 +63,19 @@ export class HeardEvents {
   }
 
   /** Notes the user event at which the reader is. */
-  add({ lamportTime, senderName, processNumber, number }: EventReader): void {
+  add({ lamportTime, senderName, processNumber, seq }: EventReader): void {
     this.#next = Math.max(this.#next, lamportTime + 1)
-    if (number === 0) return
+    if (seq === 0) return
     const last = this.#last
-    if (last?.processNumber === processNumber && last.next === number) {
+    if (last?.processNumber === processNumber && last.next === seq) {
       last.next += 1
       last.lamportTime = lamportTime
       return
     }
     const source = toLatin(senderName)
     const key = `${processNumber} ${source}`
-    const next = Math.max(number + 1, this.#series.get(key)?.next ?? 0)
+    const next = Math.max(seq + 1, this.#streams.get(key)?.next ?? 0)
     this.#last = { source, processNumber, next, lamportTime }
-    this.#series.set(key, this.#last)
+    this.#streams.set(key, this.#last)
   }
 }

@@ -115,7 +115,7 @@ export interface MemberFields {
 }
 
 /** The fields that an update has replaced. */
-export interface Before {
+export interface PreviousFields {
   incarnation: number
   port: number
   address: Uint8Array
@@ -126,7 +126,7 @@ export function writeMemberRecord(
   byteBuffer: ByteBuffer,
   kind: MemberEventKind,
   member: MemberFields,
-  before?: Before,
+  before?: PreviousFields,
 ): void {
   const { address, name, meta } = member
   const lengths = { address: address.length, name: name.length, meta: meta.length }
@@ -150,7 +150,7 @@ export function writeMemberNumbers(
   kind: MemberEventKind,
   member: MemberNumbers,
   lengths: { address: number; name: number; meta: number },
-  before?: Before,
+  before?: PreviousFields,
 ): number {
   const { versions } = member
   const behind = MEMBER_HEADER_BYTES + lengths.address + lengths.name + lengths.meta
@@ -180,7 +180,7 @@ export function writeMemberNumbers(
 function writeBefore(
   { view, bytes }: ByteBuffer,
   at: number,
-  { incarnation, port, address, meta }: Before,
+  { incarnation, port, address, meta }: PreviousFields,
 ): void {
   view.setUint32(at, incarnation, true)
   view.setUint16(at + 4, port, true)
@@ -236,7 +236,7 @@ export interface UserEventFields {
   sourceStart: number
   sourceEnd: number
   processNumber: number
-  number: number
+  seq: number
 }
 
 /** A user event: offsets into bytes that belong to the buffer. */
@@ -267,7 +267,7 @@ export function writeUserEvent(
   view.setUint32(at + 8, payloadLength, true)
   view.setFloat64(at + 12, lamportTime, true)
   view.setUint32(at + 20, event.processNumber, true)
-  view.setFloat64(at + 24, event.number, true)
+  view.setFloat64(at + 24, event.seq, true)
   copy(bytes, at + EVENT_HEADER_BYTES, event.bytes, nameStart, event.nameEnd)
   copy(bytes, at + EVENT_HEADER_BYTES + nameLength, event.bytes, sourceStart, event.sourceEnd)
   copy(
@@ -397,7 +397,7 @@ export class EventReader {
     return this.bytes.subarray(end - this.#view.getUint16(this.at + MEMBER_OFFSETS.metaLength, true), end)
   }
   /** The fields that an update has replaced, if they are known. */
-  get before(): Before | undefined {
+  get before(): PreviousFields | undefined {
     if ((this.bytes[this.at + MEMBER_OFFSETS.flags] & HAS_BEFORE) === 0) return undefined
     const at = this.#metaEnd
     const addressEnd = at + BEFORE_HEADER_BYTES + this.bytes[at + 6]
@@ -434,7 +434,7 @@ export class EventReader {
   get processNumber(): number {
     return this.#view.getUint32(this.at + 20, true)
   }
-  get number(): number {
+  get seq(): number {
     return this.#view.getFloat64(this.at + 24, true)
   }
   get eventName(): Uint8Array {

@@ -30,9 +30,9 @@ export class SummedEvents {
   }
 
   add(event: EventReader): void {
-    const { number, lamportTime } = event
+    const { seq, lamportTime } = event
     this.#nextTime = Math.max(this.#nextTime, lamportTime + 1)
-    if (number > 0) this.#extend(keyOf(event), [number, number + 1])
+    if (seq > 0) this.#extend(keyOf(event), [seq, seq + 1])
     else this.#nextAgentTime = Math.max(this.#nextAgentTime, lamportTime + 1)
   }
 
@@ -45,8 +45,8 @@ export class SummedEvents {
   /** An event of a Serf agent counts as known if it is not later than all known events. */
   has(event: EventReader): boolean {
     if (event.lostEvents > 0) return false
-    if (event.number === 0) return event.lamportTime < this.#nextTime
-    return event.number < (this.#streams.get(keyOf(event))?.[1] ?? 0)
+    if (event.seq === 0) return event.lamportTime < this.#nextTime
+    return event.seq < (this.#streams.get(keyOf(event))?.[1] ?? 0)
   }
 
   /** Counts the events of a later summary that are missing here. Those of agents count as one. */

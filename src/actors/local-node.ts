@@ -85,7 +85,7 @@ export class LocalNode {
 
   /**
    * A ping message to the node named `node`. `newest`: the newest user events, packed by
-   * `wire/messages/event-series.ts`.
+   * `wire/messages/event-repair.ts`.
    */
   ping(seqNo: number, node: Uint8Array, newest?: Uint8Array): Uint8Array {
     return writePing({

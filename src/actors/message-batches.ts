@@ -155,18 +155,18 @@ export function addPeerNumbers(
 }
 
 /**
- * Reads up to `most` changes of `peers` from `start` on, and returns where the next one begins.
+ * Reads up to `max` changes of `peers` from `start` on, and returns where the next one begins.
  * Address and name are views into the buffer.
  */
 export function readPeerUpdates(
   bytes: Uint8Array,
   start: number,
-  most: number,
+  max: number,
   visit: (update: PeerUpdate) => void,
 ): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   let at = start
-  for (let left = most; at < bytes.length && left > 0; left--) {
+  for (let left = max; at < bytes.length && left > 0; left--) {
     const update = readPeerUpdate(bytes, view, at)
     visit(update)
     at += PEER_HEADER_BYTES + update.address.length + update.name.length

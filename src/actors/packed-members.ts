@@ -148,8 +148,8 @@ export class PackedMembers {
     this.#held += length
   }
 
-  #newBlock(least: number): void {
-    this.#block = new Uint8Array(Math.max(least, MIN_BLOCK_BYTES, Math.min(this.#live, MAX_BLOCK_BYTES)))
+  #newBlock(min: number): void {
+    this.#block = new Uint8Array(Math.max(min, MIN_BLOCK_BYTES, Math.min(this.#live, MAX_BLOCK_BYTES)))
     this.#used = 0
     this.#buffers.push(this.#block)
   }

@@ -61,7 +61,7 @@ export interface HandlerLimits {
 }
 
 /** An event that waits, and its handlers. */
-interface Waiting {
+interface QueuedEvent {
   event: AgentEvent
   self: LocalNode
   handlers: readonly HandlerSpec[]
@@ -69,7 +69,7 @@ interface Waiting {
 }
 
 /** A script that runs. */
-interface Running {
+interface RunningScript {
   handler: HandlerSpec
   /** The name in the log. */
   name: string
@@ -83,7 +83,7 @@ class RunQueue {
   readonly #environment: HandlerEnvironment
   readonly #limits: HandlerLimits
   readonly #concurrency: number
-  #waiting: Waiting[] = []
+  #waiting: QueuedEvent[] = []
   /**
    * Index of the oldest event in `#waiting`. Removing the first element of a long array would move
    * all others.
@@ -92,7 +92,7 @@ class RunQueue {
   #bytes = 0
   #running = 0
   #dropped = 0
-  readonly #runs = new Set<Running>()
+  readonly #runs = new Set<RunningScript>()
   #stopWatching: (() => void) | undefined
 
   constructor(concurrency: number, limits: HandlerLimits, environment: HandlerEnvironment) {
@@ -114,7 +114,7 @@ class RunQueue {
     this.#watch()
   }
 
-  #take(): Waiting | undefined {
+  #take(): QueuedEvent | undefined {
     const next = this.#waiting[this.#first]
     if (next === undefined) return undefined
     this.#first += 1
@@ -153,7 +153,7 @@ class RunQueue {
     })
   }
 
-  async #runAll({ event, self, handlers }: Waiting): Promise<void> {
+  async #runAll({ event, self, handlers }: QueuedEvent): Promise<void> {
     for (const handler of handlers) {
       const run = {
         handler,
@@ -193,7 +193,7 @@ class RunQueue {
     })
   }
 
-  async #run({ handler, name, startedAt }: Running, event: AgentEvent, self: LocalNode): Promise<void> {
+  async #run({ handler, name, startedAt }: RunningScript, event: AgentEvent, self: LocalNode): Promise<void> {
     const environment = this.#environment
     const calm = environment.schedule(SLOW_SCRIPT_MS, () => {
       environment.log('WARN', `agent: Script '${name}' slow, execution exceeding 1s`)
@@ -213,8 +213,11 @@ class RunQueue {
     if (failure !== '') environment.log('ERR', `agent: Error invoking script '${name}': ${failure}`)
     else if (event.kind === 'query' && output.length > 0) {
       await event.respond(output).catch((error: unknown) => {
-        const why = error instanceof Error ? error.message : String(error)
-        environment.log('WARN', `agent: Failed to respond to query 'query: ${printable(event.name)}': ${why}`)
+        const reason = error instanceof Error ? error.message : String(error)
+        environment.log(
+          'WARN',
+          `agent: Failed to respond to query 'query: ${printable(event.name)}': ${reason}`,
+        )
       })
     }
   }

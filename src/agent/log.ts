@@ -18,12 +18,12 @@ export function levelOf(text: string): Level | undefined {
  * Whether a line has at least this level. The level is the first text in brackets. Lines without a
  * known level always pass.
  */
-export function reaches(line: string, least: Level): boolean {
+export function reaches(line: string, min: Level): boolean {
   const start = line.indexOf('[')
   const end = line.indexOf(']', start)
   if (start < 0 || end < 0) return true
   const rank = LEVELS.findIndex((level) => level === line.slice(start + 1, end))
-  return rank < 0 || rank >= LEVELS.indexOf(least)
+  return rank < 0 || rank >= LEVELS.indexOf(min)
 }
 
 type Listener = (line: string) => void
@@ -45,21 +45,21 @@ export class AgentLog {
     const line = `${stamp(this.#date())} [${level}] ${text.endsWith('\n') ? text.slice(0, -1) : text}`
     this.#lines.push(line)
     if (this.#lines.length > MAX_BUFFERED_LINES) this.#lines.shift()
-    for (const [listener, least] of this.#listeners) if (reaches(line, least)) listener(line)
+    for (const [listener, min] of this.#listeners) if (reaches(line, min)) listener(line)
   }
 
   /**
    * Passes on the kept lines from a level on, oldest first, and then new ones, until the
    * returned function is called.
    */
-  follow(least: Level, listener: Listener): () => void {
-    for (const line of this.#lines) if (reaches(line, least)) listener(line)
-    return this.listen(least, listener)
+  follow(min: Level, listener: Listener): () => void {
+    for (const line of this.#lines) if (reaches(line, min)) listener(line)
+    return this.listen(min, listener)
   }
 
   /** Passes on new lines only. */
-  listen(least: Level, listener: Listener): () => void {
-    this.#listeners.set(listener, least)
+  listen(min: Level, listener: Listener): () => void {
+    this.#listeners.set(listener, min)
     return () => {
       this.#listeners.delete(listener)
     }

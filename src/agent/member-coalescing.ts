@@ -29,7 +29,7 @@ export interface CoalescePeriods {
   last: number
 }
 
-interface Held {
+interface HeldMember {
   known: DeliveredState
   now: DeliveredState
   hasUpdate: boolean
@@ -44,7 +44,7 @@ export class AgentCoalescer {
   readonly #schedule: (ms: number, call: () => void) => () => void
   readonly #emit: (kind: MemberKind, members: RpcMember[]) => void
   readonly #known = new Map<string, DeliveredState>()
-  readonly #held = new Map<string, Held>()
+  readonly #held = new Map<string, HeldMember>()
   #endPeriod: (() => void) | undefined
   #endQuiet: (() => void) | undefined
 
@@ -62,7 +62,7 @@ export class AgentCoalescer {
     const event = MEMBER_EVENTS[kind]
     for (const member of members) {
       const known = this.#known.get(member.name) ?? 'nothing'
-      const held: Held = this.#held.get(member.name) ?? {
+      const held: HeldMember = this.#held.get(member.name) ?? {
         known,
         now: known,
         hasUpdate: false,
@@ -87,25 +87,25 @@ export class AgentCoalescer {
     this.#endQuiet?.()
     this.#endPeriod = undefined
     this.#endQuiet = undefined
-    const told: { event: number; member: RpcMember }[] = []
+    const emitted: { event: number; member: RpcMember }[] = []
     for (const [name, held] of this.#held) {
       const events = eventsOf(held)
       for (const [i, event] of events.entries()) {
         const status = i < events.length - 1 ? stateAfter('nothing', event) : held.last.status
-        told.push({ event, member: { ...held.last, status } })
+        emitted.push({ event, member: { ...held.last, status } })
       }
       if (held.now === 'nothing') this.#known.delete(name)
       else this.#known.set(name, held.now)
     }
     this.#held.clear()
     for (const kind of FLUSH_ORDER) {
-      const members = told.filter(({ event }) => event === MEMBER_EVENTS[kind]).map(({ member }) => member)
+      const members = emitted.filter(({ event }) => event === MEMBER_EVENTS[kind]).map(({ member }) => member)
       if (members.length > 0) this.#emit(kind, members)
     }
   }
 }
 
-function eventsOf({ known, now, hasUpdate, departure, first, last }: Held): number[] {
+function eventsOf({ known, now, hasUpdate, departure, first, last }: HeldMember): number[] {
   if (now !== known) return eventsBetween(known, now, departure)
   const isChanged = hasUpdate || !isDeepStrictEqual(first.tags, last.tags)
   return now === 'alive' && isChanged ? [EVENT.memberUpdate] : []

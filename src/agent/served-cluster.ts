@@ -98,7 +98,7 @@ export abstract class ServedCluster {
   }
 
   /** Passes member events on to clients. */
-  protected tellMembers(kind: MemberKind, members: RpcMember[]): void {
+  protected emitMembers(kind: MemberKind, members: RpcMember[]): void {
     this.#emit({ kind, members }, kind)
     const own = this.cluster.localMember().name
     if (kind === 'member-leave' && members.some(({ name }) => name === own)) this.#onOwnLeave()
@@ -108,7 +108,7 @@ export abstract class ServedCluster {
   readonly #onMembers = ({ type, members }: MemberEvent): void => {
     const told = members.map(rpcMember)
     for (const member of told) this.log('INFO', `serf: ${LOG_TEXTS[type]}: ${shownMember(type, member)}`)
-    this.tellMembers(type, told)
+    this.emitMembers(type, told)
   }
 
   readonly #onUserEvent = ({ name, payload, lamportTime, coalesce }: UserEvent): void => {

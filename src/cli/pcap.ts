@@ -141,8 +141,8 @@ function ofTransport(
   target: string,
   segment: Uint8Array,
 ): Transport | undefined {
-  const least = protocol === UDP ? 8 : 20
-  if ((protocol !== UDP && protocol !== TCP) || segment.length < least) return undefined
+  const min = protocol === UDP ? 8 : 20
+  if ((protocol !== UDP && protocol !== TCP) || segment.length < min) return undefined
   const from = `${source}:${(segment[0] << 8) | segment[1]}`
   const to = `${target}:${(segment[2] << 8) | segment[3]}`
   if (protocol === UDP) return { protocol, from, to, sequence: 0, bytes: segment.slice(8) }

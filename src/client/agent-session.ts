@@ -43,7 +43,7 @@ export interface MemberPatterns {
 }
 
 /** The reports about a query. */
-export interface QueryTaker {
+export interface QuerySink {
   answered(answer: QueryAnswer): void
   acknowledged(from: string): void
   /** Its time is up. */
@@ -135,7 +135,7 @@ export class AgentSession {
   }
 
   /** Resolves when the query was sent. */
-  async query({ nodes, tags, timeout, ...request }: QueryRequest, taker: QueryTaker): Promise<void> {
+  async query({ nodes, tags, timeout, ...request }: QueryRequest, taker: QuerySink): Promise<void> {
     const { pushed } = await this.#rpc.query({
       ...request,
       filterNodes: nodes.length === 0 ? null : [...nodes],

@@ -5,13 +5,13 @@
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
 import { throwIfAborted } from '../options/checks.ts'
 import { errorOf } from './agent-session.ts'
-import type { Link, Session, Timers } from './link.ts'
+import type { AgentLink, CheckedSession, Timers } from './link.ts'
 
 /** Calls that may wait at a time. Beyond it a call rejects at once. */
 const MAX_WAITING_CALLS = 16_384
 
-export interface CallsContext<Opened extends Session> extends Pick<Timers, 'schedule'> {
-  readonly link: Pick<Link<Opened>, 'whenOpen'>
+export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers, 'schedule'> {
+  readonly link: Pick<AgentLink<Opened>, 'whenOpen'>
   /** The agent's address, for errors. */
   readonly address: string
   /** Longest time of a call in milliseconds, the wait for a connection included. */
@@ -24,7 +24,7 @@ export interface CallsContext<Opened extends Session> extends Pick<Timers, 'sche
   waits(isWaiting: boolean): void
 }
 
-export class Calls<Opened extends Session> {
+export class Calls<Opened extends CheckedSession> {
   readonly #context: CallsContext<Opened>
   /** Ends each call without a result. */
   readonly #waiting = new Set<() => void>()

@@ -40,7 +40,7 @@ import { AgentControl } from './agent-control.ts'
 import type { AgentSession, AgentStats } from './agent-session.ts'
 import { Connections, type ConnectionsContext } from './connections.ts'
 import { date } from './dial.ts'
-import { EventReader, type EventsOptions } from './event-reader.ts'
+import { ClientEventIterator, type EventsOptions } from './event-reader.ts'
 import type { ClientEvent, ClientEventOf, ClientEvents, ClientEventType } from './event-types.ts'
 import { Feed } from './feed.ts'
 import type { Hold } from './hold.ts'
@@ -88,7 +88,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   readonly #connections: Connections
   readonly #feed: Feed
   readonly #queries = new StartedQueries()
-  readonly #readers = new Set<EventReader>()
+  readonly #readers = new Set<ClientEventIterator>()
   readonly #memberWaits = new MemberWaits<Member>((filter) => this.members(filter))
   readonly #closed = new AbortController()
   #isHeldByListeners = false
@@ -305,7 +305,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   events(options?: EventsOptions): AsyncIterableIterator<ClientEvent>
   events(options: EventsOptions = {}): AsyncIterableIterator<ClientEvent> {
     if (options.signal !== undefined) allowManyCalls(options.signal)
-    const reader: EventReader = new EventReader(options, {
+    const reader: ClientEventIterator = new ClientEventIterator(options, {
       members: () => this.#feed.members.all(),
       waits: this.#hold.change,
       ended: () => this.#readers.delete(reader),

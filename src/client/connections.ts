@@ -7,7 +7,7 @@
 import { type AgentSession, errorOf } from './agent-session.ts'
 import { Calls } from './calls.ts'
 import type { FollowedAgent } from './feed.ts'
-import { Link, type Timers } from './link.ts'
+import { AgentLink, type Timers } from './link.ts'
 
 /**
  * Connects with the agent, and resolves with the result of `prepare`: see `src/client/dial.ts`.
@@ -44,7 +44,7 @@ export interface ConnectionsContext extends Timers {
 
 export class Connections {
   readonly #context: ConnectionsContext
-  readonly #link: Link<FollowedAgent>
+  readonly #link: AgentLink<FollowedAgent>
   readonly #calls: Calls<FollowedAgent>
   /** Why the last attempt to reconnect failed; undefined while connected. */
   #failure: Error | undefined
@@ -53,7 +53,7 @@ export class Connections {
     this.#context = context
     const { address, connectTimeout, dial, follow, opened, lost, failed } = context
     const isFinal = (error: unknown) => errorOf('connect', address, error).code !== 'ERR_AGENT_UNAVAILABLE'
-    this.#link = new Link({
+    this.#link = new AgentLink({
       ...context,
       timeout: connectTimeout,
       isFinal,

@@ -43,7 +43,7 @@ const ALL_TYPES: Readonly<Record<ClientEventType, true>> = {
   reconnected: true,
 }
 
-export interface EventReaderContext {
+export interface IteratorContext {
   members(): readonly Member[]
   /** Called when a reader begins to wait for an event, and when none waits any more. */
   waits(isWaiting: boolean): void
@@ -51,16 +51,16 @@ export interface EventReaderContext {
   ended(): void
 }
 
-export class EventReader extends AsyncQueue<ClientEvent> {
+export class ClientEventIterator extends AsyncQueue<ClientEvent> {
   readonly #types: ReadonlySet<ClientEventType> | undefined
-  readonly #context: EventReaderContext
+  readonly #context: IteratorContext
   /** The number of member events in the buffer. */
   #memberEvents = 0
   /** Read before the buffered events: `members` or `lagged`. */
   #first: ClientEvent | undefined
 
   /** Throws InvalidArgument for wrong options. */
-  constructor(options: EventsOptions, context: EventReaderContext) {
+  constructor(options: EventsOptions, context: IteratorContext) {
     assertKnownOptions('events', options, ['types', 'signal', 'buffer', 'initial'])
     const { types, capacity, signal, startsWithMembers } = eventsSettings(options, ALL_TYPES)
     super({ capacity, signal, onClose: context.ended, onWait: context.waits })

@@ -12,7 +12,7 @@ import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
 import { withMethods } from '../cluster/events/payload.ts'
 import type { AgentSession } from './agent-session.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
-import type { Session } from './link.ts'
+import type { CheckedSession } from './link.ts'
 import { MemberList } from './members.ts'
 
 /**
@@ -41,7 +41,7 @@ export interface FeedContext {
 }
 
 /** A connection whose events and member list are known. */
-export class FollowedAgent implements Session {
+export class FollowedAgent implements CheckedSession {
   readonly agent: AgentSession
   readonly #feed: Feed
   members: readonly RpcMember[] = []
@@ -100,7 +100,7 @@ export class Feed {
   readonly #context: FeedContext
   /** Name of the agent's member. */
   ownName = ''
-  #heardAt = 0
+  #lastSeenAt = 0
   /** When the present connection was opened; undefined before the first one. */
   #openedAt: number | undefined
 
@@ -126,13 +126,13 @@ export class Feed {
     const changes = this.members.replace(followed.members, 'stay')
     if (isFirst) return defer(() => followed.begin())
     const missedUntil = date()
-    emit({ type: 'reconnected', missedFrom: this.#heardAt, missedUntil })
+    emit({ type: 'reconnected', missedFrom: this.#lastSeenAt, missedUntil })
     for (const event of changes) emit(event)
     followed.begin()
   }
 
   lost(agent: AgentSession, error: Error): void {
-    this.#heardAt = agent.heardAt
+    this.#lastSeenAt = agent.heardAt
     this.#context.emit({ type: 'disconnected', error })
   }
 

@@ -19,7 +19,7 @@ const CHECK_INTERVAL_MS = 10_000
 const CHECK_TIMEOUT_MS = 10_000
 
 /** One connection after its handshake. */
-export interface Session {
+export interface CheckedSession {
   /** Resolves when the agent has answered. */
   check(): Promise<void>
   close(): void
@@ -33,7 +33,7 @@ export interface Timers {
   schedule(ms: number, run: () => void): () => void
 }
 
-export interface LinkContext<Opened extends Session> extends Timers {
+export interface AgentLinkContext<Opened extends CheckedSession> extends Timers {
   /** Longest time in milliseconds until the first session is open. */
   readonly timeout: number
   /**
@@ -52,8 +52,8 @@ export interface LinkContext<Opened extends Session> extends Timers {
   random(): number
 }
 
-export class Link<Opened extends Session> {
-  readonly #context: LinkContext<Opened>
+export class AgentLink<Opened extends CheckedSession> {
+  readonly #context: AgentLinkContext<Opened>
   readonly #waiting = new Set<(session: Opened) => void>()
   #session: Opened | undefined
   #openedAt = 0
@@ -63,7 +63,7 @@ export class Link<Opened extends Session> {
   /** Cancels the next attempt, or the next check. */
   #cancel: () => void = () => undefined
 
-  constructor(context: LinkContext<Opened>) {
+  constructor(context: AgentLinkContext<Opened>) {
     this.#context = context
   }
 

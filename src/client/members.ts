@@ -17,7 +17,7 @@ const STATUS_AFTER: Readonly<Record<string, MemberStatus>> = {
   'member-failed': 'failed',
 }
 
-interface Change {
+interface MemberChange {
   type: MemberEventType
   member: Member
   previous: Member | undefined
@@ -66,7 +66,7 @@ export class MemberList {
   }
 
   #change(changes: readonly (readonly [name: string, now: Member | undefined])[]): MemberEvent[] {
-    const found: Change[][] = []
+    const found: MemberChange[][] = []
     for (const [name, now] of changes) {
       const before = this.#members.get(name)
       const last = now ?? (before === undefined ? undefined : asGone(before))
@@ -88,7 +88,7 @@ export class MemberList {
  * The events that lead from one state of a member to another one. There are two if it came and
  * went, or went and was forgotten.
  */
-function stepsBetween(before: Member | undefined, last: Member, state: DeliveredState): Change[] {
+function stepsBetween(before: Member | undefined, last: Member, state: DeliveredState): MemberChange[] {
   const known = stateOf(before)
   if (known === state) {
     const isSame = state !== 'alive' || isAlike(before, { ...last, status: before?.status ?? last.status })
@@ -127,7 +127,7 @@ function isAlike(one: Member | undefined, other: Member | undefined): boolean {
 }
 
 /** One event for all changes of one type. */
-function eventsOf(changes: readonly Change[]): MemberEvent[] {
+function eventsOf(changes: readonly MemberChange[]): MemberEvent[] {
   return [...new Set(changes.map(({ type }) => type))].map((type) => {
     const same = changes.filter((change) => change.type === type)
     const members = same.map(({ member }) => Object.freeze(member))

@@ -3,10 +3,10 @@
  * sooner here, as in a `Cluster`, when everybody that was asked has answered.
  */
 import type { QueryAnswer, QueryProgress, QueryRequest } from '../actors/commands.ts'
-import type { QueryTaker } from './agent-session.ts'
+import type { QuerySink } from './agent-session.ts'
 import type { Member } from './member.ts'
 
-export class QueryReports implements QueryTaker {
+export class QueryReports implements QuerySink {
   readonly #query: number
   readonly #request: QueryRequest
   readonly #report: (progress: QueryProgress) => void

@@ -5,7 +5,7 @@ import { InvalidArgument } from '../errors/errors.ts'
 import type { MemberFilter } from './event-types.ts'
 import { MemberSelection } from './members/member-selection.ts'
 import { ownerOf, ownersOf } from './members/owner.ts'
-import { Turns } from './members/turns.ts'
+import { RoundRobin } from './members/round-robin.ts'
 import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
 
 /** The member list of a cluster or client. */
@@ -27,12 +27,12 @@ export abstract class ClusterBase<
 > extends EventEmitter<Events> {
   readonly #source: MemberSource<Of>
   readonly #selection = new MemberSelection<Of>()
-  readonly #turns: Turns<Of>
+  readonly #turns: RoundRobin<Of>
 
   protected constructor(source: MemberSource<Of>) {
     super()
     this.#source = source
-    this.#turns = new Turns(source.randomByte)
+    this.#turns = new RoundRobin(source.randomByte)
   }
 
   /**

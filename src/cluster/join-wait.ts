@@ -1,6 +1,6 @@
 /** `waitForJoin()`. Concurrent calls share one command to gossip. */
 import type { JoinOutcome } from '../actors/commands.ts'
-import { refuseAborted, refuseUnknown } from '../options/checks.ts'
+import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
 import { type ActorClient, untilAborted } from './actor-client.ts'
 import type { WaitOptions } from './members/wait-for.ts'
 import type { SeedFunctions } from './seed-functions.ts'
@@ -21,10 +21,10 @@ export class JoinWait {
   }
 
   async wait(options: WaitOptions): Promise<JoinOutcome> {
-    refuseUnknown('waitForJoin', options, ['signal'])
+    assertKnownOptions('waitForJoin', options, ['signal'])
     const { signal } = options
-    refuseAborted('waitForJoin', signal)
-    this.#actorClient.refuseAfterLeave('waitForJoin')
+    throwIfAborted('waitForJoin', signal)
+    this.#actorClient.assertNotLeft('waitForJoin')
     this.#pending ??= this.#outcome().finally(() => {
       this.#pending = undefined
     })
@@ -37,7 +37,7 @@ export class JoinWait {
     await Promise.race([this.#seedFunctions.firstCall, this.#waitForPeer(done.signal).catch(() => undefined)])
     done.abort()
     const outcome = await this.#actorClient.ask('waitForJoin', { type: 'wait-for-join' })
-    this.#actorClient.refuseAfterLeave('waitForJoin')
+    this.#actorClient.assertNotLeft('waitForJoin')
     return outcome
   }
 }

@@ -65,7 +65,7 @@ export interface KeyContext {
 }
 
 /** The answers of all members to one operation. */
-interface Outcome {
+interface KeyOutcome {
   result: KeyResult
   /** Names of the members that have confirmed the operation. */
   confirmed: Set<string>
@@ -278,7 +278,7 @@ export class Keys {
     key: Uint8Array | undefined,
     nodes: readonly string[],
     { relayFactor = 0, signal }: KeyOptions,
-  ): Promise<Outcome> {
+  ): Promise<KeyOutcome> {
     throwIfAborted('keys', signal)
     const isAsked = ({ name, status }: Member) =>
       nodes.length > 0 ? nodes.includes(name) : status === 'alive' || status === 'leaving'
@@ -302,7 +302,7 @@ function outcomeOf(
   numNodes: number,
   answers: readonly QueryAnswer[],
   silent: readonly string[],
-): Outcome {
+): KeyOutcome {
   const confirmed = new Set<string>()
   const primary = new Map<string, string>()
   const messages = new Map<string, string>()
@@ -337,7 +337,7 @@ function count(counts: Map<string, number>, key: string): void {
   counts.set(key, (counts.get(key) ?? 0) + 1)
 }
 
-function checked(operation: Operation, { result }: Outcome): KeyResult {
+function checked(operation: Operation, { result }: KeyOutcome): KeyResult {
   const { numErrors, numNodes, numResponses } = result
   if (numErrors > 0 || numResponses < numNodes) throw new KeyOperationFailed(operation, result)
   return result

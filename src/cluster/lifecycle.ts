@@ -73,7 +73,7 @@ const TAG_DELAY_MS = 250
  * are not accepted yet, and those whose request is not read yet. Node accepts one connection in
  * each turn, and up to 511 wait. So a busy main thread gets as many turns as fit in the time.
  */
-const TURNS_BEFORE_UNTIL = { least: 8, most: 520, within: 2_000 }
+const TURNS_BEFORE_UNTIL = { min: 8, max: 520, within: 2_000 }
 
 export interface LifecycleContext {
   readonly nodeName: string
@@ -274,9 +274,9 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
 
   async #connectionsAccepted(within: number): Promise<void> {
     const { mainThread } = this.#context
-    const { least, most } = TURNS_BEFORE_UNTIL
+    const { min, max } = TURNS_BEFORE_UNTIL
     const endsAt = mainThread.date() + within
-    for (let turn = 0; turn < least || (turn < most && mainThread.date() < endsAt); turn++)
+    for (let turn = 0; turn < min || (turn < max && mainThread.date() < endsAt); turn++)
       await new Promise<void>((resolve) => mainThread.defer(resolve))
   }
 
@@ -297,14 +297,14 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   }
 }
 
-type Outcome = Pick<Drained, 'how' | 'error'>
+type DrainOutcome = Pick<Drained, 'how' | 'error'>
 
-function outcome(how: Drained['how'], error?: unknown): Outcome {
+function outcome(how: Drained['how'], error?: unknown): DrainOutcome {
   return { how, error }
 }
 
 /** Without `until` the result is there at once, so that it wins against a deadline of 0. */
-function outcomeOf(until: DrainOptions['until']): Outcome | Promise<Outcome> {
+function outcomeOf(until: DrainOptions['until']): DrainOutcome | Promise<DrainOutcome> {
   if (until === undefined) return outcome('done')
   return Promise.resolve(typeof until === 'function' ? (async () => until())() : until).then(
     () => outcome('done'),

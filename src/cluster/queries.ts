@@ -213,7 +213,7 @@ class PendingQuery implements QueryHandle {
 /** The queries that the application has started. */
 export class StartedQueries {
   readonly #open = new Map<number, PendingQuery>()
-  #lastNumber = 0
+  #lastId = 0
 
   /** `send` sends a command to dispatch. Errors name the line of `callSite`. */
   start(
@@ -222,8 +222,8 @@ export class StartedQueries {
     send: (command: QueryCommand) => Promise<{ lasts: number } | null>,
     callSite?: CallSite,
   ): QueryHandle {
-    this.#lastNumber += 1
-    const query = this.#lastNumber
+    this.#lastId += 1
+    const query = this.#lastId
     const pending = new PendingQuery(signal, (by) => {
       this.#open.delete(query)
       // It fails if the cluster is closed, and then the query has ended anyway.
@@ -306,7 +306,7 @@ function assertValidFilters(nodes: unknown, tags: unknown): void {
   }
 }
 
-function assertInRange(option: string, value: unknown, most: number): void {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= most) return
-  throw new InvalidArgument(`query: ${option} must be a whole number from 0 to ${most}`)
+function assertInRange(option: string, value: unknown, max: number): void {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max) return
+  throw new InvalidArgument(`query: ${option} must be a whole number from 0 to ${max}`)
 }

@@ -1,5 +1,5 @@
 /** The parts of a request that decide about access. Names of headers are in lower case. */
-export interface Visit {
+export interface AccessRequest {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
   /** `1.1` */
   readonly httpVersion: string
@@ -33,7 +33,7 @@ const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/i
 /** Proxies add one of these headers, or one that begins with `x-forwarded-`. */
 const PROXY_HEADERS = ['forwarded', 'via', 'x-real-ip', 'x-client-ip', 'true-client-ip', 'cf-connecting-ip']
 
-export function accessOf(visit: Visit, { token, open }: AccessRules, secrets: Secrets): Access {
+export function accessOf(visit: AccessRequest, { token, open }: AccessRules, secrets: Secrets): Access {
   const { origin } = visit.headers
   if (origin !== undefined && hostOf(origin) !== hostAsked(visit)) return 'foreign'
   if (open === 'everybody' || (open === 'loopback' && isLocal(visit))) return 'granted'
@@ -63,7 +63,7 @@ export function cookieOf(token: string, secrets: Secrets): { name: string; value
  * must name this machine too. Otherwise another site could point its own name here, and its page
  * could read the responses.
  */
-function isLocal(visit: Visit): boolean {
+function isLocal(visit: AccessRequest): boolean {
   const { headers, httpVersion, address = '' } = visit
   const isForwarded = Object.keys(headers).some(
     (name) => name.startsWith('x-forwarded') || PROXY_HEADERS.includes(name),
@@ -76,7 +76,7 @@ function isLocal(visit: Visit): boolean {
 }
 
 /** The host that the visitor asked for. HTTP/2 has it in a field of its own. */
-function hostAsked({ headers }: Visit): string | readonly string[] | undefined {
+function hostAsked({ headers }: AccessRequest): string | readonly string[] | undefined {
   return headers[':authority'] ?? headers.host
 }
 

@@ -5,7 +5,7 @@
  */
 import type { EventRecord } from './records.ts'
 
-interface Entry {
+interface LoggedEvent {
   readonly event: EventRecord
   /** Created for the first reader that needs it. */
   text: string | undefined
@@ -15,7 +15,7 @@ export class EventLog {
   /** Distinguishes the numbers of this log from those before a restart. */
   readonly #epoch: string
   readonly #limit: number
-  readonly #entries: Entry[] = []
+  readonly #entries: LoggedEvent[] = []
   /** The number of the last event. */
   #last = 0
 
@@ -50,8 +50,8 @@ export class EventLog {
    * All events after a number, as one text of server-sent events. Undefined if some of them
    * are no longer there.
    */
-  textAfter(number: number): string | undefined {
-    const missing = this.#last - number
+  textAfter(seq: number): string | undefined {
+    const missing = this.#last - seq
     if (missing < 0 || missing > this.#entries.length) return undefined
     let text = ''
     for (let i = this.#entries.length - missing; i < this.#entries.length; i++) {
@@ -63,15 +63,15 @@ export class EventLog {
   }
 
   /** One server-sent event. JSON contains no line ends, so the data is one line. */
-  message(number: number, data: unknown, type = ''): string {
+  message(seq: number, data: unknown, type = ''): string {
     const name = type === '' ? '' : `event: ${type}\n`
-    return `${name}id: ${this.#epoch}-${number}\ndata: ${JSON.stringify(data)}\n\n`
+    return `${name}id: ${this.#epoch}-${seq}\ndata: ${JSON.stringify(data)}\n\n`
   }
 
   /** The number in the last id of a reader; undefined if the id is not from this log. */
-  numberOf(id: string): number | undefined {
+  seqOf(id: string): number | undefined {
     if (!id.startsWith(`${this.#epoch}-`)) return undefined
-    const number = Number(id.slice(this.#epoch.length + 1))
-    return Number.isSafeInteger(number) && number >= 0 ? number : undefined
+    const seq = Number(id.slice(this.#epoch.length + 1))
+    return Number.isSafeInteger(seq) && seq >= 0 ? seq : undefined
   }
 }

@@ -20,7 +20,7 @@ const STALL_TIMEOUT_MS = 30_000
 /** Milliseconds for which a snapshot is reused. Later changes follow as events. */
 const SNAPSHOT_TTL_MS = 1_000
 
-interface Reader {
+interface StreamClient {
   readonly response: ServerResponse
   /** The number of the last event that was sent; -1 if the reader needs a snapshot. */
   position: number
@@ -30,7 +30,7 @@ interface Reader {
 
 export class EventStreams {
   readonly #view: ClusterView
-  readonly #readers = new Set<Reader>()
+  readonly #readers = new Set<StreamClient>()
   #snapshot = { number: -1, at: 0, bytes: Buffer.alloc(0) }
   #gathering: NodeJS.Timeout | undefined
   #heartbeat: NodeJS.Timeout | undefined
@@ -50,7 +50,7 @@ export class EventStreams {
 
   /** `lastId` is the id of the last event that the reader has from an earlier connection. */
   add(response: ServerResponse, lastId: string): void {
-    const reader = { response, position: this.#view.log.numberOf(lastId) ?? -1, blockedAt: 0 }
+    const reader = { response, position: this.#view.log.seqOf(lastId) ?? -1, blockedAt: 0 }
     response.writeHead(200, {
       'content-type': 'text/event-stream; charset=utf-8',
       // Compression by a proxy would delay events, and so would the buffer of nginx.
@@ -87,7 +87,7 @@ export class EventStreams {
     this.#stopTimers()
   }
 
-  #remove(reader: Reader): void {
+  #remove(reader: StreamClient): void {
     this.#readers.delete(reader)
     if (!this.isEmpty) return
     this.#stopTimers()
@@ -119,14 +119,14 @@ export class EventStreams {
     return text === undefined ? undefined : Buffer.from(text)
   }
 
-  #write(reader: Reader, events = this.#after(reader.position)): void {
+  #write(reader: StreamClient, events = this.#after(reader.position)): void {
     if (reader.blockedAt > 0) return
     if (events === undefined) return this.#writeSnapshot(reader)
     reader.position = this.#view.log.last
     if (events.length > 0) this.#send(reader, events)
   }
 
-  #writeSnapshot(reader: Reader): void {
+  #writeSnapshot(reader: StreamClient): void {
     const now = Date.now()
     const { log } = this.#view
     if (now - this.#snapshot.at > SNAPSHOT_TTL_MS || log.textAfter(this.#snapshot.number) === undefined) {
@@ -138,7 +138,7 @@ export class EventStreams {
     if (reader.blockedAt === 0 && reader.position < log.last) this.#write(reader)
   }
 
-  #send(reader: Reader, bytes: Buffer): void {
+  #send(reader: StreamClient, bytes: Buffer): void {
     if (!reader.response.write(bytes)) reader.blockedAt = Date.now()
   }
 

@@ -67,9 +67,9 @@ export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandl
   )
 }
 
-type Answer = (path: string, request: IncomingMessage, response: ServerResponse) => Promise<boolean>
+type RouteHandler = (path: string, request: IncomingMessage, response: ServerResponse) => Promise<boolean>
 
-function handlerAt(call: string, mount = '/', answer: Answer): HttpHandler {
+function handlerAt(call: string, mount = '/', answer: RouteHandler): HttpHandler {
   if (typeof mount !== 'string' || !mount.startsWith('/'))
     throw new InvalidArgument(`${call}: the path must begin with a slash`)
   const prefix = mount.replace(/\/$/, '')

@@ -4,7 +4,7 @@ import { distance } from '../detector/coordinates/coordinate.ts'
 import type { PathRecord } from './records.ts'
 
 /** The part of `Cluster` that is needed here. */
-export interface Located {
+export interface CoordinateSource {
   localMember(): { readonly name: string }
   members(): readonly { readonly name: string }[]
   coordinates(): Promise<ReadonlyMap<string, NetworkCoordinate>>
@@ -13,7 +13,7 @@ export interface Located {
 
 const NS_PER_MS = 1_000_000
 
-export async function pathRecords(cluster: Located): Promise<PathRecord[]> {
+export async function pathRecords(cluster: CoordinateSource): Promise<PathRecord[]> {
   // This rejects if coordinates are switched off.
   const coordinates = await cluster.coordinates().catch(() => new Map<string, NetworkCoordinate>())
   const paths = new Map((await cluster.paths()).map(({ name, status }) => [name, status]))

@@ -9,7 +9,7 @@
  */
 import type { Clock, TimedPart } from '../actors/actor.ts'
 
-export class Deadlines implements TimedPart {
+export class DeadlineQueue implements TimedPart {
   readonly #clock: Clock
   readonly #length: number
   readonly #running = new Map<number, { endsAt: number; onEnd: () => void }>()

@@ -49,7 +49,7 @@ const MAX_DEDUP_WEIGHT = 12
 /** Messages count once more for each 2 KiB. */
 const WEIGHT_SHIFT = 11
 
-interface GatheredMessages {
+interface MessageBatch {
   readonly lane: Lane
   readonly byteBuffer: ByteBuffer
   weight: number
@@ -67,13 +67,13 @@ export class HandoffQueue implements TimedPart {
   /** Whether the packet that is being read counts as a fan-out that has reached every member. */
   cameByFanOut = false
   readonly #services: HandoffServices
-  readonly #lanes: Record<Lane, GatheredMessages> = {
+  readonly #lanes: Record<Lane, MessageBatch> = {
     alive: { lane: 'alive', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-alive' },
     others: { lane: 'others', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-others' },
   }
   readonly #recent = new RecentBroadcasts()
   /** Whether a message waits that is no duplicate. */
-  #hasNews = false
+  #hasNewMessages = false
   /** When the first of the waiting messages came. */
   #firstAt = 0
   #sentAt = Number.NEGATIVE_INFINITY
@@ -90,7 +90,7 @@ export class HandoffQueue implements TimedPart {
 
   get wakeAt(): number {
     if (this.#weight === 0) return Number.POSITIVE_INFINITY
-    return this.#hasNews ? this.#sentAt + this.#gatherFor : this.#firstAt + DUPLICATE_BATCH_DELAY_MS
+    return this.#hasNewMessages ? this.#sentAt + this.#batchDelay : this.#firstAt + DUPLICATE_BATCH_DELAY_MS
   }
 
   /**
@@ -112,7 +112,7 @@ export class HandoffQueue implements TimedPart {
     addMessage(gathered.byteBuffer, bytes, start, end, this.cameByFanOut)
     if (this.#weight === 0) this.#firstAt = clock.now
     if (this.#weight >= MAX_DEDUP_WEIGHT || !this.#recent.isDuplicate(bytes, start, end, clock.now))
-      this.#hasNews = true
+      this.#hasNewMessages = true
     gathered.weight += weight
     this.#weight += weight
   }
@@ -128,16 +128,16 @@ export class HandoffQueue implements TimedPart {
     this.#burst = now <= this.#sentAt + BURST_GAP_FACTOR * BURST_BATCH_DELAY_MS ? this.#burst + 1 : 0
     this.#sentAt = now
     this.#weight = 0
-    this.#hasNews = false
+    this.#hasNewMessages = false
   }
 
-  get #gatherFor(): number {
+  get #batchDelay(): number {
     return this.#burst < LONG_BURST_BATCHES || this.#weight >= FLUSH_WEIGHT
       ? BATCH_DELAY_MS
       : BURST_BATCH_DELAY_MS
   }
 
-  #send(gathered: GatheredMessages): void {
+  #send(gathered: MessageBatch): void {
     if (gathered.weight === 0) return
     const { lane, byteBuffer, weight } = gathered
     gathered.weight = 0

@@ -13,7 +13,7 @@ import type { IndirectPings } from './probe/indirect-pings.ts'
 import type { Prober } from './probe/prober.ts'
 
 /** Whether the detector runs in a thread beside the main thread, or in the main thread itself. */
-export type Placement = 'beside' | 'inside'
+export type WatchdogPlacement = 'beside' | 'inside'
 
 export type MainThreadState = 'stalled' | 'recovered'
 
@@ -54,9 +54,9 @@ export function heartbeatInterval(after: number): number {
 export class MainThreadWatchdog {
   readonly #after: number
   readonly #interval: number
-  readonly #placement: Placement
-  #lookAt = Number.POSITIVE_INFINITY
-  #lookedAt = 0
+  readonly #placement: WatchdogPlacement
+  #checkAt = Number.POSITIVE_INFINITY
+  #checkedAt = 0
   #heartbeats = 0
   /** When the counter was last seen to have changed. */
   #changedAt = 0
@@ -65,7 +65,7 @@ export class MainThreadWatchdog {
   #steadySince: number | undefined
 
   /** `after`: milliseconds without a heartbeat until the main thread counts as stalled. */
-  constructor({ after }: { after: number }, placement: Placement) {
+  constructor({ after }: { after: number }, placement: WatchdogPlacement) {
     this.#after = after
     this.#interval = heartbeatInterval(after)
     this.#placement = placement
@@ -76,14 +76,14 @@ export class MainThreadWatchdog {
   }
 
   get wakeAt(): number {
-    return this.#lookAt
+    return this.#checkAt
   }
 
   begin(now: number, heartbeats: number): void {
     this.#heartbeats = heartbeats
     this.#changedAt = now
-    this.#lookedAt = now
-    this.#lookAt = now + this.#interval
+    this.#checkedAt = now
+    this.#checkAt = now + this.#interval
   }
 
   /** How long the main thread has been stalled, or was stalled before it recovered. */
@@ -95,16 +95,16 @@ export class MainThreadWatchdog {
    * Looks at the counter if it is time for that, and returns what has changed. To be called at each
    * turn. After `recovered`, `reset` must be called.
    */
-  look(now: number, heartbeats: number): MainThreadState | undefined {
-    if (now < this.#lookAt && now < this.#lookedAt + EARLY_CHECK_FRACTION * this.#interval) return undefined
-    const late = Math.max(0, now - this.#lookAt)
-    const sinceLastLook = now - this.#lookedAt
-    this.#lookedAt = now
+  check(now: number, heartbeats: number): MainThreadState | undefined {
+    if (now < this.#checkAt && now < this.#checkedAt + EARLY_CHECK_FRACTION * this.#interval) return undefined
+    const late = Math.max(0, now - this.#checkAt)
+    const sinceLastCheck = now - this.#checkedAt
+    this.#checkedAt = now
     // The looks come more often during a stall, to notice its end sooner.
-    this.#lookAt = now + (this.isStalled ? this.#interval / 4 : this.#interval)
+    this.#checkAt = now + (this.isStalled ? this.#interval / 4 : this.#interval)
     if (this.#placement === 'inside' && late >= this.#after && !this.isStalled)
       return this.#stall(now - late, now)
-    if (late > this.#interval) this.#changedAt += sinceLastLook
+    if (late > this.#interval) this.#changedAt += sinceLastCheck
     if (heartbeats === this.#heartbeats) return this.#onSilence(now)
     this.#heartbeats = heartbeats
     return this.#onHeartbeat(now)
@@ -123,7 +123,7 @@ export class MainThreadWatchdog {
     const stallsAt = this.#changedAt + this.#after
     if (now >= stallsAt) return this.#stall(this.#changedAt, now)
     // An early look moves the later ones, which must not delay the report.
-    this.#lookAt = Math.min(this.#lookAt, stallsAt)
+    this.#checkAt = Math.min(this.#checkAt, stallsAt)
     return undefined
   }
 
@@ -186,7 +186,7 @@ export class MainThreadPolicy implements TimedPart {
     const { environment, clock, settings } = this.#context
     const { mainThread, gossip } = environment
     const watchdog = this.#watchdog
-    const state = watchdog?.look(clock.now, mainThread.heartbeats())
+    const state = watchdog?.check(clock.now, mainThread.heartbeats())
     if (watchdog === undefined || state === undefined) return
     const stalledFor = Math.round(watchdog.stalledFor(clock.now))
     if (state === 'stalled') this.#onStall(stalledFor)

@@ -7,7 +7,7 @@ import type { Clock } from '../actors/actor.ts'
 import type { Counters } from '../util/counters.ts'
 import { isUnicast } from '../wire/address.ts'
 import type { Checksum, Framing } from '../wire/framing/framing.ts'
-import { compoundRoom, labelBytes, longestMessage } from '../wire/framing/framing.ts'
+import { compoundRoom, labelBytes, maxMessageBytes } from '../wire/framing/framing.ts'
 import { writePacket } from '../wire/framing/packet.ts'
 import type { DetectorEnvironment } from './environment.ts'
 import { Piggyback } from './piggyback.ts'
@@ -44,8 +44,8 @@ export class PacketSender {
   }
 
   /** Most bytes of a message that is sent by itself. It changes with the keys. */
-  get longestMessage(): number {
-    return longestMessage(this.#limit, this.#framing)
+  get maxMessageBytes(): number {
+    return maxMessageBytes(this.#limit, this.#framing)
   }
 
   /**

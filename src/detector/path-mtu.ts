@@ -16,7 +16,7 @@
  */
 import { BoundedMap } from '../util/rate-limits.ts'
 import { formatAddress } from '../wire/address.ts'
-import { type Checksum, COMPOUND, CRC_BYTES, longestMessage } from '../wire/framing/framing.ts'
+import { type Checksum, COMPOUND, CRC_BYTES, maxMessageBytes } from '../wire/framing/framing.ts'
 import { makeCompound, writePacket } from '../wire/framing/packet.ts'
 import { MESSAGE } from '../wire/message-types.ts'
 import type { DetectorContext } from './context.ts'
@@ -36,7 +36,7 @@ const RESULT_TTL_MS = 600_000
 /** Whoever has the address answers. */
 const ANY_NAME = new Uint8Array(0)
 
-interface Path {
+interface MtuPath {
   readonly ip: string
   readonly port: number
   /** Whether the last full ping was acked. */
@@ -49,7 +49,7 @@ interface Path {
 
 export class PathMtu {
   readonly #context: DetectorContext
-  readonly #paths = new BoundedMap<string, Path>(MAX_PATHS)
+  readonly #paths = new BoundedMap<string, MtuPath>(MAX_PATHS)
   /** From when on another peer may be asked. */
   #nextAskAt = 0
   /** From when on another peer may be reported. */
@@ -72,7 +72,7 @@ export class PathMtu {
     const packet = writePacket(message, checksum, framing)
     const mayGoWhole = packet.length <= SAFE_PACKET_BYTES || message[0] !== MESSAGE.compound
     if (mayGoWhole || this.#passes(ip, port)) return packetSender.sendPacket(packet, ip, port)
-    for (const part of divide(message, longestMessage(SAFE_PACKET_BYTES, framing)))
+    for (const part of divide(message, maxMessageBytes(SAFE_PACKET_BYTES, framing)))
       packetSender.send(part, ip, port, checksum)
   }
 
@@ -98,7 +98,7 @@ export class PathMtu {
     return path.passes
   }
 
-  #ask(path: Path): void {
+  #ask(path: MtuPath): void {
     const { pings, packetSender, self } = this.#context
     const { ip, port } = path
     let isShortAcked = false
@@ -122,7 +122,7 @@ export class PathMtu {
     packetSender.send(this.#fullPing(full), ip, port, 'plain')
   }
 
-  #conclude(path: Path, result: 'passes' | 'lost' | 'silent'): void {
+  #conclude(path: MtuPath, result: 'passes' | 'lost' | 'silent'): void {
     const { clock } = this.#context
     path.passes = result === 'passes'
     path.lost = result === 'lost' ? path.lost + 1 : 0
@@ -137,13 +137,13 @@ export class PathMtu {
    */
   #fullPing(seqNo: number): Uint8Array {
     const { environment, packetSender, self } = this.#context
-    const message = new Uint8Array(packetSender.longestMessage + CRC_BYTES)
+    const message = new Uint8Array(packetSender.maxMessageBytes + CRC_BYTES)
     environment.fillRandom(message)
     message.set(self.ping(seqNo, ANY_NAME))
     return message
   }
 
-  #report({ ip, port }: Path): void {
+  #report({ ip, port }: MtuPath): void {
     const { clock, environment, settings } = this.#context
     if (clock.now < this.#nextReportAt) return
     this.#nextReportAt = clock.now + RESULT_TTL_MS

@@ -8,7 +8,7 @@ import type { LocalNode } from '../actors/local-node.ts'
 import type { Counters } from '../util/counters.ts'
 import type { Random } from '../util/random.ts'
 import type { Ack } from '../wire/messages/pings.ts'
-import { Deadlines } from './deadlines.ts'
+import { DeadlineQueue } from './deadlines.ts'
 import type { PacketSender } from './packet-sender.ts'
 
 /** Functions for the events that can follow a ping. */
@@ -47,7 +47,7 @@ export class Pings implements TimedPart {
   readonly #packetSender: PacketSender
   readonly #counters: Counters
   readonly #sequenceNumbers: SequenceNumbers
-  readonly #deadlines: Deadlines
+  readonly #deadlines: DeadlineQueue
   readonly #waiting = new Map<number, PingHandlers>()
   /** The newest user events, as `ping` takes them. */
   newestEvents: Uint8Array = new Uint8Array(0)
@@ -57,7 +57,7 @@ export class Pings implements TimedPart {
     this.#packetSender = packetSender
     this.#counters = counters
     this.#sequenceNumbers = new SequenceNumbers(environment.random)
-    this.#deadlines = new Deadlines(clock, settings.probeTimeout)
+    this.#deadlines = new DeadlineQueue(clock, settings.probeTimeout)
   }
 
   /** Sends a ping that carries broadcasts. Returns its sequence number. */

@@ -89,8 +89,8 @@ export class ActorExited extends FolkmootError {
 
   /** `hint`: the likely cause, where the cause itself does not name it. */
   constructor(actor: ActorName, cause?: unknown, hint = hintOf(cause)) {
-    const why = cause instanceof Error ? `: ${cause.message}` : ''
-    super('ERR_ACTOR_EXITED', `the ${actor} actor ended${why}${hint === '' ? '' : `; ${hint}`}`, { cause })
+    const reason = cause instanceof Error ? `: ${cause.message}` : ''
+    super('ERR_ACTOR_EXITED', `the ${actor} actor ended${reason}${hint === '' ? '' : `; ${hint}`}`, { cause })
     this.actor = actor
   }
 }

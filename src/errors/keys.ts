@@ -33,7 +33,7 @@ export function unprinted(error: FolkmootError, field: string, value: unknown): 
  * The message of one member, since most members send the same. It is quoted and shortened, since it
  * comes from the network.
  */
-function saidFirst(messages: Readonly<Record<string, string>>): string {
+function firstError(messages: Readonly<Record<string, string>>): string {
   const [first] = Object.entries(messages)
   return first === undefined ? '' : ` (${first[0]}: ${JSON.stringify(first[1].slice(0, 120))})`
 }
@@ -50,7 +50,7 @@ export class KeyOperationFailed extends FolkmootError {
     const { numErrors, numNodes, numResponses } = result
     const what =
       numErrors > 0
-        ? `${numErrors}/${numNodes} nodes reported failure${saidFirst(result.messages)}`
+        ? `${numErrors}/${numNodes} nodes reported failure${firstError(result.messages)}`
         : `${numResponses}/${numNodes} nodes reported success`
     super('ERR_KEY_OPERATION_FAILED', `keys.${operation}: ${what}`)
     this.operation = operation
@@ -61,7 +61,7 @@ export class KeyOperationFailed extends FolkmootError {
 const NO_KEYRING = 'encryption not enabled'
 
 /** Advice for a rotation that has stopped. */
-function wayOut(messages: Readonly<Record<string, string>>, failed: readonly string[]): string {
+function recoveryHint(messages: Readonly<Record<string, string>>, failed: readonly string[]): string {
   if (Object.values(messages).some((message) => message.includes(NO_KEYRING)))
     return 'A member without encryption has no keys to rotate: keys.setLocal() gives it some'
   if (failed.length === 0) return 'Once they answer, call rotate() with the key of this error'
@@ -95,10 +95,10 @@ export class RotationStopped extends FolkmootError {
     key: Uint8Array,
     failed: readonly string[] = [],
   ) {
-    const who = `no confirmation from ${members.join(', ')}${saidFirst(messages)}`
+    const who = `no confirmation from ${members.join(', ')}${firstError(messages)}`
     super(
       'ERR_ROTATION_STOPPED',
-      `the rotation stopped at the step ${step}: ${who}. ${wayOut(messages, failed)}`,
+      `the rotation stopped at the step ${step}: ${who}. ${recoveryHint(messages, failed)}`,
     )
     this.step = step
     this.members = members

@@ -23,7 +23,7 @@ const VERIFY_OFFSET = KEYS_OFFSET + 2 + MAX_KEYS * (1 + MAX_KEY_BYTES)
 const TOTAL_BYTES = VERIFY_OFFSET + 1
 
 /** The state at the end of gossip's last turn. */
-export interface Recollection {
+export interface SavedState {
   /** 0: gossip had not begun. */
   incarnation: number
   /** The next times of the clocks. */
@@ -82,7 +82,7 @@ export class CrashMemory {
     this.#bytes[VERIFY_OFFSET] = 4 + (verifyIncoming ? 1 : 0) + (verifyOutgoing ? 2 : 0)
   }
 
-  recall(): Recollection {
+  recall(): SavedState {
     const [incarnation, memberTime, eventTime, queryTime] = this.#numbers
     const metaLength = this.#view.getUint16(TAGS_OFFSET)
     const meta =

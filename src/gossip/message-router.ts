@@ -172,11 +172,11 @@ export class MessageRouter {
       return
     }
     const { nodeStart, nodeEnd, lamportTime } = intent
-    const afterwards = intent.prune ? 'prune' : 'keep'
+    const leaveAction = intent.prune ? 'prune' : 'keep'
     const isLeave = bytes[start + 1] === SERF.leave
     if (isLeave) reportedDeaths.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
     const forward = isLeave
-      ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, afterwards)
+      ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, leaveAction)
       : statuses.applyJoinIntent(intent.bytes, nodeStart, nodeEnd, lamportTime)
     if (forward === 'rebroadcast') broadcasts.add('intents', bytes.slice(start, end))
   }

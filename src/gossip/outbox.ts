@@ -9,10 +9,10 @@
 import type { Clock, Mailbox } from '../actors/actor.ts'
 import type { Answer, CommandType, StateBeforeCrash } from '../actors/commands.ts'
 import type {
-  Before,
   EventSource,
   MemberEventKind,
   MemberNumbers,
+  PreviousFields,
   SeenEvent,
 } from '../actors/event-records.ts'
 import {
@@ -146,7 +146,7 @@ export class Outbox {
   }
 
   /** Something happened to a member. `before` is what its new tags replaced. */
-  memberEvent(kind: MemberEventKind, row: number, before?: Before): void {
+  memberEvent(kind: MemberEventKind, row: number, before?: PreviousFields): void {
     if (kind === EVENT.memberJoin && this.holdsJoins) return this.#heldJoins.add(row)
     if (!this.#heldJoins.delete(row)) return this.#writeMember(kind, row, this.#members.status[row], before)
     // The join record is written now, so it already shows later changes. Only a leave or a failure
@@ -163,10 +163,10 @@ export class Outbox {
     this.#heldJoins.add(row)
   }
 
-  /** Writes up to `most` of the joins that are held back. Returns whether there are more. */
-  releaseJoins(most: number): boolean {
+  /** Writes up to `max` of the joins that are held back. Returns whether there are more. */
+  releaseJoins(max: number): boolean {
     let row = this.#heldJoins.next(0)
-    for (let left = most; row >= 0 && left > 0; left--) {
+    for (let left = max; row >= 0 && left > 0; left--) {
       this.memberEvent(EVENT.memberState, row)
       row = this.#heldJoins.next(row)
     }
@@ -239,7 +239,7 @@ export class Outbox {
     else this.wakeAt = this.#sentAt + BATCH_DELAY_MS
   }
 
-  #writeMember(kind: MemberEventKind, row: number, status: number, before?: Before): void {
+  #writeMember(kind: MemberEventKind, row: number, status: number, before?: PreviousFields): void {
     this.lastEvent += 1
     this.#weight += 1
     const members = this.#members

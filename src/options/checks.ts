@@ -12,11 +12,11 @@ export function flag(option: string, value: unknown): boolean {
 export function wholeNumber(
   option: string,
   value: unknown,
-  [least, most]: readonly [least: number, most: number],
+  [min, max]: readonly [min: number, max: number],
 ): number {
-  const isWithin = typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
+  const isWithin = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
   if (isWithin) return value
-  throw new InvalidOption(option, value, `a whole number from ${least} to ${most}`)
+  throw new InvalidOption(option, value, `a whole number from ${min} to ${max}`)
 }
 
 export function oneOf<Choice extends string>(

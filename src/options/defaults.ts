@@ -319,7 +319,7 @@ export const PROFILES: Record<Profile, Numbers> = {
 }
 
 /** The least and the greatest value of each number. */
-export const BOUNDS: Record<keyof Numbers, readonly [least: number, most: number]> = {
+export const BOUNDS: Record<keyof Numbers, readonly [min: number, max: number]> = {
   protocolVersion: [2, 5],
   probeInterval: [10, HOUR],
   probeTimeout: [1, HOUR],

@@ -58,7 +58,7 @@ export interface PacketSettings {
  * Bytes of the longest message that fits into a packet alone. Encryption always counts, since keys
  * can be set at run time.
  */
-export function longestDirectMessage({ udpBufferSize, label }: PacketSettings): number {
+export function maxDirectMessageBytes({ udpBufferSize, label }: PacketSettings): number {
   const framing = { compression: false, label: new TextEncoder().encode(label) }
   return udpBufferSize - labelBytes(framing) - SEAL_OVERHEAD[1] - CRC_BYTES
 }
@@ -67,7 +67,7 @@ export function longestDirectMessage({ udpBufferSize, label }: PacketSettings): 
  * The most bytes that the encoded tags of this node can have: memberlist's limit, or less if its
  * alive message would not fit into a packet.
  */
-export function longestTags(settings: PacketSettings): number {
+export function maxTagsBytes(settings: PacketSettings): number {
   return Math.min(MAX_TAGS_BYTES, roomForTags(settings))
 }
 
@@ -76,7 +76,7 @@ export function longestTags(settings: PacketSettings): number {
  * bytes of tags.
  */
 export function checkPacketSize(settings: PacketSettings, tags: number): void {
-  const missing = Math.max(MIN_PAYLOAD_BYTES - longestDirectMessage(settings), tags - roomForTags(settings))
+  const missing = Math.max(MIN_PAYLOAD_BYTES - maxDirectMessageBytes(settings), tags - roomForTags(settings))
   if (missing <= 0) return
   const { udpBufferSize } = settings
   const bound = `at least ${udpBufferSize + missing}: probes and the news of our name and tags must fit in, label and encryption counted`
@@ -95,7 +95,7 @@ function roomForTags(settings: PacketSettings): number {
     versions: new Uint8Array(6),
   })
   const alone = writer.view().length - MAX_TAGS_BYTES
-  return longestDirectMessage(settings) - COMPOUND.overhead - COMPOUND.perPart - alone
+  return maxDirectMessageBytes(settings) - COMPOUND.overhead - COMPOUND.perPart - alone
 }
 
 /**

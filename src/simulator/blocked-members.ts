@@ -11,7 +11,7 @@ import type { Counters } from '../util/counters.ts'
 
 const SOCKET_BUFFER_DATAGRAMS = 256
 
-interface Waiting {
+interface Backlog {
   outgoing: (() => void)[]
   incoming: (() => void)[]
   datagrams: number
@@ -19,7 +19,7 @@ interface Waiting {
 
 export class BlockedMembers<Node> {
   readonly #counters: Counters<string>
-  readonly #blocked = new Map<Node, Waiting>()
+  readonly #blocked = new Map<Node, Backlog>()
 
   constructor(counters: Counters<string>) {
     this.#counters = counters

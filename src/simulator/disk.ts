@@ -18,12 +18,12 @@ interface File {
   synced: number
 }
 
-interface UnderWay {
+interface PendingOperation {
   operation: FileOperation
   isLost: boolean
 }
 
-type Writing = Exclude<FileOperation, { type: 'read' }>
+type WriteOperation = Exclude<FileOperation, { type: 'read' }>
 
 export class SimulatedDisk {
   readonly #schedule: Schedule
@@ -34,7 +34,7 @@ export class SimulatedDisk {
   readonly #makeRandom: () => SeededRandom
   #made: SeededRandom | undefined
   readonly #files = new Map<string, File>()
-  #underWay: UnderWay[] = []
+  #underWay: PendingOperation[] = []
   readonly #freeAt = new Map<string, number>()
   /** Bytes for all files together. A write beyond it is cut off, and fails. */
   capacity = Number.POSITIVE_INFINITY
@@ -115,7 +115,7 @@ export class SimulatedDisk {
     return { ok: false, code: 'ENOENT', message: `no such file: ${operation.path}` }
   }
 
-  #write(operation: Writing): FileOutcome {
+  #write(operation: WriteOperation): FileOutcome {
     const { type, path, bytes } = operation
     const isNew = type === 'replace' || !this.#files.has(path)
     if (this.mode === 'read-only' || (this.mode === 'no-new-files' && isNew)) {

@@ -13,7 +13,7 @@ import { writePushPullHeader, writePushPullNode } from '../wire/messages/claim.t
 import { writePushPullState } from '../wire/messages/push-pull-state.ts'
 import { Writer } from '../wire/msgpack/writer.ts'
 import type { SimulatedStream } from './network.ts'
-import type { Inside, SimulatedNode } from './node/node.ts'
+import type { NodeActors, SimulatedNode } from './node/node.ts'
 
 /** The sender of the push/pulls. No member has this address. */
 const SENDER = { ip: '192.0.2.1', port: 7946 }
@@ -74,19 +74,19 @@ export function stateOf(nodes: readonly SimulatedNode[]): Uint8Array {
   return writer.copy()
 }
 
-function copyTables(inside: Inside, template: Template<Inside>): void {
+function copyTables(inside: NodeActors, template: Template<NodeActors>): void {
   inside.gossip.context.members.copyFrom(partOf(template, ({ gossip }) => gossip.context.members))
   inside.detector.context.probeList.copyFrom(partOf(template, ({ detector }) => detector.context.probeList))
   inside.dispatch.known.copyFrom(partOf(template, ({ dispatch }) => dispatch.known))
   inside.members?.copyFrom(partOf(template, membersOf))
 }
 
-function insideOf({ inside, name }: SimulatedNode): Inside {
+function insideOf({ inside, name }: SimulatedNode): NodeActors {
   if (inside === undefined) throw new Error(`${name} does not run: its tables cannot be filled`)
   return inside
 }
 
-function membersOf({ members }: Inside) {
+function membersOf({ members }: NodeActors) {
   if (members === undefined) throw new Error('members of nodes that share no records cannot be copied')
   return members
 }

@@ -3,14 +3,14 @@
  * each run is the same.
  */
 
-interface Planned {
+interface ScheduledTask {
   at: number
   sequence: number
   run: () => void
 }
 
 export class Schedule {
-  readonly #heap: Planned[] = []
+  readonly #heap: ScheduledTask[] = []
   #sequence = 0
   /** Milliseconds since the start of the run. */
   now = 0
@@ -73,6 +73,6 @@ export class Schedule {
   }
 }
 
-function isBefore(a: Planned, b: Planned): boolean {
+function isBefore(a: ScheduledTask, b: ScheduledTask): boolean {
   return a.at < b.at || (a.at === b.at && a.sequence < b.sequence)
 }

@@ -9,7 +9,7 @@ import type { RowFilter } from '../gossip/environment.ts'
 import type { MemberTable } from '../gossip/table/member-table.ts'
 import { type ClusterOptions, checkOptions } from '../options/options.ts'
 import { SeededRandom } from '../util/random.ts'
-import { Checks } from './checks/checks.ts'
+import { InvariantChecks } from './checks/checks.ts'
 import { CALM, Network, type Weather } from './network.ts'
 import type { Handling } from './node/actor-runner.ts'
 import type { ApplicationKind, Transition } from './node/application.ts'
@@ -65,7 +65,7 @@ export class World {
   readonly #options: WorldOptions
   readonly #records = new SharedSlab()
   readonly #nodeRandom: SeededRandom
-  readonly checks = new Checks(() => this.now)
+  readonly checks = new InvariantChecks(() => this.now)
   /** Random numbers for faults. Network and nodes have their own. */
   readonly faults: SeededRandom
   #hash = 0x811c9dc5
@@ -239,7 +239,7 @@ export class World {
   }
 
   /** The kinds of transitions that one node saw of another, in order. */
-  story(observer: SimulatedNode, subject: SimulatedNode): string[] {
+  historyOf(observer: SimulatedNode, subject: SimulatedNode): string[] {
     return this.transitions
       .filter((transition) => transition.observer === observer.name && transition.name === subject.name)
       .map(({ kind }) => kind)

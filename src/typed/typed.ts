@@ -291,9 +291,9 @@ export class Typed<const S extends Schemas> {
    */
   #listen(add: () => unknown, remove: () => unknown): () => void {
     const allow = (more: number) => {
-      const most = this.cluster.getMaxListeners()
+      const max = this.cluster.getMaxListeners()
       // 0 stands for any number.
-      if (most > 0) this.cluster.setMaxListeners(most + more)
+      if (max > 0) this.cluster.setMaxListeners(max + more)
     }
     allow(1)
     add()

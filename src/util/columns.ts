@@ -32,7 +32,7 @@ export class NumberColumn {
    * The largest number that fits. With 4 bytes there is no limit, but larger numbers lose
    * their upper bits.
    */
-  #most = MAX_UINT8
+  #max = MAX_UINT8
 
   constructor(rows: number) {
     this.#numbers = new Uint8Array(rows)
@@ -52,7 +52,7 @@ export class NumberColumn {
   }
 
   set(row: number, number: number): void {
-    if (number > this.#most) this.#widen(number)
+    if (number > this.#max) this.#widen(number)
     this.#numbers[row] = number
   }
 
@@ -66,17 +66,17 @@ export class NumberColumn {
    * saves V8 from optimizing their code again.
    */
   widenFor(number: number): void {
-    if (number > this.#most) this.#widen(number)
+    if (number > this.#max) this.#widen(number)
   }
 
   #widen(number: number): void {
-    this.#most = number > MAX_UINT16 ? Number.POSITIVE_INFINITY : MAX_UINT16
+    this.#max = number > MAX_UINT16 ? Number.POSITIVE_INFINITY : MAX_UINT16
     this.lengthen(this.length)
   }
 
   #zeros(rows: number): Width {
-    if (this.#most === MAX_UINT8) return new Uint8Array(rows)
-    return this.#most === MAX_UINT16 ? new Uint16Array(rows) : new Uint32Array(rows)
+    if (this.#max === MAX_UINT8) return new Uint8Array(rows)
+    return this.#max === MAX_UINT16 ? new Uint16Array(rows) : new Uint32Array(rows)
   }
 
   // Simulator
@@ -84,7 +84,7 @@ export class NumberColumn {
   /** Copies the column of a template. Row 0 keeps its number. */
   copyFrom({ first, second, row, rows }: Template<NumberColumn>): void {
     const own = this.get(0)
-    this.#most = first.#most
+    this.#max = first.#max
     this.#numbers = first.#numbers.slice(0, rows)
     this.set(0, own)
     this.set(row, second.get(1))

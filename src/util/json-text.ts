@@ -70,9 +70,9 @@ export function parseJson(text: string): unknown {
     return JSON.parse(text)
   } catch {
     // The message of `JSON.parse` contains a part of the text.
-    const { at, why } = new FaultFinder(text).find()
+    const { at, why: reason } = new FaultFinder(text).find()
     const before = text.slice(0, at)
-    throw new Error(`line ${lineOf(before)}, column ${at - before.lastIndexOf('\n')}: ${why}`)
+    throw new Error(`line ${lineOf(before)}, column ${at - before.lastIndexOf('\n')}: ${reason}`)
   }
 }
 
@@ -116,16 +116,16 @@ class FaultFinder {
       const fault = STRUCTURE.includes(letter) ? this.#structure(letter) : this.#scalar(letter)
       if (fault !== undefined) return fault
     }
-    const why = this.#text.trim() === '' ? 'the file is empty' : 'the text ends too early'
-    return { at: this.#text.length, why }
+    const reason = this.#text.trim() === '' ? 'the file is empty' : 'the text ends too early'
+    return { at: this.#text.length, why: reason }
   }
 
   /** A bracket, comma or colon. */
   #structure(letter: string): Fault | undefined {
-    const why = structureFault(letter, this.#expected, this.#open.at(-1))
-    if (why !== '') {
-      const isBeforeBracket = why === TRAILING_COMMA && letter !== ','
-      return { at: isBeforeBracket ? this.#lastComma : this.#at, why }
+    const reason = structureFault(letter, this.#expected, this.#open.at(-1))
+    if (reason !== '') {
+      const isBeforeBracket = reason === TRAILING_COMMA && letter !== ','
+      return { at: isBeforeBracket ? this.#lastComma : this.#at, why: reason }
     }
     if (letter === '{' || letter === '[') {
       this.#open.push(letter)
@@ -146,8 +146,8 @@ class FaultFinder {
   #scalar(letter: string): Fault | undefined {
     const at = this.#at
     const isName = this.#expected === 'first-name' || this.#expected === 'name'
-    const why = strangeLetter(letter) || missingBefore(this.#expected)
-    if (why !== '') return { at, why }
+    const reason = describeCharacter(letter) || missingBefore(this.#expected)
+    if (reason !== '') return { at, why: reason }
     if (letter === '"') {
       const end = textEnd(this.#text, at)
       if (typeof end !== 'number') return end
@@ -203,7 +203,7 @@ function unexpected(expected: Expected): string {
 }
 
 /** The error about a character outside of texts. Empty if it may be correct. */
-function strangeLetter(letter: string): string {
+function describeCharacter(letter: string): string {
   if (letter === '/' || letter === '#') return 'a comment, which JSON does not have'
   if (OTHER_QUOTES.includes(letter)) return 'a quotation mark that JSON does not know: use "'
   const code = letter.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')

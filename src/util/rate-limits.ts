@@ -35,17 +35,17 @@ export class TokenBucket {
 /** Allows one event for each key and period. */
 export class Throttle<Key> {
   readonly #period: number
-  readonly #mostKeys: number
+  readonly #maxKeys: number
   /** The last time of each key, oldest first. */
   readonly #lastAt = new Map<Key, number>()
 
   /**
-   * `period` is in milliseconds. Beyond `mostKeys`, the oldest key is forgotten, and is
+   * `period` is in milliseconds. Beyond `maxKeys`, the oldest key is forgotten, and is
    * allowed again at once.
    */
-  constructor(period: number, mostKeys: number) {
+  constructor(period: number, maxKeys: number) {
     this.#period = period
-    this.#mostKeys = mostKeys
+    this.#maxKeys = maxKeys
   }
 
   /** Whether the period of this key is over. If so, the next one starts now. */
@@ -55,7 +55,7 @@ export class Throttle<Key> {
     this.#lastAt.delete(key)
     this.#lastAt.set(key, now)
     for (const [oldest, at] of this.#lastAt) {
-      if (this.#lastAt.size <= this.#mostKeys && now - at < this.#period) break
+      if (this.#lastAt.size <= this.#maxKeys && now - at < this.#period) break
       this.#lastAt.delete(oldest)
     }
     return true
@@ -67,17 +67,17 @@ export class Throttle<Key> {
  * again is the newest.
  */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
-  readonly #most: number
+  readonly #max: number
 
-  constructor(most: number) {
+  constructor(max: number) {
     super()
-    this.#most = most
+    this.#max = max
   }
 
   override set(key: Key, value: Value): this {
     this.delete(key)
     super.set(key, value)
-    if (this.size <= this.#most) return this
+    if (this.size <= this.#max) return this
     for (const oldest of this.keys()) {
       this.delete(oldest)
       break

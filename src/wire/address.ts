@@ -92,10 +92,10 @@ function isDigits(text: string): boolean {
   return text.length > 0 && [...text].every((letter) => letter >= '0' && letter <= '9')
 }
 
-/** A decimal number up to `most`, without sign, blanks or leading zeros; -1 for anything else. */
-function decimal(text: string, most: number): number {
+/** A decimal number up to `max`, without sign, blanks or leading zeros; -1 for anything else. */
+function decimal(text: string, max: number): number {
   if (!isDigits(text) || text.length > 5 || (text.length > 1 && text[0] === '0')) return -1
-  return Number(text) <= most ? Number(text) : -1
+  return Number(text) <= max ? Number(text) : -1
 }
 
 /** An address as users write it: `[name/]host[:port]`. */

@@ -8,7 +8,7 @@ const MAPPED_PREFIX_BYTES = 12
 
 /** The option `cidrsAllowed`. */
 export class Networks {
-  readonly #networks: readonly Network[]
+  readonly #networks: readonly Cidr[]
 
   /** Leaves out texts that are no network. Options are checked before. */
   constructor(texts: readonly string[]) {
@@ -40,7 +40,7 @@ export function isNetwork(text: string): boolean {
  */
 export type Scope = 'none' | 'host' | 'link' | 'private' | 'public'
 
-const SCOPES: readonly (readonly [Scope, readonly Network[]])[] = [
+const SCOPES: readonly (readonly [Scope, readonly Cidr[]])[] = [
   ['none', networks('0.0.0.0/8', '224.0.0.0/4', '255.255.255.255/32', '::/128', 'ff00::/8')],
   ['host', networks('127.0.0.0/8', '::1/128')],
   ['link', networks('169.254.0.0/16', 'fe80::/10')],
@@ -55,7 +55,7 @@ const SCOPES: readonly (readonly [Scope, readonly Network[]])[] = [
   ],
 ]
 
-function networks(...texts: string[]): Network[] {
+function networks(...texts: string[]): Cidr[] {
   return texts.map(parseCidr).filter((network) => network !== undefined)
 }
 
@@ -75,7 +75,7 @@ export function isLoopback(ip: string): boolean {
  * IPv4 networks have 4 bytes and contain only IPv4 addresses, IPv6 networks 16 and only
  * IPv6 addresses.
  */
-export interface Network {
+export interface Cidr {
   bytes: Uint8Array
   /** Length of the prefix. */
   bits: number
@@ -87,7 +87,7 @@ const MAPPED_BITS = 96
  * Parses `10.0.0.0/8` or `fd00::/8`; undefined for anything else. An IPv4 network in IPv6 form
  * becomes an IPv4 network.
  */
-export function parseCidr(text: string): Network | undefined {
+export function parseCidr(text: string): Cidr | undefined {
   const [address, lengthText, ...more] = text.trim().split('/')
   if (lengthText === undefined || more.length > 0 || address.includes('%')) return undefined
   const bytes = parseIp(address)
@@ -104,7 +104,7 @@ function isDigit(letter: string): boolean {
 
 /** Whether the address from `start` to `end` lies in one of the networks. */
 export function isCovered(
-  networks: readonly Network[],
+  networks: readonly Cidr[],
   bytes: Uint8Array,
   start = 0,
   end = bytes.length,
@@ -112,7 +112,7 @@ export function isCovered(
   return networks.some((network) => covers(network, bytes, start, end))
 }
 
-function covers({ bytes: network, bits }: Network, bytes: Uint8Array, start: number, end: number): boolean {
+function covers({ bytes: network, bits }: Cidr, bytes: Uint8Array, start: number, end: number): boolean {
   if (network.length !== end - start) return false
   const whole = bits >> 3
   for (let i = 0; i < whole; i++) if (network[i] !== bytes[start + i]) return false

@@ -122,7 +122,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'missing events are not asked for': {
     source: 'src/gossip/events/event-repair.ts',
-    changes: [['this.#routes.send(peer, question, isRelayed)', ';']],
+    changes: [['this.#routes.send(peer, request, isRelayed)', ';']],
     trial: 'burst',
   },
   'a queue without a bound': {

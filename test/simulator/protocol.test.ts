@@ -89,7 +89,7 @@ test('reports new tags as an update everywhere', () => {
   assert.ok(world.runUntil(everywhere(nodes, knows), MINUTE) < MINUTE)
   for (const node of nodes)
     assert.deepEqual(
-      world.story(node, nodes[3]).filter((kind) => kind === 'update'),
+      world.historyOf(node, nodes[3]).filter((kind) => kind === 'update'),
       ['update'],
     )
 })

@@ -144,7 +144,7 @@ test('lists failed members of its snapshot, and dials them', () => {
   assert.ok(took < 10 * MINUTE, 'the failed one was not found')
   assert.deepEqual(
     world
-      .story(first, lost)
+      .historyOf(first, lost)
       .filter((kind) => kind !== 'change')
       .slice(-1),
     ['join'],

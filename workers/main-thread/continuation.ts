@@ -8,7 +8,7 @@ import type { EventSummary } from '../../src/actors/event-summary.ts'
 import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import { BindFailed } from '../../src/errors/errors.ts'
-import { CrashMemory, type Recollection } from '../../src/gossip/crash-memory.ts'
+import { CrashMemory, type SavedState } from '../../src/gossip/crash-memory.ts'
 import { isAddressFixed } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { decodeTags } from '../../src/wire/tags.ts'
@@ -16,7 +16,7 @@ import { advertisedAddressAfterCrash, bindAddressAfterCrash } from '../network/a
 import type { Placement } from '../runtime/placement.ts'
 import { sleep } from '../runtime/timers.ts'
 import { ActorSet } from './actor-set.ts'
-import type { Shared } from './placements.ts'
+import type { PlacementContext } from './placements.ts'
 
 /**
  * Attempts to bind the old port, and the milliseconds between them. The system may hold the port
@@ -26,7 +26,7 @@ const MAX_BIND_ATTEMPTS = 100
 const BIND_INTERVAL_MS = 10
 
 /** What the new actors need besides the memory that outlives a crash. */
-export interface Before {
+export interface CrashedMember {
   self: Self
   /** The members that the facade knows, as packed records. */
   knownMembers: Uint8Array
@@ -49,9 +49,9 @@ export interface Before {
  * ended too.
  */
 export async function continueMember(
-  shared: Shared,
+  shared: PlacementContext,
   events: ActorEvents,
-  before: (actors: Placement) => Before | Promise<Before>,
+  before: (actors: Placement) => CrashedMember | Promise<CrashedMember>,
 ): Promise<{ actorSet: ActorSet; self: Self }> {
   const memory = new CrashMemory(shared.memory)
   const settings = {
@@ -101,7 +101,7 @@ async function bind(actorSet: ActorSet, port: number): Promise<void> {
 }
 
 /** The settings with the tags, the keys and their use that were in force before the crash. */
-function settingsAfter(settings: Settings, { meta, keys, verify }: Recollection): Settings {
+function settingsAfter(settings: Settings, { meta, keys, verify }: SavedState): Settings {
   const tags = meta === undefined ? settings.tags : { ...decodeTags(meta) }
   return { ...settings, tags, encryptionKeys: keys ?? settings.encryptionKeys, ...verify }
 }
@@ -111,19 +111,19 @@ function settingsAfter(settings: Settings, { meta, keys, verify }: Recollection)
  */
 function restoredAfter(
   restored: RestoredState | undefined,
-  last: Recollection,
+  last: SavedState,
   crash: StateBeforeCrash,
 ): RestoredState {
   const { tags: _inFile, ...rest } = restored ?? { memberTime: 0, eventTime: 0, queryTime: 0, members: [] }
   // The memory holds the next time of each clock, the files hold the last one.
-  const later = (inFile: number, next: number) => Math.max(inFile, next - 1)
+  const newest = (inFile: number, next: number) => Math.max(inFile, next - 1)
   return {
     ...rest,
     // Another process may have changed them after these actors were started.
     ...(last.meta !== undefined && { tags: { ...decodeTags(last.meta) } }),
-    memberTime: later(rest.memberTime, last.memberTime),
-    eventTime: later(rest.eventTime, last.eventTime),
-    queryTime: later(rest.queryTime, last.queryTime),
+    memberTime: newest(rest.memberTime, last.memberTime),
+    eventTime: newest(rest.eventTime, last.eventTime),
+    queryTime: newest(rest.queryTime, last.queryTime),
     crash,
   }
 }

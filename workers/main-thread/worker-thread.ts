@@ -33,7 +33,7 @@ export class Thread {
   readonly #pending = new Set<(error: ActorExited) => void>()
   /** Commands that wait for their replies, by number. */
   readonly #asked = new Map<number, (reply: Reply<unknown>) => void>()
-  #lastNumber = 0
+  #lastId = 0
   readonly #exit: Promise<void>
   readonly #preloads: boolean
   #hasReplied = false
@@ -56,9 +56,9 @@ export class Thread {
     this.worker = worker
     this.#commands = commands
     this.api = wrap<Placement>(endpointOf(commands))
-    readMail<ReplyMail>(commands, ({ number, reply }) => {
-      this.#asked.get(number)?.(reply)
-      this.#asked.delete(number)
+    readMail<ReplyMail>(commands, ({ number: id, reply }) => {
+      this.#asked.get(id)?.(reply)
+      this.#asked.delete(id)
     })
     worker.once('error', (error) => this.#die(error, died))
     // The port closes some turns after `close()`, or when the thread has ended. Either
@@ -94,7 +94,7 @@ export class Thread {
 
   /** Sends a command. Rejects as `call` does. */
   ask(command: Command): Promise<Reply<unknown>> {
-    const mail: CommandMail = { type: 'command', number: ++this.#lastNumber, command }
+    const mail: CommandMail = { type: 'command', number: ++this.#lastId, command }
     return this.call(() => {
       this.#commands.postMessage(mail)
       return new Promise((resolve) => this.#asked.set(mail.number, resolve))

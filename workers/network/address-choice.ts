@@ -52,7 +52,7 @@ export interface ChosenAddress {
 }
 
 /** The addresses to choose from. */
-export interface Wanted {
+export interface AddressCriteria {
   /** The preferred one first. */
   families: readonly Family[]
   allowed: Networks
@@ -67,7 +67,7 @@ export function unzoned(ip: string): string {
   return ip.split('%')[0]
 }
 
-export function chooseAddress(wanted: Wanted, machine: Machine): ChosenAddress {
+export function chooseAddress(wanted: AddressCriteria, machine: Machine): ChosenAddress {
   for (const peer of wanted.peers) {
     const ip = addressFor(peer, wanted, machine)
     if (ip !== undefined) return { ip, reason: `the address for packets to ${peer}` }
@@ -81,7 +81,7 @@ export function chooseAddress(wanted: Wanted, machine: Machine): ChosenAddress {
  */
 export function addressFor(
   peer: string,
-  { families, allowed }: Omit<Wanted, 'peers'>,
+  { families, allowed }: Omit<AddressCriteria, 'peers'>,
   machine: Machine,
 ): string | undefined {
   const family = isIPv6(peer) ? 'IPv6' : 'IPv4'
@@ -130,7 +130,7 @@ interface Candidate {
   isRouted: boolean
 }
 
-function addressWithoutPeer({ families, allowed }: Wanted, machine: Machine): ChosenAddress {
+function addressWithoutPeer({ families, allowed }: AddressCriteria, machine: Machine): ChosenAddress {
   const { interfaces, isInternal = () => false, lasting = (ip) => ip } = machine
   const routes = families.map((family) => machine.routed(family)).filter((ip) => ip !== undefined)
   const routed = routes.map((ip) => ({ ip: lasting(unzoned(ip)), name: '', isRouted: true }))

@@ -27,9 +27,9 @@ import {
   addressToAdvertise,
   addressToBind,
   boundIps,
+  criteriaOf,
   otherFamily,
   thisMachine,
-  wantedBy,
 } from './addresses.ts'
 
 const CHECK_INTERVAL_MS = 1_000
@@ -128,7 +128,7 @@ export class AddressWatch {
    */
   addressFor(peer: string): string | undefined {
     if (!this.isOn || this.#isFixed || !this.#isAutomatic) return undefined
-    const ip = addressFor(peer, wantedBy(this.#settings), this.#machine.configuration())
+    const ip = addressFor(peer, criteriaOf(this.#settings), this.#machine.configuration())
     if (ip !== undefined) this.#peer = peer
     return ip
   }

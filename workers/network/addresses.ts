@@ -12,13 +12,13 @@ import type { Settings } from '../../src/options/options.ts'
 import { parseAddress } from '../../src/wire/address.ts'
 import { isLoopback, Networks, scopeOf } from '../../src/wire/networks.ts'
 import {
+  type AddressCriteria,
   type ChosenAddress,
   chooseAddress,
   type Family,
   LOOPBACK,
   type Machine,
   unzoned,
-  type Wanted,
 } from './address-choice.ts'
 import { Dns, familiesOf } from './dns.ts'
 import {
@@ -126,16 +126,16 @@ export async function addressToAdvertise(
   if (advertiseIp === '' && !isUnspecified(bindIp)) return { ip: unzoned(bindIp), reason: '' }
   const seeds = (rejoin?.seeds ?? []).map((seed) => parseAddress(seed)?.ip ?? '')
   const peers = [peer, ...seeds].filter((ip) => ip !== '')
-  const wanted = { ...wantedBy({ bindIp, cidrsAllowed }), peers }
+  const wanted = { ...criteriaOf({ bindIp, cidrsAllowed }), peers }
   if (advertiseIp === '' || advertiseIp === 'auto') return chooseAddress(wanted, machine)
   return addressByName(advertiseIp, wanted, machine, current, { bindIp, dnsServers })
 }
 
 /** The addresses that the options allow. */
-export function wantedBy({
+export function criteriaOf({
   bindIp,
   cidrsAllowed = [],
-}: AddressSettings | Pick<Settings, 'bindIp' | 'cidrsAllowed'>): Omit<Wanted, 'peers'> {
+}: AddressSettings | Pick<Settings, 'bindIp' | 'cidrsAllowed'>): Omit<AddressCriteria, 'peers'> {
   const families: Family[] = bindIp === '::' ? ['IPv6', 'IPv4'] : [isIPv6(bindIp) ? 'IPv6' : 'IPv4']
   return { families, allowed: new Networks(cidrsAllowed) }
 }
@@ -158,7 +158,7 @@ export async function otherFamily(
 /** The address of an interface or host name. */
 async function addressByName(
   name: string,
-  wanted: Wanted,
+  wanted: AddressCriteria,
   machine: Machine,
   current: string,
   { bindIp, dnsServers = [] }: Pick<AddressSettings, 'bindIp' | 'dnsServers'>,

@@ -120,6 +120,6 @@ export function newRandom(): SeededRandom {
  * Fills the bytes from the system's generator. The call is synchronous, since an asynchronous one
  * would wait for libuv's thread pool.
  */
-export function fillByTheSystem(bytes: Uint8Array): void {
+export function fillSecureRandom(bytes: Uint8Array): void {
   randomFillSync(bytes)
 }

@@ -37,18 +37,18 @@ const CANNOT_CREATE_CODES = ['EACCES', 'EPERM', 'EROFS']
 const LINE_FEED = 10
 
 export class DiskFiles {
-  readonly #finished: (number: number, outcome: FileOutcome) => void
+  readonly #finished: (id: number, outcome: FileOutcome) => void
   readonly #lastByPath = new Map<string, Promise<void>>()
   readonly #open = new Map<string, FileHandle>()
 
-  constructor(finished: (number: number, outcome: FileOutcome) => void) {
+  constructor(finished: (id: number, outcome: FileOutcome) => void) {
     this.#finished = finished
   }
 
   run(operation: FileOperation): void {
-    const { path, number } = operation
+    const { path, number: id } = operation
     const last = this.#lastByPath.get(path) ?? Promise.resolve()
-    const next = last.then(async () => this.#finished(number, await outcomeOf(() => this.#do(operation))))
+    const next = last.then(async () => this.#finished(id, await outcomeOf(() => this.#do(operation))))
     this.#lastByPath.set(path, next)
   }
 

@@ -10,7 +10,7 @@ const MAX_CALLS = 10_000
 const MAX_PAYLOAD_BYTES = 16 * 1024 * 1024
 const MAX_WAIT_MS = 60_000
 
-export interface Call {
+export interface QueuedCall {
   readonly command: Command
   /** When the application made the call. */
   readonly at: number
@@ -19,10 +19,10 @@ export interface Call {
 }
 
 export class CallQueue {
-  #calls: Call[] = []
+  #calls: QueuedCall[] = []
   #bytes = 0
 
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     const bytes = payloadBytes(call.command)
     if (this.#calls.length >= MAX_CALLS || this.#bytes + bytes > MAX_PAYLOAD_BYTES)
       return call.reject(new ShareFailed(`${this.#calls.length} calls are already waiting for it`))
@@ -34,13 +34,13 @@ export class CallQueue {
   expire(now: number): void {
     for (const call of this.takeAll()) {
       // No application code waits for these two to finish.
-      const isPatient = call.command.type === 'next-pings' || call.command.type === 'found-seeds'
-      if (isPatient || now - call.at < MAX_WAIT_MS) this.add(call)
+      const hasNoTimeout = call.command.type === 'next-pings' || call.command.type === 'found-seeds'
+      if (hasNoTimeout || now - call.at < MAX_WAIT_MS) this.add(call)
       else call.reject(new ShareFailed(`the call has waited ${MAX_WAIT_MS / 1_000} s for it`))
     }
   }
 
-  takeAll(): Call[] {
+  takeAll(): QueuedCall[] {
     const calls = this.#calls
     this.#calls = []
     this.#bytes = 0

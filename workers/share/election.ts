@@ -36,7 +36,7 @@ export interface Contender {
 }
 
 /** `keep` and `release` are about the claim. Both mean that the process looks again later. */
-export type Step = 'run' | 'claim' | 'keep' | 'release'
+export type ElectionStep = 'run' | 'claim' | 'keep' | 'release'
 
 export class Election {
   #notBefore = Number.NEGATIVE_INFINITY
@@ -55,7 +55,7 @@ export class Election {
     this.#backoff = Math.min(MAX_BACKOFF_MS, 2 * this.#backoff)
   }
 
-  next(self: Contender, rivals: readonly Rival[], now: number): Step {
+  next(self: Contender, rivals: readonly Rival[], now: number): ElectionStep {
     // The processes that are attached to a rival have the member's state, which this one lacks.
     if (self.port === undefined && rivals.some(({ isServing }) => isServing))
       this.yieldUntil(now + HEAD_START_MS)

@@ -5,7 +5,7 @@ import { ShareFailed } from '../../src/errors/share.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
 import type { Hello, HelloResponse, MemberState } from './handshake.ts'
-import { Link, type LinkEvents } from './link.ts'
+import { HostLink, type LinkEvents } from './link.ts'
 import type { ToAttached, ToHost } from './mail.ts'
 import type { Claimant } from './rendezvous.ts'
 
@@ -18,7 +18,7 @@ export interface GreetingEvents extends LinkEvents {
   /** The host process has closed the member, and no attached process takes it over. */
   vacant(member: MemberState): void
   /** Called before any message of the link. */
-  attached(link: Link): void
+  attached(link: HostLink): void
 }
 
 export class Greeting {
@@ -26,7 +26,7 @@ export class Greeting {
   readonly result: Promise<boolean>
   readonly #frames: Frames<ToHost, ToAttached | HelloResponse>
   readonly #events: GreetingEvents
-  #link: Link | undefined
+  #link: HostLink | undefined
 
   constructor({ pid, socket: path }: Claimant, events: GreetingEvents) {
     const socket = connect(path)
@@ -40,7 +40,7 @@ export class Greeting {
       clearTimeout(timer)
       if (!('state' in message)) {
         if (message.type !== 'begin') return this.#link?.receive(message)
-        this.#link = new Link(pid, this.#frames, message, events)
+        this.#link = new HostLink(pid, this.#frames, message, events)
         events.attached(this.#link)
         return settle(true)
       }

@@ -9,7 +9,7 @@
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command, SharedState } from '../../src/actors/commands.ts'
 import type { Self, ToDispatch, ToMainThread } from '../../src/actors/mail.ts'
-import { longestTags } from '../../src/options/encryption.ts'
+import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'
 import { VERSION } from '../../src/util/version.ts'
@@ -262,7 +262,7 @@ export class HostState {
     const { nodeName, label, protocolVersion } = this.#settings
     const processes = this.#processes
     const { length } = encodeTags(processes.tags({ id, tags: hello.tags }), protocolVersion)
-    const hasRoomForTags = length <= longestTags(this.#settings)
+    const hasRoomForTags = length <= maxTagsBytes(this.#settings)
     const isEnding = this.#isClosing || this.#leave !== undefined
     const admission = admissionOf(hello, { pid, version: VERSION, nodeName, label, isEnding, hasRoomForTags })
     if (admission.state === 'refused' || admission.state === 'later') {

@@ -18,18 +18,18 @@ export interface LinkEvents {
   /** The host process has stopped responding, or with undefined, responds again. */
   silent(error: ShareFailed | undefined): void
   /** The host process is about to exit, and asks this one to start the member's thread. */
-  prepare(link: Link): void
+  prepare(link: HostLink): void
   dismiss(): void
   /** The host process has exited, or has closed the member. */
-  lost(link: Link): void
+  lost(link: HostLink): void
 }
 
 /** The member has moved to another process without running the command. It can be repeated there. */
-export class Moved extends Error {}
+export class HostMoved extends Error {}
 
 type Mail<Type> = Extract<ToAttached, { type: Type }>
 
-export class Link implements Actors {
+export class HostLink implements Actors {
   readonly self: Self
   replica: Replica
   /** Undefined unless the host process has closed the member gracefully. */
@@ -41,8 +41,8 @@ export class Link implements Actors {
   /** The queries that the member has started, until they end. */
   readonly #queries = new Set<number>()
   readonly #timer: NodeJS.Timeout
-  #lastNumber = 0
-  #heardAt = performance.now()
+  #lastId = 0
+  #lastSeenAt = performance.now()
   #beatAt = performance.now()
   #isSilent = false
   #isClosed = false
@@ -75,13 +75,13 @@ export class Link implements Actors {
     if (command.type === 'query-close') this.#queries.delete(command.query)
     if (this.#isSilent) return Promise.reject(this.#silence())
     return new Promise((resolve, reject) => {
-      const number = ++this.#lastNumber
+      const id = ++this.#lastId
       const replied = (reply: Reply<unknown>) => {
         if (command.type === 'query' && reply.ok) this.#queries.add(command.query)
         resolve(reply)
       }
-      this.#waiting.set(number, { resolve: replied, reject })
-      this.#frames.send({ type: 'command', number, command })
+      this.#waiting.set(id, { resolve: replied, reject })
+      this.#frames.send({ type: 'command', number: id, command })
     })
   }
 
@@ -103,7 +103,7 @@ export class Link implements Actors {
   }
 
   receive(mail: Exclude<ToAttached, { type: 'begin' }>): void {
-    this.#heardAt = performance.now()
+    this.#lastSeenAt = performance.now()
     if (this.#isSilent) this.#events.silent(undefined)
     this.#isSilent = false
     switch (mail.type) {
@@ -139,10 +139,10 @@ export class Link implements Actors {
   #beat(): void {
     const now = performance.now()
     // A process that was blocked itself could not receive anything.
-    if (now - this.#beatAt > 2 * BEAT_INTERVAL_MS) this.#heardAt = now
+    if (now - this.#beatAt > 2 * BEAT_INTERVAL_MS) this.#lastSeenAt = now
     this.#beatAt = now
     this.#frames.send({ type: 'beat' })
-    if (this.#isSilent || now - this.#heardAt < SILENCE_MS) return
+    if (this.#isSilent || now - this.#lastSeenAt < SILENCE_MS) return
     this.#isSilent = true
     this.#rejectAll(this.#silence())
     this.#events.silent(this.#silence())
@@ -162,7 +162,7 @@ export class Link implements Actors {
     const wasClosed = this.#isClosed
     const hasMoved = this.successor !== undefined
     this.#isClosed = true
-    this.#rejectAll(hasMoved ? new Moved() : this.death)
+    this.#rejectAll(hasMoved ? new HostMoved() : this.death)
     if (wasClosed) return
     // The next host process does not know these queries, and drops their responses.
     if (hasMoved)

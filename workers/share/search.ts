@@ -10,11 +10,11 @@ import type { Supervisor } from '../main-thread/supervisor.ts'
 import { clearInterval, performance, setInterval, sleep } from '../runtime/timers.ts'
 import { Election, HEAD_START_MS } from './election.ts'
 import { Greeting, type GreetingEvents } from './greeting.ts'
-import type { Link } from './link.ts'
+import type { HostLink } from './link.ts'
 import { isAddressInUse } from './local-server.ts'
 import { replicaOf } from './member-state.ts'
 import { BEAT_INTERVAL_MS, type Claimant, type Rendezvous } from './rendezvous.ts'
-import { type Inheritance, PreparedThread, runMember, type SettingsOfShare } from './take-over.ts'
+import { type Inheritance, PreparedThread, runMember, type SharedMemberSettings } from './take-over.ts'
 
 /** The pause between two looks grows from the first value to the second, plus up to 100% jitter. */
 const FIRST_RETRY_MS = 15
@@ -23,7 +23,7 @@ const MAX_RETRY_MS = 100
 const CREATE_TIMEOUT_MS = 30_000
 
 export interface SearchContext extends Omit<GreetingEvents, 'vacant' | 'prepare' | 'dismiss'> {
-  readonly settings: SettingsOfShare
+  readonly settings: SharedMemberSettings
   readonly rendezvous: Rendezvous
   readonly actorEvents: ActorEvents
   /** Whether `create()` has resolved. From then on the search does not give up. */
@@ -51,7 +51,7 @@ export class Search {
    * Resolves after `attached` or `hosting`, or after `stop()`. `successor`: the process that the
    * previous host process has chosen.
    */
-  async find(inherited?: Inheritance, successor?: Link['successor']): Promise<void> {
+  async find(inherited?: Inheritance, successor?: HostLink['successor']): Promise<void> {
     const { rendezvous } = this.#context
     const startedAt = performance.now()
     this.#inherited = inherited
@@ -60,7 +60,7 @@ export class Search {
       this.#election.yieldUntil(startedAt + HEAD_START_MS)
     const attempt = { isChosen: successor === 'you', mayRetryBind: true, startedAt }
     for (let retry = FIRST_RETRY_MS; !this.#isStopped; retry = Math.min(MAX_RETRY_MS, retry * 1.5)) {
-      const result = await this.#look(attempt).catch((error: unknown) => {
+      const result = await this.#poll(attempt).catch((error: unknown) => {
         rendezvous.release()
         throw error
       })
@@ -82,7 +82,7 @@ export class Search {
     await this.#cancelled
   }
 
-  async #look(attempt: Attempt): Promise<'found' | 'again' | 'later'> {
+  async #poll(attempt: Attempt): Promise<'found' | 'again' | 'later'> {
     const { rendezvous, hasStarted, hasLeft } = this.#context
     const others = await rendezvous.others()
     for (const other of others) if (other.isServing && (await this.#greet(other))) return 'found'
@@ -139,7 +139,7 @@ export class Search {
     return this.#greeting.result
   }
 
-  async #prepare(link: Link): Promise<void> {
+  async #prepare(link: HostLink): Promise<void> {
     const { settings, actorEvents, rendezvous, hasLeft } = this.#context
     if (this.#isStopped || hasLeft()) return link.report('unable')
     link.report('preparing')

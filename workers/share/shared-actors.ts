@@ -17,14 +17,14 @@ import { VERSION } from '../../src/util/version.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
 import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
 import { AcceptedEvents, isAcceptedEvent } from './accepted-events.ts'
-import { type Call, CallQueue } from './call-queue.ts'
+import { CallQueue, type QueuedCall } from './call-queue.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
-import { Link, Moved, SILENCE_MS } from './link.ts'
+import { HostLink, HostMoved, SILENCE_MS } from './link.ts'
 import type { TagsSet } from './mail.ts'
 import { ReceivedEvents } from './received-events.ts'
 import { Rendezvous } from './rendezvous.ts'
 import { Search } from './search.ts'
-import type { Inheritance, SettingsOfShare } from './take-over.ts'
+import type { Inheritance, SharedMemberSettings } from './take-over.ts'
 import { placeholderOf, replyWhileWaiting } from './waiting.ts'
 
 /** How long an exiting host process waits for its successor before it announces a restart. */
@@ -40,7 +40,7 @@ const CLOCK = {
 }
 
 export class SharedActors implements Actors {
-  readonly #settings: SettingsOfShare
+  readonly #settings: SharedMemberSettings
   readonly #events: ActorEvents
   readonly #rendezvous: Rendezvous
   readonly #search: Search
@@ -48,7 +48,7 @@ export class SharedActors implements Actors {
   readonly #accepted = new AcceptedEvents()
   /** The latest message of each type for the actors that are being searched for. */
   readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
-  #actors: Link | Supervisor | undefined
+  #actors: HostLink | Supervisor | undefined
   /** Undefined until this process attaches for the first time. */
   #received: ReceivedEvents | undefined
   #searching: Promise<void> = Promise.resolve()
@@ -70,7 +70,7 @@ export class SharedActors implements Actors {
   #end: Error | undefined
   #shutdown: Promise<void> | undefined
 
-  private constructor(settings: SettingsOfShare, events: ActorEvents) {
+  private constructor(settings: SharedMemberSettings, events: ActorEvents) {
     const rendezvous = new Rendezvous(settings.share.location)
     this.#events = events
     this.#rendezvous = rendezvous
@@ -109,7 +109,7 @@ export class SharedActors implements Actors {
   }
 
   /** Resolves when this process is attached, hosting or waiting. Rejects as `startActors` does. */
-  static start(settings: SettingsOfShare, events: ActorEvents): Promise<SharedActors> {
+  static start(settings: SharedMemberSettings, events: ActorEvents): Promise<SharedActors> {
     return new Promise((resolve, reject) => {
       const shared = new SharedActors(settings, events)
       shared.#started = () => resolve(shared)
@@ -140,7 +140,7 @@ export class SharedActors implements Actors {
     await Promise.all([this.#search.stop(), this.#searching])
     const actors = this.#actors
     const rendezvous = this.#rendezvous
-    const isHost = actors !== undefined && !(actors instanceof Link)
+    const isHost = actors !== undefined && !(actors instanceof HostLink)
     // The claim must not keep the next host process from starting, and Windows has only one.
     if (isHost && (await actors.handOver(() => rendezvous.served(SUCCESSOR_TIMEOUT_MS)))) rendezvous.release()
     await actors?.shutdown(isRestart)
@@ -157,19 +157,19 @@ export class SharedActors implements Actors {
     }
   }
 
-  #send(call: Call): void {
+  #send(call: QueuedCall): void {
     const { command } = call
     const actors = this.#end === undefined ? this.#actors : undefined
     // The host process writes its files when it exits, which may be now.
     const isLocal = actors === undefined ? this.#waiting !== undefined || this.#hasLeft : false
-    const isLastSync = command.type === 'sync' && this.#hasLeft && actors instanceof Link
+    const isLastSync = command.type === 'sync' && this.#hasLeft && actors instanceof HostLink
     const reply = isLocal || isLastSync ? replyWhileWaiting(command, this.#settings) : undefined
     if (reply !== undefined) return this.#settle(call, reply)
     if (this.#end !== undefined) return call.reject(this.#end)
     if (actors === undefined || this.#mustHold(command)) return this.#queue.add(call)
     actors.ask(this.#received?.withOrigin(command) ?? command).then(
       (reply) => this.#settle(call, reply),
-      (error: unknown) => (error instanceof Moved ? this.#send(call) : call.reject(error)),
+      (error: unknown) => (error instanceof HostMoved ? this.#send(call) : call.reject(error)),
     )
   }
 
@@ -179,13 +179,13 @@ export class SharedActors implements Actors {
     return isBroadcast && this.#holdsEventsUntil !== undefined
   }
 
-  #settle({ command, resolve }: Call, reply: Reply<unknown>): void {
+  #settle({ command, resolve }: QueuedCall, reply: Reply<unknown>): void {
     if (command.type === 'leave') {
       this.#hasLeft = true
       if (this.#waiting !== undefined) this.#giveUp(new ClusterLeft('share'))
     }
     if (reply.ok && isAcceptedEvent(reply.value)) {
-      if (this.#actors instanceof Link) this.#accepted.add(reply.value, performance.now())
+      if (this.#actors instanceof HostLink) this.#accepted.add(reply.value, performance.now())
       return resolve({ ...reply, value: { lamportTime: reply.value.lamportTime } })
     }
     if (!reply.ok || !isTagsSet(reply.value)) return resolve(reply)
@@ -253,7 +253,7 @@ export class SharedActors implements Actors {
     this.#sendQueued()
   }
 
-  #found(actors: Link | Supervisor): void {
+  #found(actors: HostLink | Supervisor): void {
     this.#actors = actors
     if (this.#waiting !== undefined) {
       if (this.#connection === 'joining') this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
@@ -276,7 +276,7 @@ export class SharedActors implements Actors {
     this.#started = undefined
   }
 
-  #lost(link: Link): void {
+  #lost(link: HostLink): void {
     this.#actors = undefined
     if (this.#end !== undefined) return
     if (link.successor === undefined && !this.#hasLeft) {

@@ -3,13 +3,13 @@ import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
-import type { Before } from '../main-thread/continuation.ts'
+import type { CrashedMember } from '../main-thread/continuation.ts'
 import { startActors } from '../main-thread/start.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
 import type { Replica } from './mail.ts'
 import type { ReceivedEvents } from './received-events.ts'
 
-export type SettingsOfShare = Settings & { share: ShareSettings }
+export type SharedMemberSettings = Settings & { share: ShareSettings }
 
 /** What this process knows of the member that an earlier host process ran. */
 export interface Inheritance {
@@ -24,7 +24,7 @@ export interface Inheritance {
 
 /** Rejects as `startActors` does. */
 export function runMember(
-  settings: SettingsOfShare,
+  settings: SharedMemberSettings,
   events: ActorEvents,
   inherited: Inheritance | undefined,
 ): Promise<Supervisor> {
@@ -41,7 +41,7 @@ export class PreparedThread {
   readonly #actors: Promise<Supervisor>
   #decide: (inherited: Inheritance | undefined) => void = () => undefined
 
-  constructor(settings: SettingsOfShare, events: ActorEvents, memory: Uint8Array) {
+  constructor(settings: SharedMemberSettings, events: ActorEvents, memory: Uint8Array) {
     const decided = new Promise<Inheritance | undefined>((resolve) => {
       this.#decide = resolve
     })
@@ -75,7 +75,7 @@ export class PreparedThread {
   }
 }
 
-function stateOf({ share }: SettingsOfShare, inherited: Inheritance): Before {
+function stateOf({ share }: SharedMemberSettings, inherited: Inheritance): CrashedMember {
   const { self, replica, knownMembers, userEvents } = inherited
   return {
     ...{ self, knownMembers, seeds: [] },

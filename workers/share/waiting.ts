@@ -9,7 +9,7 @@ import type { EventDelivery } from '../../src/actors/mail.ts'
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { TagsTooLarge } from '../../src/errors/errors.ts'
 import { serializeError } from '../../src/errors/serialize.ts'
-import { longestTags } from '../../src/options/encryption.ts'
+import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { parseIp } from '../../src/wire/address.ts'
@@ -39,7 +39,7 @@ export function replyWhileWaiting(command: Command, settings: Settings): Reply<u
     case 'set-tags': {
       if (command.operator !== undefined) return undefined
       const { length } = encodeTags(command.tags, settings.protocolVersion)
-      const limit = longestTags(settings)
+      const limit = maxTagsBytes(settings)
       if (length > limit) return { ok: false, error: serializeError(new TagsTooLarge(length, limit)) }
       return ok({ own: command.tags } satisfies TagsSet)
     }

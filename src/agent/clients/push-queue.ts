@@ -5,7 +5,7 @@
  */
 
 /** The connection of a client. */
-export interface Link {
+export interface ClientSocket {
   /** `ip:port` of the client, for the log. */
   readonly peer: string
   write(bytes: Uint8Array): void
@@ -24,7 +24,7 @@ const MAX_QUEUED_RECORDS = 512
 export const MAX_UNREAD_BYTES = 256 * 1024
 
 export class PushQueue<Item> {
-  readonly #link: Link
+  readonly #link: ClientSocket
   readonly #encode: (item: Item) => Uint8Array
   readonly #lost: (count: number) => Uint8Array
   readonly #onDrop: () => void
@@ -36,7 +36,7 @@ export class PushQueue<Item> {
    * the client has read.
    */
   constructor(
-    link: Link,
+    link: ClientSocket,
     encode: (item: Item) => Uint8Array,
     lost: (count: number) => Uint8Array,
     onDrop: () => void,

@@ -20,7 +20,7 @@ import {
 } from '../rpc/records.ts'
 import { RpcWriter } from '../rpc/writer.ts'
 import type { ServedCluster } from '../served-cluster.ts'
-import { type Link, MAX_UNREAD_BYTES } from './push-queue.ts'
+import { type ClientSocket, MAX_UNREAD_BYTES } from './push-queue.ts'
 import { Subscriptions, type WriteBody } from './subscriptions.ts'
 
 /** The longest value before and after authentication. No request comes near the second limit. */
@@ -33,7 +33,7 @@ export class Session implements Caller {
   readonly agent: ServedCluster
   readonly commands = commands
   readonly subscriptions: Subscriptions
-  readonly #link: Link
+  readonly #link: ClientSocket
   readonly #reader = new RpcReader(MAX_PRE_AUTH_BYTES)
   readonly #writer = new RpcWriter()
   #header: RequestHeader = { command: '', seq: 0 }
@@ -46,7 +46,7 @@ export class Session implements Caller {
   #version = 0
   #isAuthenticated = false
 
-  constructor(agent: ServedCluster, link: Link) {
+  constructor(agent: ServedCluster, link: ClientSocket) {
     this.agent = agent
     this.#link = link
     this.subscriptions = new Subscriptions(agent, link, (seq, write) => this.#message(seq, '', write))
@@ -125,8 +125,8 @@ export class Session implements Caller {
     }
   }
 
-  #fault(why: string): void {
-    this.agent.log('ERR', `agent.ipc: ${why}`)
+  #fault(reason: string): void {
+    this.agent.log('ERR', `agent.ipc: ${reason}`)
     this.close()
   }
 

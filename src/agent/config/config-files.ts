@@ -15,7 +15,7 @@ export class ConfigError extends Error {
 /** A setting, checked against the table. */
 type Value = string | boolean | number | bigint | readonly string[] | Readonly<Record<string, string>>
 
-export class Layer {
+export class ConfigLayer {
   readonly #values = new Map<SettingName, Value>()
 
   set(name: SettingName, value: Value): void {
@@ -54,8 +54,8 @@ export class Layer {
   }
 
   /** Returns this layer with a later one on top. */
-  under(later: Layer): Layer {
-    const merged = new Layer()
+  under(later: ConfigLayer): ConfigLayer {
+    const merged = new ConfigLayer()
     for (const [name, value] of this.#values) merged.set(name, value)
     for (const [name, value] of later.#values) merged.#put(name, value)
     return merged
@@ -84,9 +84,9 @@ function withTags(tags: Readonly<Record<string, string>>, value: Value): Record<
 /**
  * Reads the settings in the text of a configuration file. Throws ConfigError, which names the file.
  */
-export function readLayer(path: string, text: string): Layer {
-  const wrong = (why: string) => new ConfigError(`Error decoding '${path}': ${why}`)
-  const layer = new Layer()
+export function readLayer(path: string, text: string): ConfigLayer {
+  const wrong = (reason: string) => new ConfigError(`Error decoding '${path}': ${reason}`)
+  const layer = new ConfigLayer()
   const unknown: string[] = []
   for (const [key, value] of flattened(objectOf(text, wrong))) {
     const name = isSetting(key) ? key : key.toLowerCase()
@@ -109,7 +109,7 @@ function flattened(settings: object): [string, unknown][] {
   })
 }
 
-function objectOf(text: string, wrong: (why: string) => ConfigError): object {
+function objectOf(text: string, wrong: (reason: string) => ConfigError): object {
   if (text.trim() === '') throw wrong('the file is empty')
   let value: unknown
   try {
@@ -143,7 +143,7 @@ function firstValue(text: string): string {
 /** Settings that no message shows, since many people can read the log of a service. */
 const SECRETS: ReadonlySet<SettingName> = new Set<SettingName>(['encrypt_key', 'rpc_auth'])
 
-function settingFrom(name: SettingName, value: unknown, wrong: (why: string) => ConfigError): Value {
+function settingFrom(name: SettingName, value: unknown, wrong: (reason: string) => ConfigError): Value {
   const { kind } = SETTINGS[name]
   const shown = SECRETS.has(name) ? '' : `, value: '${String(value)}'`
   const expected = (type: string) =>
@@ -175,7 +175,7 @@ function settingFrom(name: SettingName, value: unknown, wrong: (why: string) => 
 }
 
 /** Programs and templates write an empty text for a setting without a value, as Go does. */
-export function durationOf(text: string, wrong: (why: string) => ConfigError): bigint {
+export function durationOf(text: string, wrong: (reason: string) => ConfigError): bigint {
   if (text === '') return 0n
   try {
     return parseDuration(text)
@@ -184,7 +184,11 @@ export function durationOf(text: string, wrong: (why: string) => ConfigError): b
   }
 }
 
-function tagsFrom(name: string, value: unknown, wrong: (why: string) => ConfigError): Record<string, string> {
+function tagsFrom(
+  name: string,
+  value: unknown,
+  wrong: (reason: string) => ConfigError,
+): Record<string, string> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw wrong(`1 error(s) decoding:\n\n* '${name}' expected a map, got '${goType(value)}'`)
   }

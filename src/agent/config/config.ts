@@ -9,7 +9,7 @@ import { withPort as withDefaultPort } from '../go/addresses.ts'
 import type { Flags } from '../go/flags.ts'
 import { tagsOf } from '../go/flags.ts'
 import { LEVELS, type Level, levelOf } from '../log.ts'
-import { ConfigError, durationOf, Layer, readLayer } from './config-files.ts'
+import { ConfigError, ConfigLayer, durationOf, readLayer } from './config-files.ts'
 import { isSetting, SETTINGS, type SettingName } from './settings.ts'
 
 const NS_PER_MS = 1_000_000n
@@ -151,13 +151,13 @@ function wrongLevel(given: string): string {
   return `Invalid log level: ${given.toUpperCase()}. Valid log levels are: [${LEVELS.join(' ')}]`
 }
 
-function layersOf(flags: Flags, files: ConfigFiles): Layer {
+function layersOf(flags: Flags, files: ConfigFiles): ConfigLayer {
   const paths = flags.inOrder('config-file', 'config-dir')
   const layers = paths.flatMap((path) => layersAt(path, files))
-  return [...layers, flagLayer(flags)].reduce((under, later) => under.under(later), new Layer())
+  return [...layers, flagLayer(flags)].reduce((under, later) => under.under(later), new ConfigLayer())
 }
 
-function layersAt(path: string, files: ConfigFiles): Layer[] {
+function layersAt(path: string, files: ConfigFiles): ConfigLayer[] {
   const names = files.list(path)
   const paths =
     names === undefined
@@ -179,8 +179,8 @@ function layersAt(path: string, files: ConfigFiles): Layer[] {
   })
 }
 
-function flagLayer(flags: Flags): Layer {
-  const layer = new Layer()
+function flagLayer(flags: Flags): ConfigLayer {
+  const layer = new ConfigLayer()
   for (const [key, { kind, flag }] of Object.entries(SETTINGS)) {
     if (flag === '' || !flags.has(flag) || !isSetting(key)) continue
     const name: SettingName = key
@@ -191,7 +191,7 @@ function flagLayer(flags: Flags): Layer {
     else if (kind === 'duration')
       layer.set(
         name,
-        durationOf(flags.text(flag), (why) => new ConfigError(`Error: ${why}`)),
+        durationOf(flags.text(flag), (reason) => new ConfigError(`Error: ${reason}`)),
       )
     else if (kind === 'list') layer.set(name, flags.texts(flag))
     else layer.set(name, tagsOf(flags.texts(flag)))
@@ -199,7 +199,7 @@ function flagLayer(flags: Flags): Layer {
   return layer
 }
 
-function ownTags(layer: Layer, notices: string[]): Record<string, string> {
+function ownTags(layer: ConfigLayer, notices: string[]): Record<string, string> {
   const tags: Record<string, string> = { ...layer.tags('tags') }
   if (layer.text('role') !== '') {
     notices.push("Deprecation warning: 'Role' has been replaced with 'Tags'")
@@ -209,7 +209,7 @@ function ownTags(layer: Layer, notices: string[]): Record<string, string> {
 }
 
 function atLeast(
-  layer: Layer,
+  layer: ConfigLayer,
   name: SettingName,
   fallback: bigint,
   shown: string,
@@ -231,7 +231,10 @@ interface Parts {
 
 const PROFILES = ['lan', 'wan', 'local'] as const
 
-function clusterOptions(layer: Layer, { nodeName, tags, bind, compression, notices }: Parts): ClusterOptions {
+function clusterOptions(
+  layer: ConfigLayer,
+  { nodeName, tags, bind, compression, notices }: Parts,
+): ClusterOptions {
   const named = layer.text('profile') || 'lan'
   const profile = PROFILES.find((known) => known === named)
   if (profile === undefined) throw new ConfigError(`Unknown profile: ${named}`)
@@ -289,15 +292,15 @@ function clusterOptions(layer: Layer, { nodeName, tags, bind, compression, notic
   return options
 }
 
-function portOf(layer: Layer): number {
+function portOf(layer: ConfigLayer): number {
   return layer.text('consul') === '' ? DEFAULT_PORT : CONSUL_PORT
 }
 
-function defaultProtocol(layer: Layer): number {
+function defaultProtocol(layer: ConfigLayer): number {
   return layer.text('consul') === '' ? 5 : CONSUL_PROTOCOL
 }
 
-function mdnsOf(layer: Layer): AgentConfig['mdns'] {
+function mdnsOf(layer: ConfigLayer): AgentConfig['mdns'] {
   const isOff = layer.text('discover') === ''
   if (isOff && layer.text('mdns_interface') !== '')
     throw new ConfigError('mDNS interface specified without enabling mDNS discovery')
@@ -308,20 +311,20 @@ function mdnsOf(layer: Layer): AgentConfig['mdns'] {
   return { interface: layer.text('mdns_interface') || layer.text('interface'), disableIPv4, disableIPv6 }
 }
 
-function handlerTimeout(layer: Layer, flags: Flags): number {
+function handlerTimeout(layer: ConfigLayer, flags: Flags): number {
   const isGiven = flags.has('handler-timeout') && flags.text('handler-timeout') !== ''
   if (isGiven && layer.duration('handler_timeout') === 0n) return Number.POSITIVE_INFINITY
   return Number((layer.duration('handler_timeout') || 3_600_000n * NS_PER_MS) / NS_PER_MS)
 }
 
 /** Clients send the token in a header, which carries no other characters. */
-function httpToken(layer: Layer): string {
+function httpToken(layer: ConfigLayer): string {
   const token = layer.text('http_token')
   if (/^[!-~]*$/.test(token)) return token
   throw new ConfigError('Invalid http_token: it must have printable ASCII characters and no blanks')
 }
 
-function logFormat(layer: Layer): 'text' | 'json' {
+function logFormat(layer: ConfigLayer): 'text' | 'json' {
   const format = layer.text('log_format') || 'text'
   if (format === 'text' || format === 'json') return format
   throw new ConfigError(`Unknown log format: ${format}`)

@@ -113,8 +113,8 @@ function assertValidValue(name: string, spec: FlagSpec, value: string): void {
     if (spec.kind === 'int') parseInt64(value)
     if (spec.kind === 'duration') parseDuration(value)
   } catch (error) {
-    const why = error instanceof RangeError ? 'value out of range' : 'parse error'
-    throw new FlagError(`invalid value ${JSON.stringify(value)} for flag -${name}: ${why}`)
+    const reason = error instanceof RangeError ? 'value out of range' : 'parse error'
+    throw new FlagError(`invalid value ${JSON.stringify(value)} for flag -${name}: ${reason}`)
   }
 }
 

@@ -14,14 +14,14 @@ function line(name: string, value: number, kind: 'c' | 'g' | 'ms'): string {
   return `${name}:${value.toFixed(6)}|${kind}\n`
 }
 
-/** Joins lines to packets of at most `most` bytes. */
-export function packets(lines: readonly string[], most: number): string[] {
+/** Joins lines to packets of at most `max` bytes. */
+export function packets(lines: readonly string[], max: number): string[] {
   const filled: string[] = []
   let packet = ''
   let size = 0
   for (const text of lines) {
     const bytes = Buffer.byteLength(text)
-    if (packet !== '' && size + bytes > most) {
+    if (packet !== '' && size + bytes > max) {
       filled.push(packet)
       packet = ''
       size = 0

@@ -59,17 +59,17 @@ export function runScript(
       if (output.length > MAX_OUTPUT_BYTES)
         output = Buffer.from(output.subarray(output.length - MAX_OUTPUT_BYTES))
     }
-    let why = ''
+    let reason = ''
     const end = (failure: string) => {
       clearTimeout(limit)
       running.delete(child)
-      resolve({ failure: why === '' ? failure : why, output })
+      resolve({ failure: reason === '' ? failure : reason, output })
     }
     const limit = setTimeout(
       () => {
-        why = `killed after ${timeout} ms`
+        reason = `killed after ${timeout} ms`
         killTree(child)
-        setTimeout(() => end(why), KILL_TIMEOUT_MS).unref()
+        setTimeout(() => end(reason), KILL_TIMEOUT_MS).unref()
       },
       // Longer timers do not work in Node.
       timeout < 2 ** 31 ? timeout : 2 ** 31 - 1,

@@ -18,11 +18,11 @@ const SIGNALS = new Map<NodeJS.Signals, AgentSignal>([
   ['SIGHUP', process.platform === 'win32' ? 'SIGTERM' : 'SIGHUP'],
 ])
 
-type Take = (signal: AgentSignal) => void
+type SignalListener = (signal: AgentSignal) => void
 
 class AgentSignals {
   readonly #early: AgentSignal[] = []
-  #take: Take | undefined
+  #take: SignalListener | undefined
   #isListening = false
 
   listen(): void {
@@ -34,7 +34,7 @@ class AgentSignals {
   }
 
   /** Passes on the signals that came early, and all further ones. */
-  take(take: Take): void {
+  take(take: SignalListener): void {
     this.#take = take
     for (const signal of this.#early.splice(0)) take(signal)
   }

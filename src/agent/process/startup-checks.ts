@@ -19,7 +19,7 @@ import { goReason } from '../go/errors.ts'
 
 const KEY_SIZES = [16, 24, 32]
 const KEY_SIZE_MESSAGE = 'key size must be 16, 24 or 32 bytes'
-const PROTOCOLS = { least: 2, most: 5 }
+const PROTOCOLS = { min: 2, max: 5 }
 const MAX_EVENT_BYTES = 9_216
 const WILDCARD_ADDRESS = '0.0.0.0'
 
@@ -119,7 +119,7 @@ export async function checkFiles(
   log: (text: string) => void,
   creates: boolean,
 ): Promise<void> {
-  const setup = (why: string) => new ConfigError(`Failed to setup the Serf agent: ${why}`)
+  const setup = (reason: string) => new ConfigError(`Failed to setup the Serf agent: ${reason}`)
   if (cluster.tagsFile !== undefined) {
     if (Object.keys(cluster.tags ?? {}).length > 0)
       throw setup('Tags config not allowed while using tag files')
@@ -132,14 +132,12 @@ export async function checkFiles(
     const count = await keysIn(cluster.keyringFile, setup)
     log(`agent: Restored keyring with ${count} keys from ${cluster.keyringFile}`)
   }
-  const creation = (why: string) =>
-    new ConfigError(`Failed to start the Serf agent: Error creating Serf: ${why}`)
-  const version = cluster.protocolVersion ?? PROTOCOLS.most
-  if (version < PROTOCOLS.least || version > PROTOCOLS.most) {
-    const range = `Must be in range: [${PROTOCOLS.least}, ${PROTOCOLS.most}]`
-    throw creation(
-      `Protocol version '${version}' too ${version < PROTOCOLS.least ? 'low' : 'high'}. ${range}`,
-    )
+  const creation = (reason: string) =>
+    new ConfigError(`Failed to start the Serf agent: Error creating Serf: ${reason}`)
+  const version = cluster.protocolVersion ?? PROTOCOLS.max
+  if (version < PROTOCOLS.min || version > PROTOCOLS.max) {
+    const range = `Must be in range: [${PROTOCOLS.min}, ${PROTOCOLS.max}]`
+    throw creation(`Protocol version '${version}' too ${version < PROTOCOLS.min ? 'low' : 'high'}. ${range}`)
   }
   if ((cluster.userEventSizeLimit ?? 0) > MAX_EVENT_BYTES)
     throw creation(`user event size limit exceeds limit of ${MAX_EVENT_BYTES} bytes`)
@@ -150,7 +148,7 @@ export async function checkFiles(
   }
 }
 
-async function tagsIn(path: string, setup: (why: string) => ConfigError): Promise<number> {
+async function tagsIn(path: string, setup: (reason: string) => ConfigError): Promise<number> {
   const tags = await jsonIn(path, 'tags', setup)
   if (
     typeof tags !== 'object' ||
@@ -163,7 +161,7 @@ async function tagsIn(path: string, setup: (why: string) => ConfigError): Promis
   return Object.keys(tags).length
 }
 
-async function keysIn(path: string, setup: (why: string) => ConfigError): Promise<number> {
+async function keysIn(path: string, setup: (reason: string) => ConfigError): Promise<number> {
   if (!existsSync(path)) throw setup(`stat ${path}: no such file or directory`)
   const keys = await jsonIn(path, 'keyring', setup)
   if (!Array.isArray(keys) || keys.some((key) => typeof key !== 'string'))
@@ -182,7 +180,7 @@ async function keysIn(path: string, setup: (why: string) => ConfigError): Promis
 /** At the start, a snapshot that cannot be written is an error. Later it is only reported. */
 function checkSnapshot(
   { snapshotPath: path, rejoinAfterLeave = false }: AgentConfig['cluster'],
-  creation: (why: string) => ConfigError,
+  creation: (reason: string) => ConfigError,
   log: (text: string) => void,
   creates: boolean,
 ): void {
@@ -208,7 +206,7 @@ function hasLeft(path: string): boolean {
 async function jsonIn(
   path: string,
   file: 'tags' | 'keyring',
-  setup: (why: string) => ConfigError,
+  setup: (reason: string) => ConfigError,
 ): Promise<unknown> {
   const bytes = await readKept(path).catch((error: unknown) => {
     throw setup(`Failed to read ${file} file: read ${path}: ${goReason(error)}`)

@@ -33,14 +33,14 @@ const CLOSE_TIMEOUT_MS = 2_000
 /** The process `logger`, and the lines that wait until it is started again. */
 class LoggerProcess {
   readonly #args: readonly string[]
-  readonly #failed: (why: string) => void
+  readonly #failed: (reason: string) => void
   readonly #waiting: string[] = []
   #child: ChildProcess | undefined
   #timer: NodeJS.Timeout | undefined
   #isEnding = false
   #hasFailed = false
 
-  constructor(args: readonly string[], failed: (why: string) => void) {
+  constructor(args: readonly string[], failed: (reason: string) => void) {
     this.#args = args
     this.#failed = failed
     this.#start()
@@ -88,12 +88,12 @@ class LoggerProcess {
     for (const line of this.#waiting.splice(0)) this.write(line)
   }
 
-  #ended(child: ChildProcess, why: string): void {
+  #ended(child: ChildProcess, reason: string): void {
     if (this.#child !== child) return
     this.#child = undefined
     if (this.#isEnding) return
     // Only the first failure is logged, not each attempt.
-    if (!this.#hasFailed) this.#failed(printable(why))
+    if (!this.#hasFailed) this.#failed(printable(reason))
     this.#hasFailed = true
     this.#timer = setTimeout(() => this.#start(), RESTART_DELAY_MS)
     this.#timer.unref()
@@ -118,8 +118,8 @@ export function syslog(agentLog: AgentLog, facility: string): () => Promise<void
     return async () => undefined
   }
   const code = FACILITIES.indexOf(facility.toUpperCase())
-  const failed = (why: string) =>
-    agentLog.log('ERR', `agent: syslog: \`logger\` ended: ${why}. The console has all lines`)
+  const failed = (reason: string) =>
+    agentLog.log('ERR', `agent: syslog: \`logger\` ended: ${reason}. The console has all lines`)
   const write = takesPriorities() ? prioritized(code, failed) : bySeverity(facility.toLowerCase(), failed)
   const stop = agentLog.listen('TRACE', (line) => {
     // A reload can change the level.
@@ -148,7 +148,7 @@ function takesPriorities(): boolean {
   )
 }
 
-function prioritized(facility: number, failed: (why: string) => void): SyslogWriter {
+function prioritized(facility: number, failed: (reason: string) => void): SyslogWriter {
   const size = `--size=${2 * MAX_LINE_BYTES}`
   const logger = new LoggerProcess(['--tag', 'serf', `--id=${process.pid}`, '--prio-prefix', size], failed)
   return {
@@ -157,7 +157,7 @@ function prioritized(facility: number, failed: (why: string) => void): SyslogWri
   }
 }
 
-function bySeverity(facility: string, failed: (why: string) => void): SyslogWriter {
+function bySeverity(facility: string, failed: (reason: string) => void): SyslogWriter {
   const processes = new Map<number, LoggerProcess>()
   const processFor = (severity: number) => {
     const known = processes.get(severity)

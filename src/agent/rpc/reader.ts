@@ -46,7 +46,7 @@ export class RpcReader {
     return { value }
   }
 
-  #scan(): Scanned {
+  #scan(): ScanResult {
     return this.#scanner.scan(this.#bytes.subarray(0, this.#end))
   }
 
@@ -117,7 +117,7 @@ const COUNTED_TAGS: Readonly<Record<number, readonly [number, number]>> = {
   223: [4, 2],
 }
 
-export type Scanned = 'complete' | 'incomplete' | 'malformed'
+export type ScanResult = 'complete' | 'incomplete' | 'malformed'
 
 /**
  * Finds the end of a msgpack value whose bytes arrive in pieces, since the protocol has no frames.
@@ -137,7 +137,7 @@ export class ValueScanner {
   }
 
   /** Continues in the bytes. Those before `at` must be unchanged. */
-  scan(bytes: Uint8Array): Scanned {
+  scan(bytes: Uint8Array): ScanResult {
     while (this.#missing.length > 0) {
       if (this.at >= bytes.length) return 'incomplete'
       const step = this.#value(bytes)
@@ -148,7 +148,7 @@ export class ValueScanner {
   }
 
   /** Reads a tag and its own bytes. The elements of a list or map follow as further values. */
-  #value(bytes: Uint8Array): Scanned {
+  #value(bytes: Uint8Array): ScanResult {
     const tag = bytes[this.at]
     if (tag < 0x80 || tag >= 0xe0) return this.#take(bytes, 1, 0)
     if (tag < 0x90) return this.#take(bytes, 1, 2 * (tag & 15))
@@ -167,7 +167,7 @@ export class ValueScanner {
   }
 
   /** Moves on by `length` bytes, if they are there, and expects `values` values inside. */
-  #take(bytes: Uint8Array, length: number, values: number): Scanned {
+  #take(bytes: Uint8Array, length: number, values: number): ScanResult {
     if (this.at + length > bytes.length) return 'incomplete'
     this.at += length
     this.#missing[this.#missing.length - 1] -= 1

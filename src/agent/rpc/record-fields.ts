@@ -45,13 +45,13 @@ export class Fields {
   }
 
   /** A whole number within bounds that a double holds exactly. */
-  int(name: string, least: number, most: number): number {
-    return Number(wholeFrom(name, this.#values.get(name), BigInt(least), BigInt(most)))
+  int(name: string, min: number, max: number): number {
+    return Number(wholeFrom(name, this.#values.get(name), BigInt(min), BigInt(max)))
   }
 
   /** A whole number of up to 64 bits. It is a bigint only if a number would not be exact. */
-  long(name: string, least: bigint, most: bigint): number | bigint {
-    return exact(wholeFrom(name, this.#values.get(name), least, most))
+  long(name: string, min: bigint, max: bigint): number | bigint {
+    return exact(wholeFrom(name, this.#values.get(name), min, max))
   }
 
   float(name: string): number {
@@ -134,13 +134,13 @@ function isWhole(value: unknown): value is number | bigint {
   return typeof value === 'bigint' || Number.isInteger(value)
 }
 
-function wholeFrom(name: string, value: unknown, least: bigint, most: bigint): bigint {
+function wholeFrom(name: string, value: unknown, min: bigint, max: bigint): bigint {
   const given = value ?? 0
   if (isWhole(given)) {
     const whole = BigInt(given)
-    if (whole >= least && whole <= most) return whole
+    if (whole >= min && whole <= max) return whole
   }
-  throw refused(name, `a whole number from ${least} to ${most}`)
+  throw refused(name, `a whole number from ${min} to ${max}`)
 }
 
 function exact(whole: bigint): number | bigint {

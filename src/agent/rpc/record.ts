@@ -37,14 +37,14 @@ export const float = kind(
   (fields, name) => fields.float(name),
   (writer, value: number) => writer.float(value),
 )
-export const int = (least: number, most: number) =>
+export const int = (min: number, max: number) =>
   kind(
-    (fields, name) => fields.int(name, least, most),
+    (fields, name) => fields.int(name, min, max),
     (writer, value: number) => writer.int(value),
   )
-const long = (least: bigint, most: bigint) =>
+const long = (min: bigint, max: bigint) =>
   kind(
-    (fields, name) => fields.long(name, least, most),
+    (fields, name) => fields.long(name, min, max),
     (writer, value: number | bigint) => writer.int(value),
   )
 export const u64 = long(0n, U64_MAX)

@@ -199,7 +199,7 @@ async function reach(client: RpcClient, flags: Flags, environment: CliEnvironmen
   )
 }
 
-interface Reached {
+interface Reachability {
   missing: string[]
   unexpected: string[]
   duplicates: number
@@ -207,19 +207,19 @@ interface Reached {
   acked: number
 }
 
-function verdict(reached: Reached, say: (line: string) => void): number {
+function verdict(reached: Reachability, say: (line: string) => void): number {
   if (reached.duplicates > 0) say('Duplicate responses mean that the names of members are not unique.')
   if (reached.acked === reached.live) {
     if (reached.duplicates > 0) return 1
     say('Successfully contacted all live nodes')
     return 0
   }
-  const [headline, names, why] =
+  const [headline, names, reason] =
     reached.acked < reached.live
       ? ['Received less acks than live nodes! Missing acks from:', reached.missing, MISSING_ACKS_HINT]
       : ['Received more acks than live nodes! Acks from non-live nodes:', reached.unexpected, EXTRA_ACKS_HINT]
   say(headline)
   for (const name of names) say(`\t${name}`)
-  say(`${why}\n\n${TIPS}`)
+  say(`${reason}\n\n${TIPS}`)
   return 1
 }

@@ -67,7 +67,7 @@ interface HandlerSettings {
 }
 
 /** A call that waits or is under way. */
-interface Call {
+interface HandlerCall {
   readonly event: UserEvent | QueryEvent
   end(): void
 }
@@ -81,8 +81,8 @@ class Handler {
     reason: HandlerFailed['reason'],
     error: unknown,
   ) => void
-  #waiting: Call[] = []
-  readonly #running = new Set<Call>()
+  #waiting: HandlerCall[] = []
+  readonly #running = new Set<HandlerCall>()
   #isStopped = false
 
   constructor(kind: HandledKind, name: string, settings: HandlerSettings, context: HandlerContext) {
@@ -277,7 +277,7 @@ function settle(options: HandlerOptions): HandlerSettings {
   return { module: location, name, timeout, concurrency }
 }
 
-function assertInRange(option: string, value: unknown, most: number): void {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= most) return
-  throw new InvalidArgument(`handle: ${option} must be a whole number from 1 to ${most}`)
+function assertInRange(option: string, value: unknown, max: number): void {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max) return
+  throw new InvalidArgument(`handle: ${option} must be a whole number from 1 to ${max}`)
 }

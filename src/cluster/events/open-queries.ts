@@ -33,7 +33,7 @@ const MAX_QUERIES = 4_096
 /** Milliseconds between two looks for queries whose deadline has passed, while there are any. */
 const SWEEP_INTERVAL_MS = 5_000
 
-interface Entry extends OpenQuery {
+interface TrackedQuery extends OpenQuery {
   end(): void
 }
 
@@ -43,7 +43,7 @@ export class OpenQueries {
   readonly #thread: Pick<MainThread, 'date' | 'sleep'>
   readonly #closed = new AbortController()
   #isForgetting = false
-  readonly #entries = new Map<QueryEvent, Entry>()
+  readonly #entries = new Map<QueryEvent, TrackedQuery>()
   /**
    * Errors of `respond()`. A listener that waits for it rejects with the same error, which needs no
    * second line in the log.
@@ -138,7 +138,7 @@ export class OpenQueries {
     this.#end(query, this.#entries.get(query))
   }
 
-  #end(query: QueryEvent, entry: Entry | undefined): void {
+  #end(query: QueryEvent, entry: TrackedQuery | undefined): void {
     this.#entries.delete(query)
     entry?.end()
   }

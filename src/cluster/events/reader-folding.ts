@@ -10,7 +10,7 @@ import type { MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn, sorted } from '../members/delivered-members.ts'
 import type { MemberBefore } from '../members/member.ts'
 
-interface Change {
+interface FoldedChange {
   /** The member as the reader knows it before the event. */
   before: Member | undefined
   member: Member
@@ -19,7 +19,7 @@ interface Change {
 }
 
 export class ReaderFolding {
-  readonly #members = new WaitingMembers<string, Change>('last event')
+  readonly #members = new WaitingMembers<string, FoldedChange>('last event')
 
   /** Position of the oldest event; `Infinity` if there is none. */
   get oldest(): number {

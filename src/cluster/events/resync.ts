@@ -22,16 +22,16 @@ export function isResyncCause(type: string): type is ResyncCause {
 /** Collects the causes of one event loop iteration into one event. */
 export class ResyncCauses {
   readonly #causes = new Set<ResyncCause>()
-  readonly #eventLoop: Pick<EventLoop, 'later'>
+  readonly #eventLoop: Pick<EventLoop, 'defer'>
   readonly #emit: (event: Resync) => void
 
-  constructor(eventLoop: Pick<EventLoop, 'later'>, emit: (event: Resync) => void) {
+  constructor(eventLoop: Pick<EventLoop, 'defer'>, emit: (event: Resync) => void) {
     this.#eventLoop = eventLoop
     this.#emit = emit
   }
 
   add(cause: ResyncCause): void {
-    if (this.#causes.size === 0) this.#eventLoop.later(() => this.#flush())
+    if (this.#causes.size === 0) this.#eventLoop.defer(() => this.#flush())
     this.#causes.add(cause)
   }
 

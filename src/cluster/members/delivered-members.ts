@@ -18,7 +18,7 @@ import type { Mirror } from './mirror.ts'
 export type DeliveredRecord = Uint8Array | undefined
 
 /** The records of a mirror, and those rows of which listeners know something else. */
-interface Life {
+interface Generation {
   readonly records: PackedMembers
   readonly rows: RowOverlay
 }
@@ -27,7 +27,7 @@ export class DeliveredMembers {
   readonly #mirror: Mirror
   #rows = new RowOverlay()
   /** The members before a restart of the actors, while their last events are still delivered. */
-  #beforeRestart: Life | undefined
+  #beforeRestart: Generation | undefined
 
   constructor(mirror: Mirror) {
     this.#mirror = mirror
@@ -45,19 +45,19 @@ export class DeliveredMembers {
     return this.#beforeRestart !== undefined || this.#rows.size > 0
   }
 
-  get #life(): Life {
+  get #generation(): Generation {
     return this.#beforeRestart ?? { records: this.#mirror.records, rows: this.#rows }
   }
 
   /** The member of this record as listeners know it before the record is delivered. */
   before({ row }: EventReader): DeliveredRecord {
-    const { records, rows } = this.#life
+    const { records, rows } = this.#generation
     return rows.has(row) ? rows.get(row) : copyOf(records.at(row))
   }
 
   /** The record goes to the listeners. */
   deliver(record: EventReader): void {
-    const { records, rows } = this.#life
+    const { records, rows } = this.#generation
     const isReaped = record.kind === EVENT.memberReap
     // In most cases the mirror shows the same, and nothing is copied.
     if (isReaped ? !records.has(record.row) : records.holds(record)) rows.delete(record.row)
@@ -68,7 +68,7 @@ export class DeliveredMembers {
   /** All events up to this number have been delivered. */
   caughtUp(through: number): void {
     if (this.isCurrentAt(through)) this.#rows.clear()
-    else this.#life.rows.compact()
+    else this.#generation.rows.compact()
   }
 
   /**
@@ -86,7 +86,7 @@ export class DeliveredMembers {
 
   /** The actors have crashed. Their last events may still be delivered, with the old records. */
   keepAcrossRestart(): void {
-    this.#beforeRestart ??= this.#life
+    this.#beforeRestart ??= this.#generation
     this.#rows = new RowOverlay()
   }
 
@@ -106,7 +106,7 @@ export class DeliveredMembers {
   }
 
   #list(): Member[] {
-    const { records, rows } = this.#life
+    const { records, rows } = this.#generation
     const members: (Member | undefined)[] = []
     for (let row = 0; row < records.rows; row++) {
       if (rows.has(row)) members.push(memberIn(rows.get(row)))

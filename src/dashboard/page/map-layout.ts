@@ -116,13 +116,13 @@ const RING_STEPS_MS = [-2, -1, 0, 1, 2, 3, 4].flatMap((power) =>
 /** A logarithmic scale of at least one power of ten. */
 function scaleOf(rtts: readonly number[]): { rings: Ring[]; radiusOf: (rtt: number) => number } {
   if (rtts.length === 0) return { rings: [], radiusOf: () => EDGE_RADIUS }
-  const most = rtts.reduce((one, other) => Math.max(one, other))
-  const least = rtts.reduce((one, other) => Math.min(one, other), most / 10)
+  const max = rtts.reduce((one, other) => Math.max(one, other))
+  const min = rtts.reduce((one, other) => Math.min(one, other), max / 10)
   const first = Math.max(
-    RING_STEPS_MS.findLastIndex((step) => step <= least),
+    RING_STEPS_MS.findLastIndex((step) => step <= min),
     0,
   )
-  const last = RING_STEPS_MS.findIndex((step, i) => i > first && step >= most)
+  const last = RING_STEPS_MS.findIndex((step, i) => i > first && step >= max)
   const steps = RING_STEPS_MS.slice(first, last < 0 ? undefined : last + 1)
   const [low, high] = [Math.log(steps[0]), Math.log(steps[steps.length - 1])]
   const radiusOf = (rtt: number) => {

@@ -55,10 +55,10 @@ export function MemberMap() {
 
   const nearest = ({ offsetX, offsetY }: MouseEvent): Spot | undefined => {
     let found: Spot | undefined
-    let least = HIT_RADIUS_PX
+    let min = HIT_RADIUS_PX
     for (const spot of spots.current) {
       const distance = Math.hypot(spot.x - offsetX, spot.y - offsetY)
-      if (distance < least) [found, least] = [spot, distance]
+      if (distance < min) [found, min] = [spot, distance]
     }
     return found
   }

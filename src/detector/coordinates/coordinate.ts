@@ -49,7 +49,7 @@ const EPSILON = 1e-6
 const NS_PER_SECOND = 1_000_000_000
 
 /** The two coordinates have different numbers of dimensions. */
-export class Incompatible extends Error {
+export class DimensionMismatch extends Error {
   constructor() {
     super('the dimensions of the coordinates are not compatible')
   }
@@ -85,7 +85,7 @@ export function secondsOf(nanoseconds: number): number {
 
 /** The distance without adjustments, in seconds. Throws Incompatible. */
 export function rawDistance(one: Coordinate, other: Coordinate): number {
-  if (!areCompatible(one, other)) throw new Incompatible()
+  if (!areCompatible(one, other)) throw new DimensionMismatch()
   let squares = 0
   for (let axis = 0; axis < one.vector.length; axis++) {
     const component = one.vector[axis] - other.vector[axis]
@@ -115,7 +115,7 @@ export function applyForce(
   minHeight: number,
   random: () => number,
 ): Coordinate {
-  if (!areCompatible(coordinate, from)) throw new Incompatible()
+  if (!areCompatible(coordinate, from)) throw new DimensionMismatch()
   const { unit, length } = unitVectorAt(coordinate.vector, from.vector, random)
   const height =
     length > EPSILON

@@ -25,7 +25,7 @@ export interface CoordinateSource {
   name: string
 }
 
-interface Entry {
+interface PeerCoordinate {
   name: string
   instance: number
   coordinate: Coordinate
@@ -34,7 +34,7 @@ interface Entry {
 export class PeerCoordinates {
   readonly #counters: Counters
   readonly #vivaldi: Vivaldi
-  readonly #entries = new Map<number, Entry>()
+  readonly #entries = new Map<number, PeerCoordinate>()
   readonly #rows = new Map<string, number>()
   #payload: Uint8Array
 

@@ -132,9 +132,9 @@ export class Vivaldi {
     const own = this.#own
     const estimate = secondsOf(distance(own, other))
     const measured = Math.max(roundTrip, EPSILON)
-    const wrongness = Math.abs(estimate - measured) / measured
+    const relativeError = Math.abs(estimate - measured) / measured
     const weight = own.error / Math.max(own.error + other.error, EPSILON)
-    const error = errorGain * weight * wrongness + own.error * (1 - errorGain * weight)
+    const error = errorGain * weight * relativeError + own.error * (1 - errorGain * weight)
     const force = positionGain * weight * (measured - estimate)
     this.#own = applyForce(
       { ...own, error: Math.min(error, maxError) },

@@ -17,7 +17,7 @@ const MAX_READERS = 64
 const MAX_PINGS = 256
 const READER_TIMEOUT_MS = 60_000
 
-interface Reader {
+interface PingReader {
   /** Number of the last ping that it has. */
   last: number
   /** The command that waits for an answer. */
@@ -27,7 +27,7 @@ interface Reader {
 
 export class CompletedPings {
   readonly #context: DetectorContext
-  readonly #readers = new Map<number, Reader>()
+  readonly #readers = new Map<number, PingReader>()
   #pings: CompletedPing[] = []
   /** Number of the newest ping. */
   #newest = 0
@@ -76,7 +76,7 @@ export class CompletedPings {
     }
   }
 
-  #answer(reader: Reader): void {
+  #answer(reader: PingReader): void {
     if (reader.command === undefined) return
     const unread = this.#newest - reader.last
     const pings = unread === 0 ? [] : this.#pings.slice(-unread)

@@ -16,7 +16,7 @@ import type { TimedPart } from '../../actors/actor.ts'
 import { isUnicast } from '../../wire/address.ts'
 import { type IndirectPing, writeAck, writeNack } from '../../wire/messages/pings.ts'
 import type { DetectorContext } from '../context.ts'
-import { Deadlines } from '../deadlines.ts'
+import { DeadlineQueue } from '../deadlines.ts'
 
 /**
  * Pings for others that wait for an ack. Beyond it requests are dropped and counted: the peer has
@@ -28,12 +28,12 @@ export class IndirectPings implements TimedPart {
   readonly #context: DetectorContext
   /** By sequence number, as `#nacks`. */
   readonly #waiting = new Set<number>()
-  readonly #nacks: Deadlines
+  readonly #nacks: DeadlineQueue
 
   constructor(context: DetectorContext) {
     const { clock, settings } = context
     this.#context = context
-    this.#nacks = new Deadlines(clock, settings.probeTimeout * settings.nackAt)
+    this.#nacks = new DeadlineQueue(clock, settings.probeTimeout * settings.nackAt)
   }
 
   /** Pings that wait for an ack. */

@@ -30,7 +30,7 @@ export interface ReportedPath extends Path {
   heard: 'heard' | 'unheard'
 }
 
-interface Entry extends Path {
+interface PeerPath extends Path {
   name: string
   instance: number
   /** The address that was probed, if the peer did not answer directly; empty otherwise. */
@@ -47,13 +47,13 @@ const INBOUND_TTL_MS = 120_000
 
 export class PathStats {
   readonly #clock: Clock
-  readonly #entries = new Map<number, Entry>()
+  readonly #entries = new Map<number, PeerPath>()
   readonly #rows = new Map<string, number>()
   /**
    * Peers that did not answer the last probe directly, by address. In a healthy cluster there are
    * none, and a packet costs nothing here.
    */
-  readonly #impaired = new Map<string, Entry>()
+  readonly #impaired = new Map<string, PeerPath>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -128,7 +128,7 @@ export class PathStats {
   }
 
   /** Lists the peer as impaired at this address, or with an empty one not at all. */
-  #setAddress(entry: Entry, address: string): void {
+  #setAddress(entry: PeerPath, address: string): void {
     if (entry.address === address) return
     if (this.#impaired.get(entry.address) === entry) this.#impaired.delete(entry.address)
     entry.address = address
@@ -136,7 +136,7 @@ export class PathStats {
     if (address !== '') this.#impaired.set(address, entry)
   }
 
-  #isHeard({ heardAt }: Entry): boolean {
+  #isHeard({ heardAt }: PeerPath): boolean {
     return this.#clock.now - heardAt < INBOUND_TTL_MS
   }
 }

@@ -112,7 +112,7 @@ export class Delivery {
     this.#through = through
     // Records that wait for the mirror are older than these, and must not come after them.
     const isNext = this.waiting === 0 && this.#mirrorUpdates.isEmpty
-    if (isNext && this.inFlight < mostInFlight(bytes)) return this.#passOn(bytes)
+    if (isNext && this.inFlight < maxInFlight(bytes)) return this.#passOn(bytes)
     this.#hold(bytes)
     this.#mirrorUpdates.add(bytes, through)
     if (this.inFlight < MAX_IN_FLIGHT) this.#release()
@@ -274,7 +274,7 @@ export class Delivery {
   }
 }
 
-function mostInFlight({ buffer }: Uint8Array): number {
+function maxInFlight({ buffer }: Uint8Array): number {
   return buffer instanceof SharedArrayBuffer ? MAX_SHARED_IN_FLIGHT : MAX_IN_FLIGHT
 }
 

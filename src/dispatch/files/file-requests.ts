@@ -26,7 +26,7 @@ export class FileRequests {
   }
 
   /** Number of operations without an outcome. */
-  get underWay(): number {
+  get inFlight(): number {
     return this.#waiting.size
   }
 
@@ -49,9 +49,9 @@ export class FileRequests {
   }
 
   /** Mail: the outcome of an operation. */
-  finished(number: number, outcome: FileOutcome): void {
-    const onOutcome = this.#waiting.get(number)
-    this.#waiting.delete(number)
+  finished(id: number, outcome: FileOutcome): void {
+    const onOutcome = this.#waiting.get(id)
+    this.#waiting.delete(id)
     onOutcome?.(outcome)
   }
 

@@ -50,7 +50,7 @@ export type ChangeResult = { ok: true } | { ok: false; message: string }
 type OnResult = (result: ChangeResult) => void
 
 /** A change that waits for its turn. It calls `next` when it has ended. */
-type Change = (next: () => void) => void
+type QueuedChange = (next: () => void) => void
 
 /** Changes that wait. More are refused. */
 const MAX_QUEUED_CHANGES = 64
@@ -68,7 +68,7 @@ export class LocalKeyring {
   readonly #files: FileRequests
   #keyring: Keyring
   #verification: Verification
-  #waiting: Change[] = []
+  #waiting: QueuedChange[] = []
   #isBusy = false
   /** Number of the last keys that were sent to gossip. */
   #number = 0
@@ -147,7 +147,7 @@ export class LocalKeyring {
   }
 
   /** Returns false if too many changes wait. */
-  #queue(change: Change): boolean {
+  #queue(change: QueuedChange): boolean {
     if (this.#waiting.length >= MAX_QUEUED_CHANGES) {
       this.#services.counters.add('drop.key-change')
       return false
@@ -206,14 +206,14 @@ export class LocalKeyring {
     const keys = this.#keyring.keys.map(toBase64)
     if (keys.length === 0) return respond(query, { ok: false, message: NO_KEYRING })
     const listOf = (shown: number) => {
-      const remark = `truncated key list response, showing first ${shown} of ${keys.length} keys`
-      const message = shown === keys.length ? '' : remark
+      const note = `truncated key list response, showing first ${shown} of ${keys.length} keys`
+      const message = shown === keys.length ? '' : note
       return writeKeyResponse({ isDone: true, message, keys: keys.slice(0, shown), primaryKey: keys[0] })
     }
     if (query.fits(listOf(keys.length))) return query.respond(listOf(keys.length))
     // An answer without keys would mean that this node has none.
-    const most = Math.min(keys.length, Math.floor(settings.queryResponseSizeLimit / BYTES_PER_KEY))
-    for (let shown = most; shown > 0; shown--) {
+    const max = Math.min(keys.length, Math.floor(settings.queryResponseSizeLimit / BYTES_PER_KEY))
+    for (let shown = max; shown > 0; shown--) {
       if (query.fits(listOf(shown))) return query.respond(listOf(shown))
     }
     counters.add('drop.key-list-size')

@@ -146,7 +146,7 @@ export class MemberFiles implements TimedPart {
   }
 
   /** Answers when the detector and gossip have the keys, since the sockets are bound after it. */
-  #restoreKeys({ keys, restored }: Found, reply: (answer: Reply<RestoredState>) => void): void {
+  #restoreKeys({ keys, restored }: RestoredFiles, reply: (answer: Reply<RestoredState>) => void): void {
     const { settings, environment } = this.#context
     const { keyringFile, encryptionKeys } = settings
     const done = () => reply({ ok: true, value: restored, after: 0 })
@@ -201,7 +201,7 @@ function failed(error: Error): Reply<never> {
  * The content of the files. `keys` is undefined without a keyring file, and while it does
  * not exist.
  */
-interface Found {
+interface RestoredFiles {
   restored: RestoredState
   keys: Uint8Array[] | undefined
 }
@@ -215,9 +215,9 @@ function readFiles(
   settings: Settings,
   files: FileRequests,
   snapshot: Snapshot | undefined,
-  reply: (answer: Reply<Found>) => void,
+  reply: (answer: Reply<RestoredFiles>) => void,
 ): void {
-  const found: Found = {
+  const found: RestoredFiles = {
     restored: { memberTime: 0, eventTime: 0, queryTime: 0, members: [] },
     keys: undefined,
   }
@@ -261,10 +261,10 @@ function readFiles(
   readTheTags()
 }
 
-type Read = { ok: true; bytes: Uint8Array | undefined } | Extract<FileOutcome, { ok: false }>
+type ReadResult = { ok: true; bytes: Uint8Array | undefined } | Extract<FileOutcome, { ok: false }>
 
 /** Without a path, or without a file, `bytes` is undefined. */
-function readIfThere(files: FileRequests, path: string, onRead: (outcome: Read) => void): void {
+function readIfThere(files: FileRequests, path: string, onRead: (outcome: ReadResult) => void): void {
   if (path === '') return onRead({ ok: true, bytes: undefined })
   files.read(path, (outcome) =>
     onRead(!outcome.ok && outcome.code === 'ENOENT' ? { ok: true, bytes: undefined } : outcome),

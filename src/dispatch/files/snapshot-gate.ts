@@ -16,7 +16,7 @@ type Events = Extract<ToDispatch, { type: 'events' }>
 const MAX_WAIT_MS = 250
 const MAX_BYTES = 8 * 1024 * 1024
 
-interface Held {
+interface HeldEvents {
   events: Events
   /** The line of the snapshot that must be written first. */
   line: number
@@ -27,7 +27,7 @@ export class SnapshotGate implements TimedPart {
   readonly #clock: Clock
   readonly #counters: Counters
   readonly #pass: (events: Events) => void
-  #held: Held[] = []
+  #held: HeldEvents[] = []
   #bytes = 0
   /** The last line that was written. */
   #written = 0
@@ -65,7 +65,7 @@ export class SnapshotGate implements TimedPart {
   }
 
   /** Number of events at the start of the queue that fulfil the condition. */
-  #countWhile(condition: (held: Held) => boolean): number {
+  #countWhile(condition: (held: HeldEvents) => boolean): number {
     const end = this.#held.findIndex((held) => !condition(held))
     return end < 0 ? this.#held.length : end
   }

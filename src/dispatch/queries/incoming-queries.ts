@@ -23,7 +23,7 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../errors/errors.ts'
-import { longestDirectMessage } from '../../options/encryption.ts'
+import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { textOf } from '../../util/bytes.ts'
 import { LimitedLog } from '../../util/log-limiter.ts'
 import { formatIp } from '../../wire/address.ts'
@@ -118,7 +118,7 @@ export class IncomingQueries implements TimedPart {
     if (outcome.how === 'nameless') return new OriginUnnamed()
     if (outcome.how === 'too-large') {
       if (outcome.bytes > limit) return new ResponseTooLarge(outcome.bytes, limit)
-      return new PacketTooLarge(outcome.bytes + 1, longestDirectMessage(settings))
+      return new PacketTooLarge(outcome.bytes + 1, maxDirectMessageBytes(settings))
     }
     open.answeredBy = [facade]
     counters.add('folkmoot.query.answered')

@@ -78,7 +78,7 @@ interface OpenQuery {
   answered: Set<string>
   acked: Set<string>
   /** Most answers and acks. */
-  most: number
+  maxResponses: number
   /** Bytes of the answers so far. */
   bytes: number
   id: number
@@ -90,7 +90,7 @@ interface OpenQuery {
 }
 
 /** Answers and acks of one turn. */
-interface Received {
+interface ResponseBatch {
   answers: QueryAnswer[]
   acks: string[]
 }
@@ -105,7 +105,7 @@ export class OutgoingQueries implements TimedPart {
   readonly #open = new Map<number, OpenQuery>()
   readonly #left = new Map<string, LeftMember>()
   readonly #liveNames: LiveNames
-  #lastNumber = 0
+  #lastId = 0
 
   constructor(context: DispatchContext) {
     this.#context = context
@@ -121,15 +121,15 @@ export class OutgoingQueries implements TimedPart {
   start(request: QueryRequest, handlers: QueryHandlers): void {
     const error = this.#check(request)
     if (error !== undefined) return handlers.onRefused(error)
-    this.#lastNumber += 1
-    const number = this.#lastNumber
+    this.#lastId += 1
+    const id = this.#lastId
     const filters = filtersOf(request)
     const timeout = request.timeout > 0 ? request.timeout : this.defaultTimeout
-    this.#starting.set(number, newQuery(handlers, request, filters, timeout))
+    this.#starting.set(id, newQuery(handlers, request, filters, timeout))
     const { name, payload, relayFactor } = request
     const flags = request.requestAck ? QUERY_FLAG.ack : 0
     const query: NewQuery = { name, payload, filters: encode(filters), flags, relayFactor, timeout }
-    this.#context.environment.gossip.send({ type: 'start-query', number, query })
+    this.#context.environment.gossip.send({ type: 'start-query', number: id, query })
   }
 
   #check({ tags }: QueryRequest): Error | undefined {
@@ -146,11 +146,11 @@ export class OutgoingQueries implements TimedPart {
   }
 
   /** Mail: gossip has broadcast the query, or has refused it. */
-  onStarted({ number, outcome }: Extract<ToDispatch, { type: 'query-started' }>): void {
+  onStarted({ number: queryId, outcome }: Extract<ToDispatch, { type: 'query-started' }>): void {
     const { clock, members } = this.#context
-    const query = this.#starting.get(number)
+    const query = this.#starting.get(queryId)
     if (query === undefined) return
-    this.#starting.delete(number)
+    this.#starting.delete(queryId)
     if (!outcome.ok) return query.handlers.onRefused(deserializeError(outcome.error))
     const { id, lamportTime } = outcome.value
     query.id = id
@@ -158,7 +158,7 @@ export class OutgoingQueries implements TimedPart {
     query.endsAt = clock.now + query.timeout
     query.resendAt = resendAt(clock.now, query.endsAt, 0)
     this.#findExpected(query)
-    query.most = members.size + MAX_UNKNOWN_RESPONDERS
+    query.maxResponses = members.size + MAX_UNKNOWN_RESPONDERS
     this.#open.set(lamportTime, query)
     query.handlers.onStarted(query.timeout)
     if (query.missing.size === 0) this.#end(lamportTime, query, endingOf(query))
@@ -166,7 +166,7 @@ export class OutgoingQueries implements TimedPart {
 
   /** Mail: packed answers and acks. */
   receive(bytes: Uint8Array): void {
-    const received = new Map<OpenQuery, Received>()
+    const received = new Map<OpenQuery, ResponseBatch>()
     eachMessage(bytes, (message, start, end) => {
       if (readResponse(this.#cursor, message, start + 2, end)) this.#route(received)
     })
@@ -275,7 +275,7 @@ export class OutgoingQueries implements TimedPart {
   }
 
   /** Hands the response in the cursor to its query. */
-  #route(received: Map<OpenQuery, Received>): void {
+  #route(received: Map<OpenQuery, ResponseBatch>): void {
     const { bytes, lamportTime, id, flags, fromStart, fromEnd, payloadStart, payloadEnd } = this.#cursor
     const query = this.#open.get(lamportTime)
     if (query === undefined || query.id !== id) {
@@ -289,11 +289,11 @@ export class OutgoingQueries implements TimedPart {
     else this.#addAnswer(query, from, bytes.slice(payloadStart, payloadEnd), ofQuery)
   }
 
-  #addAck(query: OpenQuery, from: string, received: Received): void {
+  #addAck(query: OpenQuery, from: string, received: ResponseBatch): void {
     const { counters } = this.#context
     if (!query.wantsAcks) counters.add('drop.query-ack-unasked')
     else if (query.acked.has(from)) counters.add('serf.query_duplicate_acks')
-    else if (query.acked.size >= query.most) counters.add('drop.query-ack-full')
+    else if (query.acked.size >= query.maxResponses) counters.add('drop.query-ack-full')
     else {
       counters.add('serf.query_acks')
       query.acked.add(from)
@@ -302,10 +302,10 @@ export class OutgoingQueries implements TimedPart {
     }
   }
 
-  #addAnswer(query: OpenQuery, from: string, payload: Uint8Array, received: Received): void {
+  #addAnswer(query: OpenQuery, from: string, payload: Uint8Array, received: ResponseBatch): void {
     const { counters } = this.#context
     if (query.answered.has(from)) counters.add('serf.query_duplicate_responses')
-    else if (query.answered.size >= query.most || query.bytes + payload.length > MAX_RESPONSE_BYTES) {
+    else if (query.answered.size >= query.maxResponses || query.bytes + payload.length > MAX_RESPONSE_BYTES) {
       counters.add('drop.query-answer-full')
     } else {
       counters.add('serf.query_responses')
@@ -384,7 +384,7 @@ function newQuery(
     gone: new Set(),
     answered: new Set(),
     acked: new Set(),
-    most: 0,
+    maxResponses: 0,
     bytes: 0,
     id: 0,
     startedAt: 0,

@@ -6,7 +6,7 @@
 import type { EventReader } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
 import type { QueryOrigin } from '../../actors/query-records.ts'
-import { longestDirectMessage } from '../../options/encryption.ts'
+import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { isEqual } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
@@ -39,7 +39,7 @@ export class QueryResponses {
     const { settings } = context
     this.#context = context
     // A response must fit into a packet, which also has the type byte of memberlist.
-    this.#sizeLimit = Math.min(settings.queryResponseSizeLimit, longestDirectMessage(settings) - 1)
+    this.#sizeLimit = Math.min(settings.queryResponseSizeLimit, maxDirectMessageBytes(settings) - 1)
   }
 
   sendAck(to: QueryOrigin): void {

@@ -6,7 +6,7 @@
  * host address, and at most 1,000 a second.
  */
 import { PacketTooLarge } from '../../errors/errors.ts'
-import { longestDirectMessage } from '../../options/encryption.ts'
+import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp, isUnicast } from '../../wire/address.ts'
 import { MESSAGE, SERF } from '../../wire/message-types.ts'
@@ -20,13 +20,13 @@ export class DirectMessages {
   /** Messages of this node to itself. They are routed at the end of the turn. */
   readonly toSelf: Uint8Array[] = []
   readonly #context: GossipContext
-  readonly #longest: number
+  readonly #maxBytes: number
   readonly #cursor = new RelayCursor()
   readonly #relays = new TokenBucket(MAX_RELAYS_PER_SECOND, MAX_RELAYS_PER_SECOND)
 
   constructor(context: GossipContext) {
     this.#context = context
-    this.#longest = longestDirectMessage(context.settings)
+    this.#maxBytes = maxDirectMessageBytes(context.settings)
   }
 
   /**
@@ -35,9 +35,9 @@ export class DirectMessages {
    */
   send(ip: string, port: number, message: Uint8Array): PacketTooLarge | undefined {
     const { counters, outbox, self } = this.#context
-    if (message.length > this.#longest) {
+    if (message.length > this.#maxBytes) {
       counters.add('drop.direct-too-large')
-      return new PacketTooLarge(message.length, this.#longest)
+      return new PacketTooLarge(message.length, this.#maxBytes)
     }
     counters.observe('serf.msgs.sent', message.length - 1)
     if (ip === self.ip && port === self.port) {

@@ -38,7 +38,7 @@ const MAX_BYTES = 12 * MEBIBYTE
 const EVENT_OVERHEAD_BYTES = 32
 
 /** Whether a message is new. `old`: too old to tell. `full`: there is no room for it. */
-export type Novelty = 'new' | 'seen' | 'old' | 'full'
+export type SeenStatus = 'new' | 'seen' | 'old' | 'full'
 
 export class SeenEvents {
   readonly #length: number
@@ -67,12 +67,12 @@ export class SeenEvents {
    * `lamportTime`. For Serf, events of one time with the same name and payload are one event. Their
    * numbers tell them apart, and decide instead of `minTime` whether they are old.
    */
-  novelty(
+  statusOf(
     lamportTime: number,
     clock: number,
     event: SeenEvent,
     by: 'content' | 'number' = 'content',
-  ): Novelty {
+  ): SeenStatus {
     const { length } = this
     if (by === 'content' && lamportTime < this.minTime) return 'old'
     if (lamportTime < this.#droppedBefore) return 'old'
@@ -147,7 +147,7 @@ function has(slot: Slot, event: SeenEvent, by: 'content' | 'number'): boolean {
   const candidates = slot.index === undefined ? slot.events : (slot.index.get(hashOf(event)) ?? [])
   return candidates.some(
     (known) =>
-      (by === 'content' || (known.number === event.number && known.processNumber === event.processNumber)) &&
+      (by === 'content' || (known.seq === event.seq && known.processNumber === event.processNumber)) &&
       isSame(known, event),
   )
 }
@@ -210,7 +210,7 @@ export class SeenQueries {
    * Whether a query is to be handled. If so, it is added. `clock` is the query clock after it has
    * witnessed `lamportTime`.
    */
-  add(lamportTime: number, clock: number, id: number): Novelty {
+  add(lamportTime: number, clock: number, id: number): SeenStatus {
     const length = this.#length
     if (lamportTime < this.minTime) return 'old'
     if (clock > length && lamportTime < clock - length) return 'old'

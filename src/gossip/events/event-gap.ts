@@ -14,7 +14,7 @@
  * Each missing event has its own deadline, counted from when it was detected. One after the other,
  * the gaps of a long partition would take hours.
  */
-import type { EventSeries } from './event-series.ts'
+import type { SenderStream } from './sender-stream.ts'
 
 /** How long a gap is left to gossip, which closes nearly all of them. */
 const HOLD_MS = 80
@@ -78,10 +78,10 @@ export class EventGap {
   silentProbes = 0
   /** Whether the response to a probe has shown that a request or its response was lost. */
   hasSeenLoss = false
-  readonly #series: EventSeries
+  readonly #stream: SenderStream
   readonly #link: RepairLink
   /** The highest known numbers, with the times at which they were detected. */
-  readonly #detected: { number: number; at: number }[] = []
+  readonly #detected: { seq: number; at: number }[] = []
   /** How many of them have waited for gossip. */
   #due = 0
   #requestedUntil = 0
@@ -90,25 +90,25 @@ export class EventGap {
   #probes: Probe[] = []
   #respondedAt = Number.NEGATIVE_INFINITY
 
-  constructor(series: EventSeries, link: RepairLink) {
-    this.#series = series
+  constructor(stream: SenderStream, link: RepairLink) {
+    this.#stream = stream
     this.#link = link
   }
 
   /** Events up to `series.newest` exist. */
   extend(now: number): void {
-    const { newest: number, next } = this.#series
+    const { newest: seq, next } = this.#stream
     this.#forget(next - 1)
     const last = this.#detected.at(-1)
-    if (last?.number === number) return
-    if (last !== undefined && now < last.at + DEADLINE_BATCH_MS) last.number = number
-    else this.#detected.push({ number, at: now })
+    if (last?.seq === seq) return
+    if (last !== undefined && now < last.at + DEADLINE_BATCH_MS) last.seq = seq
+    else this.#detected.push({ seq, at: now })
   }
 
   /** When `expiredUntil`, `request` or `probe` may return something. */
   get wakeAt(): number {
     const waiting = this.#detected.at(this.#due)
-    const { next } = this.#series
+    const { next } = this.#stream
     return Math.min(
       this.#expiresAt,
       this.#isWaitingForResponse ? this.#probeAt : Number.POSITIVE_INFINITY,
@@ -121,14 +121,14 @@ export class EventGap {
   expiredUntil(now: number): number {
     if (now < this.#expiresAt) return 0
     const timeout = this.#timeoutMs
-    const until = this.#detected.findLast(({ at }) => now >= at + timeout)?.number ?? 0
+    const until = this.#detected.findLast(({ at }) => now >= at + timeout)?.seq ?? 0
     this.#forget(until)
     return until
   }
 
   /** The events to request now, as pairs of a first and a last number. */
   request(now: number): number[] {
-    const { next } = this.#series
+    const { next } = this.#stream
     if (next === 0) return []
     while (this.#due < this.#detected.length && this.#detected[this.#due].at + this.#holdMs <= now)
       this.#due += 1
@@ -147,7 +147,7 @@ export class EventGap {
    */
   probe(now: number): number[] {
     if (!this.#isWaitingForResponse || now < this.#probeAt) return []
-    const { next, newest } = this.#series
+    const { next, newest } = this.#stream
     this.silentProbes += 1
     this.#probeAt = now + this.#probeAfterMs
     return next === 0 ? [1, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
@@ -166,7 +166,7 @@ export class EventGap {
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - probe.sentAt)
     link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
     this.silentProbes = 0
-    const lost = this.#missing(Math.max(1, this.#series.next), probe.covers, MAX_IN_FLIGHT).ranges
+    const lost = this.#missing(Math.max(1, this.#stream.next), probe.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
     for (const one of this.#probes) one.covers = 0
     this.route = probe.route
@@ -184,24 +184,24 @@ export class EventGap {
 
   /** Before the first state nobody is asked where a stream begins, since that state will tell. */
   get #isWaitingForResponse(): boolean {
-    const { next } = this.#series
+    const { next } = this.#stream
     return next === 0 ? this.#link.hasState : this.#requestedUntil >= next
   }
 
   get #inFlight(): number {
-    const series = this.#series
+    const stream = this.#stream
     let count = 0
-    for (let number = series.next; number <= this.#requestedUntil; number++) if (series.lacks(number)) count++
+    for (let seq = stream.next; seq <= this.#requestedUntil; seq++) if (stream.lacks(seq)) count++
     return count
   }
 
   get #dueUntil(): number {
-    return this.#due === 0 ? 0 : this.#detected[this.#due - 1].number
+    return this.#due === 0 ? 0 : this.#detected[this.#due - 1].seq
   }
 
   /** Gossip is as slow as responses are. */
   get #holdMs(): number {
-    return (this.#series.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
+    return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
   }
 
   get #probeAfterMs(): number {
@@ -210,7 +210,7 @@ export class EventGap {
   }
 
   get #timeoutMs(): number {
-    const { hasEnded, held, parked } = this.#series
+    const { hasEnded, held, parked } = this.#stream
     const isUnreachable = !this.hasSeenLoss && this.silentProbes > PROBES_BEFORE_BACKOFF
     const isBlocking = isUnreachable && held.size + parked.size > 0
     return (
@@ -219,14 +219,14 @@ export class EventGap {
   }
 
   get #expiresAt(): number {
-    const { predecessor, waitsUntil } = this.#series
+    const { predecessor, waitsUntil } = this.#stream
     if (predecessor !== undefined) return waitsUntil
     const detectedAt = this.#detected.at(0)?.at ?? Number.POSITIVE_INFINITY
     return Math.max(detectedAt + this.#timeoutMs, this.#respondedAt + RESPONDING_MS)
   }
 
   #forget(until: number): void {
-    while (this.#detected.length > 0 && this.#detected[0].number <= until) {
+    while (this.#detected.length > 0 && this.#detected[0].seq <= until) {
       this.#detected.shift()
       this.#due = Math.max(0, this.#due - 1)
     }
@@ -235,13 +235,13 @@ export class EventGap {
   /** Up to `limit` missing events as ranges. `end` is the first number that was not examined. */
   #missing(first: number, last: number, limit: number): { ranges: number[]; end: number } {
     const ranges: number[] = []
-    let number = first
-    for (let left = limit; number <= last && left > 0 && ranges.length < 2 * MAX_RANGES; number++) {
-      if (!this.#series.lacks(number)) continue
+    let seq = first
+    for (let left = limit; seq <= last && left > 0 && ranges.length < 2 * MAX_RANGES; seq++) {
+      if (!this.#stream.lacks(seq)) continue
       left -= 1
-      if (ranges.at(-1) === number - 1) ranges[ranges.length - 1] = number
-      else ranges.push(number, number)
+      if (ranges.at(-1) === seq - 1) ranges[ranges.length - 1] = seq
+      else ranges.push(seq, seq)
     }
-    return { ranges, end: number }
+    return { ranges, end: seq }
   }
 }

@@ -7,8 +7,8 @@
 import { toLatin } from '../../util/bytes.ts'
 import type { GossipContext } from '../context.ts'
 import { EventGap, type RepairLink } from './event-gap.ts'
-import type { EventSeries, NumberedEvent, ParkedEvent } from './event-series.ts'
-import { MAX_SERIES, SeriesTable } from './series-table.ts'
+import type { ParkedEvent, SenderStream, SequencedEvent } from './sender-stream.ts'
+import { MAX_STREAMS, StreamTable } from './stream-table.ts'
 
 /**
  * Events that are held or parked: for each stream, and in all. Further ones are dropped, and
@@ -23,27 +23,27 @@ const PREDECESSOR_TIMEOUT_MS = 2_500
 
 export interface OrderListener {
   /** Gets the events in order. */
-  deliver(event: NumberedEvent): void
+  deliver(event: SequencedEvent): void
   /** So many events of a sender are missing before the next one. */
-  lose(series: EventSeries, count: number): void
+  lose(stream: SenderStream, count: number): void
 }
 
 export class EventOrder {
-  readonly table = new SeriesTable()
+  readonly table = new StreamTable()
   /** The streams with undelivered events, or whose start is unknown. */
-  readonly gaps = new Map<EventSeries, EventGap>()
+  readonly gaps = new Map<SenderStream, EventGap>()
   readonly link: RepairLink = { roundTripMs: 0, hasState: false }
   /** The last process of each sender, by name. */
-  readonly latest = new Map<string, EventSeries>()
+  readonly latest = new Map<string, SenderStream>()
   /** Streams whose start is known now, and whose parked events are to be applied. */
-  readonly started = new Set<EventSeries>()
+  readonly started = new Set<SenderStream>()
   /** The time of the last event of any stream that was forgotten. */
   forgottenAt = Number.NEGATIVE_INFINITY
   /** Events that are held or parked. */
   held = 0
   readonly #context: GossipContext
   readonly #listener: OrderListener
-  #own: EventSeries | undefined
+  #own: SenderStream | undefined
 
   constructor(context: GossipContext, listener: OrderListener) {
     this.#context = context
@@ -51,7 +51,7 @@ export class EventOrder {
   }
 
   /** The stream of this process. */
-  get own(): EventSeries {
+  get own(): SenderStream {
     if (this.#own !== undefined) return this.#own
     const { members, self, random } = this.#context
     const name = members.name(self.row)
@@ -60,8 +60,8 @@ export class EventOrder {
     return this.#own
   }
 
-  isOwn(series: EventSeries | undefined): boolean {
-    return series !== undefined && series === this.#own
+  isOwn(stream: SenderStream | undefined): boolean {
+    return stream !== undefined && stream === this.#own
   }
 
   /** Whether there are senders besides this process. */
@@ -69,155 +69,155 @@ export class EventOrder {
     return this.table.all.size > (this.#own === undefined ? 0 : 1)
   }
 
-  findOrAdd(bytes: Uint8Array, start: number, end: number, processNumber: number): EventSeries {
+  findOrAdd(bytes: Uint8Array, start: number, end: number, processNumber: number): SenderStream {
     const known = this.table.find(bytes, start, end, processNumber)
     if (known !== undefined) return known
-    if (this.table.all.size >= MAX_SERIES) this.#forgetOldest()
+    if (this.table.all.size >= MAX_STREAMS) this.#forgetOldest()
     return this.table.add(bytes.slice(start, end), processNumber)
   }
 
   /** Sets the first event that this member must deliver or report, unless it is set already. */
-  begin(series: EventSeries, first: number): void {
-    if (series.first > 0) return
-    series.first = series.next = first
+  begin(stream: SenderStream, first: number): void {
+    if (stream.first > 0) return
+    stream.first = stream.next = first
     // The requests for events get their own deadlines.
-    this.gaps.delete(series)
-    if (series.parked.size > 0) this.started.add(series)
-    this.#check(series)
+    this.gaps.delete(stream)
+    if (stream.parked.size > 0) this.started.add(stream)
+    this.#check(stream)
   }
 
   /** Whether there is room for an event, if it must wait. */
-  hasRoom({ next, held, parked }: EventSeries, number: number): boolean {
-    if (number === next) return true
+  hasRoom({ next, held, parked }: SenderStream, seq: number): boolean {
+    if (seq === next) return true
     if (this.held >= MAX_HELD_IN_ALL) return false
-    return held.size + parked.size < MAX_HELD || number < next + ALWAYS_HELD_AHEAD
+    return held.size + parked.size < MAX_HELD || seq < next + ALWAYS_HELD_AHEAD
   }
 
   /** Keeps an event of a stream whose start is unknown. */
-  park(series: EventSeries, number: number, event: ParkedEvent): void {
-    series.parked.set(number, event)
+  park(stream: SenderStream, seq: number, event: ParkedEvent): void {
+    stream.parked.set(seq, event)
     this.held += 1
-    this.hear(series, number)
+    this.noteNewest(stream, seq)
   }
 
   /** Removes the parked events of a stream, and returns them in order. */
-  unpark(series: EventSeries): ParkedEvent[] {
-    const events = [...series.parked].sort(([a], [b]) => a - b).map(([, event]) => event)
+  unpark(stream: SenderStream): ParkedEvent[] {
+    const events = [...stream.parked].sort(([a], [b]) => a - b).map(([, event]) => event)
     this.held -= events.length
-    series.parked.clear()
-    this.started.delete(series)
+    stream.parked.clear()
+    this.started.delete(stream)
     return events
   }
 
   /** A new event of a stream whose start is known. */
-  take(event: NumberedEvent): void {
-    const { series, number } = event
-    this.#extend(series, number)
-    if (number === series.next && !this.#waits(series)) this.#deliver(event)
+  take(event: SequencedEvent): void {
+    const { stream, seq } = event
+    this.#extend(stream, seq)
+    if (seq === stream.next && !this.#waits(stream)) this.#deliver(event)
     else {
-      series.held.set(number, event)
+      stream.held.set(seq, event)
       this.held += 1
     }
-    this.#drain(series)
+    this.#drain(stream)
   }
 
   /** The event with this number exists. */
-  hear(series: EventSeries, number: number): void {
-    this.#extend(series, number)
-    this.#check(series)
+  noteNewest(stream: SenderStream, seq: number): void {
+    this.#extend(stream, seq)
+    this.#check(stream)
   }
 
   /** Delivers the held events before a number, and reports the missing ones. */
-  giveUp(series: EventSeries, end: number): void {
-    if (end <= series.next) return
-    this.#extend(series, end - 1)
-    for (const [number, event] of [...series.held].sort(([a], [b]) => a - b)) {
-      if (number >= end) break
-      this.#skipTo(series, number)
+  giveUp(stream: SenderStream, end: number): void {
+    if (end <= stream.next) return
+    this.#extend(stream, end - 1)
+    for (const [seq, event] of [...stream.held].sort(([a], [b]) => a - b)) {
+      if (seq >= end) break
+      this.#skipTo(stream, seq)
       this.#release(event)
     }
-    this.#skipTo(series, end)
-    this.#drain(series)
+    this.#skipTo(stream, end)
+    this.#drain(stream)
   }
 
   /** Ends the wait for the sender's previous process, if its time is up. */
-  resume(series: EventSeries): void {
-    this.#drain(series)
+  resume(stream: SenderStream): void {
+    this.#drain(stream)
   }
 
-  #extend(series: EventSeries, number: number): void {
-    if (number <= series.newest) return
-    const isFirst = series.newest === 0
-    series.newest = number
-    series.history.add(number, this.#context.clock.now)
-    if (isFirst) this.#linkProcesses(series)
+  #extend(stream: SenderStream, seq: number): void {
+    if (seq <= stream.newest) return
+    const isFirst = stream.newest === 0
+    stream.newest = seq
+    stream.history.add(seq, this.#context.clock.now)
+    if (isFirst) this.#linkProcesses(stream)
   }
 
-  #deliver(event: NumberedEvent): void {
-    const { series, lamportTime } = event
-    series.next += 1
-    series.deliveredTime = lamportTime
+  #deliver(event: SequencedEvent): void {
+    const { stream, lamportTime } = event
+    stream.next += 1
+    stream.deliveredTime = lamportTime
     // If a later process of the sender has delivered a later event, this one would be out of order.
-    let later = series.successor
+    let later = stream.successor
     while (later !== undefined && later.deliveredTime <= lamportTime) later = later.successor
     const isTooLate = later !== undefined && event.source !== 'known'
-    if (isTooLate) this.#listener.lose(series, 1)
+    if (isTooLate) this.#listener.lose(stream, 1)
     else this.#listener.deliver(event)
   }
 
-  #release(event: NumberedEvent): void {
-    event.series.held.delete(event.number)
+  #release(event: SequencedEvent): void {
+    event.stream.held.delete(event.seq)
     this.held -= 1
     this.#deliver(event)
   }
 
-  #skipTo(series: EventSeries, number: number): void {
-    if (number > series.next) this.#listener.lose(series, number - series.next)
-    series.next = number
+  #skipTo(stream: SenderStream, seq: number): void {
+    if (seq > stream.next) this.#listener.lose(stream, seq - stream.next)
+    stream.next = seq
   }
 
-  #drain(series: EventSeries): void {
-    if (!this.#waits(series))
+  #drain(stream: SenderStream): void {
+    if (!this.#waits(stream))
       for (
-        let event = series.held.get(series.next);
+        let event = stream.held.get(stream.next);
         event !== undefined;
-        event = series.held.get(series.next)
+        event = stream.held.get(stream.next)
       )
         this.#release(event)
-    this.#check(series)
+    this.#check(stream)
   }
 
   /** To be called after each change of a stream. */
-  #check(series: EventSeries): void {
-    if (series.hasGap) {
-      const gap = this.gaps.get(series) ?? new EventGap(series, this.link)
-      this.gaps.set(series, gap)
+  #check(stream: SenderStream): void {
+    if (stream.hasGap) {
+      const gap = this.gaps.get(stream) ?? new EventGap(stream, this.link)
+      this.gaps.set(stream, gap)
       return gap.extend(this.#context.clock.now)
     }
-    this.gaps.delete(series)
-    if (series.successor?.predecessor === series) this.#drain(series.successor)
+    this.gaps.delete(stream)
+    if (stream.successor?.predecessor === stream) this.#drain(stream.successor)
   }
 
   /** Puts a new stream among the known ones of its sender, by the times of their events. */
-  #linkProcesses(series: EventSeries): void {
-    const name = toLatin(series.source)
+  #linkProcesses(stream: SenderStream): void {
+    const name = toLatin(stream.source)
     let earlier = this.latest.get(name)
-    let later: EventSeries | undefined
-    let bySuccessor: Map<EventSeries | undefined, EventSeries> | undefined
+    let later: SenderStream | undefined
+    let bySuccessor: Map<SenderStream | undefined, SenderStream> | undefined
     while (
       earlier !== undefined &&
-      (this.isOwn(earlier) || series.history.firstAt < earlier.history.firstAt)
+      (this.isOwn(earlier) || stream.history.firstAt < earlier.history.firstAt)
     ) {
       later = earlier
       bySuccessor ??= new Map([...this.table.all].map((one) => [one.successor, one]))
       earlier = bySuccessor.get(later)
     }
-    if (earlier !== undefined) this.#link(earlier, series)
-    if (later === undefined) this.latest.set(name, series)
-    else this.#link(series, later)
+    if (earlier !== undefined) this.#link(earlier, stream)
+    if (later === undefined) this.latest.set(name, stream)
+    else this.#link(stream, later)
   }
 
-  #link(earlier: EventSeries, later: EventSeries): void {
+  #link(earlier: SenderStream, later: SenderStream): void {
     earlier.hasEnded = true
     earlier.successor = later
     // Own events wait for nothing.
@@ -227,25 +227,25 @@ export class EventOrder {
   }
 
   /** Whether events of the sender's previous process are still to come. */
-  #waits(series: EventSeries): boolean {
-    const { predecessor } = series
+  #waits(stream: SenderStream): boolean {
+    const { predecessor } = stream
     if (predecessor === undefined) return false
-    if (predecessor.hasGap && this.#context.clock.now < series.waitsUntil) return true
-    series.predecessor = undefined
+    if (predecessor.hasGap && this.#context.clock.now < stream.waitsUntil) return true
+    stream.predecessor = undefined
     this.#close(predecessor)
     return false
   }
 
   /** Gives up all that is missing of a stream, if its start is known. */
-  #close(series: EventSeries): void {
-    if (series.first > 0) this.giveUp(series, series.newest + 1)
+  #close(stream: SenderStream): void {
+    if (stream.first > 0) this.giveUp(stream, stream.newest + 1)
   }
 
   #forgetOldest(): void {
-    let oldest: EventSeries | undefined
-    for (const series of this.table.all)
-      if (series !== this.#own && (oldest === undefined || series.history.lastAt < oldest.history.lastAt))
-        oldest = series
+    let oldest: SenderStream | undefined
+    for (const stream of this.table.all)
+      if (stream !== this.#own && (oldest === undefined || stream.history.lastAt < oldest.history.lastAt))
+        oldest = stream
     if (oldest === undefined) return
     this.unpark(oldest)
     this.#close(oldest)

@@ -5,12 +5,16 @@
 
 import type { TimedPart } from '../../actors/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { type EventAnswer, type NewestEvents, writeEventQuestion } from '../../wire/messages/event-series.ts'
+import {
+  type NewestEvents,
+  type RepairResponse,
+  writeRepairRequest,
+} from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventGap, Route } from './event-gap.ts'
 import type { EventOrder } from './event-order.ts'
-import type { EventSeries } from './event-series.ts'
 import type { RepairRoutes } from './repair-routes.ts'
+import type { SenderStream } from './sender-stream.ts'
 import type { StreamStarts } from './stream-starts.ts'
 
 /** Probes without a response until other members are probed too, and until a relay is tried. */
@@ -59,32 +63,32 @@ export class EventRepair implements TimedPart {
   wake(): void {
     const { clock, counters } = this.#context
     const { now } = clock
-    for (const [series, gap] of [...this.#order.gaps]) {
+    for (const [stream, gap] of [...this.#order.gaps]) {
       if (gap.wakeAt > now) continue
-      this.#expire(series, gap)
-      if (this.#order.gaps.get(series) !== gap) continue
+      this.#expire(stream, gap)
+      if (this.#order.gaps.get(stream) !== gap) continue
       const missed = gap.request(now)
       counters.add('events.missed', sizeOf(missed))
-      this.#request(series, gap, missed)
-      this.#probe(series, gap, gap.probe(now))
+      this.#request(stream, gap, missed)
+      this.#probe(stream, gap, gap.probe(now))
     }
   }
 
-  onAnswer({ source, processNumber, first, hasEnded, events, probe, marks }: EventAnswer): void {
+  onAnswer({ source, processNumber, first, hasEnded, events, probe, marks }: RepairResponse): void {
     const order = this.#order
-    const series = order.table.find(source, 0, source.length, processNumber)
-    if (series === undefined) return
-    if (order.isOwn(series)) return this.#events.confirm(probe)
+    const stream = order.table.find(source, 0, source.length, processNumber)
+    if (stream === undefined) return
+    if (order.isOwn(stream)) return this.#events.confirm(probe)
     // Only the sender names a first event.
-    if (hasEnded || first > 0) series.hasEnded = hasEnded
-    if (marks.length > 0) this.#starts.learn(series, marks, first > 0 ? 'sender' : 'peer')
+    if (hasEnded || first > 0) stream.hasEnded = hasEnded
+    if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 ? 'sender' : 'peer')
     // A sender of version 0.3 has no history. It names its first event since the Lamport time of the join.
-    else if (first > 0 && probe === 0) order.begin(series, first)
-    if (series.first > 0) order.giveUp(series, first)
-    if (events.length > 0) order.gaps.get(series)?.onEvents(this.#context.clock.now)
+    else if (first > 0 && probe === 0) order.begin(stream, first)
+    if (stream.first > 0) order.giveUp(stream, first)
+    if (events.length > 0) order.gaps.get(stream)?.onEvents(this.#context.clock.now)
     for (const event of events) this.#events.take(event)
-    const gap = order.gaps.get(series)
-    if (gap !== undefined) this.#request(series, gap, gap.onProbeResponse(probe, this.#context.clock.now))
+    const gap = order.gaps.get(stream)
+    if (gap !== undefined) this.#request(stream, gap, gap.onProbeResponse(probe, this.#context.clock.now))
   }
 
   onNewest({ from, newest }: NewestEvents): void {
@@ -92,72 +96,80 @@ export class EventRepair implements TimedPart {
     const peer = this.#routes.addPeer(from)
     // The first state will list these streams.
     if (!this.#starts.hasState) return
-    for (const [index, { source, processNumber, number }] of newest.entries()) {
-      if (number === 0) continue
+    for (const [index, { source, processNumber, seq }] of newest.entries()) {
+      if (seq === 0) continue
       // An unknown stream would be taken for the newest one. A state will list it with its age.
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
-      const series = order.findOrAdd(source, 0, source.length, processNumber)
-      if (order.isOwn(series) || number <= series.newest) continue
-      series.witness = peer
-      order.hear(series, number)
+      const stream = order.findOrAdd(source, 0, source.length, processNumber)
+      if (order.isOwn(stream) || seq <= stream.newest) continue
+      stream.witness = peer
+      order.noteNewest(stream, seq)
     }
   }
 
-  #expire(series: EventSeries, gap: EventGap): void {
-    this.#order.resume(series)
+  #expire(stream: SenderStream, gap: EventGap): void {
+    this.#order.resume(stream)
     const until = gap.expiredUntil(this.#context.clock.now)
     if (until === 0) return
-    if (series.first === 0) this.#starts.guess(series, this.#events.joinTime())
-    else this.#order.giveUp(series, until + 1)
+    if (stream.first === 0) this.#starts.guess(stream, this.#events.joinTime())
+    else this.#order.giveUp(stream, until + 1)
   }
 
-  #request(series: EventSeries, gap: EventGap, numbers: number[]): void {
-    if (numbers.length === 0) return
-    const other = this.#isGone(series) ? this.#routeToOther(series, series.witness) : undefined
-    this.#send(series, gap.route ?? other ?? directRoute(series), numbers, 0)
+  #request(stream: SenderStream, gap: EventGap, ranges: number[]): void {
+    if (ranges.length === 0) return
+    const other = this.#isGone(stream) ? this.#routeToOther(stream, stream.witness) : undefined
+    this.#send(stream, gap.route ?? other ?? directRoute(stream), ranges, 0)
   }
 
-  #probe(series: EventSeries, gap: EventGap, numbers: number[]): void {
-    if (numbers.length === 0) return
-    if (gap.hasSeenLoss && sizeOf(numbers) <= MAX_REPEATED_EVENTS) this.#request(series, gap, numbers)
+  #probe(stream: SenderStream, gap: EventGap, ranges: number[]): void {
+    if (ranges.length === 0) return
+    if (gap.hasSeenLoss && sizeOf(ranges) <= MAX_REPEATED_EVENTS) this.#request(stream, gap, ranges)
     const { silentProbes } = gap
-    const routes: (Route | undefined)[] = [directRoute(series)]
-    if (silentProbes > RELAY_AFTER_PROBES) routes.push({ ...directRoute(series), isRelayed: true })
-    if (silentProbes > OTHERS_AFTER_PROBES || this.#isGone(series))
-      routes.push(this.#routeToOther(series, silentProbes % 2 === 1 ? series.witness : undefined))
+    const routes: (Route | undefined)[] = [directRoute(stream)]
+    if (silentProbes > RELAY_AFTER_PROBES) routes.push({ ...directRoute(stream), isRelayed: true })
+    if (silentProbes > OTHERS_AFTER_PROBES || this.#isGone(stream))
+      routes.push(this.#routeToOther(stream, silentProbes % 2 === 1 ? stream.witness : undefined))
     for (const route of routes) {
       if (route === undefined) continue
       this.#lastProbe += 1
       gap.onProbeSent(this.#lastProbe, route, this.#context.clock.now)
-      this.#send(series, route, numbers, this.#lastProbe)
+      this.#send(stream, route, ranges, this.#lastProbe)
     }
   }
 
-  #isGone({ hasEnded, source }: EventSeries): boolean {
+  #isGone({ hasEnded, source }: SenderStream): boolean {
     return hasEnded || !this.#routes.isRunning(source)
   }
 
-  #routeToOther({ source }: EventSeries, preferred: Uint8Array | undefined): Route | undefined {
+  #routeToOther({ source }: SenderStream, preferred: Uint8Array | undefined): Route | undefined {
     const peer = this.#routes.otherThan(source, preferred)
     return peer === undefined ? undefined : { peer, isRelayed: false }
   }
 
-  #send(series: EventSeries, { peer, isRelayed }: Route, numbers: number[], probe: number): void {
+  #send(stream: SenderStream, { peer, isRelayed }: Route, ranges: number[], probe: number): void {
     const { members, self, counters } = this.#context
-    const { source, processNumber } = series
-    const since = series.first === 0 ? this.#events.joinTime() : 0
+    const { source, processNumber } = stream
+    const since = stream.first === 0 ? this.#events.joinTime() : 0
     const from = members.name(self.row)
     counters.add('events.asked')
-    const question = writeEventQuestion({ from, source, processNumber, numbers, since, probe, isRelayed })
-    this.#routes.send(peer, question, isRelayed)
+    const request = writeRepairRequest({
+      from,
+      source,
+      processNumber,
+      ranges,
+      since,
+      probe,
+      isRelayed,
+    })
+    this.#routes.send(peer, request, isRelayed)
   }
 }
 
 function sizeOf(ranges: readonly number[]): number {
-  return ranges.reduce((sum, number, i) => (i % 2 === 0 ? sum - number : sum + number + 1), 0)
+  return ranges.reduce((sum, seq, i) => (i % 2 === 0 ? sum - seq : sum + seq + 1), 0)
 }
 
-function directRoute({ source }: EventSeries): Route {
+function directRoute({ source }: SenderStream): Route {
   return { peer: source, isRelayed: false }
 }

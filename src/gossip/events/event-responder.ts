@@ -6,16 +6,16 @@
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {
-  ANSWER_FRAME,
-  type EventAnswer,
-  type EventQuestion,
-  writeEventAnswer,
-} from '../../wire/messages/event-series.ts'
+  RESPONSE_FRAME,
+  type RepairRequest,
+  type RepairResponse,
+  writeRepairResponse,
+} from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
-import type { EventSeries, NumberedEvent } from './event-series.ts'
 import type { KeptEvents } from './kept-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
+import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 
 /** Events that this member sends again. Further ones are requested again. */
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
@@ -29,7 +29,7 @@ export class EventResponder {
   readonly #kept: KeptEvents
   readonly #routes: RepairRoutes
   /** Gets the first own event that another member lacks. */
-  readonly #onRequest: (number: number) => void
+  readonly #onRequest: (seq: number) => void
   readonly #budget = new TokenBucket(BUDGET.burst, BUDGET.perSecond)
 
   constructor(
@@ -37,7 +37,7 @@ export class EventResponder {
     order: EventOrder,
     kept: KeptEvents,
     routes: RepairRoutes,
-    onRequest: (number: number) => void,
+    onRequest: (seq: number) => void,
   ) {
     this.#context = context
     this.#order = order
@@ -46,40 +46,40 @@ export class EventResponder {
     this.#onRequest = onRequest
   }
 
-  respond(question: EventQuestion): void {
+  respond(request: RepairRequest): void {
     const { members, self, clock } = this.#context
-    const { from, source, processNumber, numbers, since, probe, isRelayed } = question
+    const { from, source, processNumber, ranges, since, probe, isRelayed } = request
     if (this.#routes.rowOf(from) < 0) return
-    const series = this.#order.table.find(source, 0, source.length, processNumber)
-    const isOwn = this.#order.isOwn(series)
+    const stream = this.#order.table.find(source, 0, source.length, processNumber)
+    const isOwn = this.#order.isOwn(stream)
     const first = isOwn ? this.#firstOwn(probe > 0 ? 0 : since) : 0
     const hasEnded = !isOwn && members.hasName(self.row, source, 0, source.length)
-    const answer: EventAnswer = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
-    if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : numbers[0])
+    const response: RepairResponse = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
+    if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
     if (probe > 0) {
-      if (!isOwn && !hasEnded && !this.#canHelp(question, series)) return
-      if (since > 0) answer.marks = series?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
-      return this.#routes.send(from, writeEventAnswer(answer), isRelayed)
+      if (!isOwn && !hasEnded && !this.#canHelp(request, stream)) return
+      if (since > 0) response.marks = stream?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
+      return this.#routes.send(from, writeRepairResponse(response), isRelayed)
     }
     const found = isOwn
-      ? this.#kept.ownWithin(numbers.map((number, i) => (i % 2 === 0 ? Math.max(number, first) : number)))
-      : this.#kept.othersWithin(series, numbers)
-    this.#sendEvents(question, answer, this.#withinBudget(found))
+      ? this.#kept.ownWithin(ranges.map((seq, i) => (i % 2 === 0 ? Math.max(seq, first) : seq)))
+      : this.#kept.othersWithin(stream, ranges)
+    this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
   /** A response to a probe attracts the next request, so only a member that is of use responds. */
-  #canHelp({ from, source, numbers, since }: EventQuestion, series: EventSeries | undefined): boolean {
+  #canHelp({ from, source, ranges, since }: RepairRequest, stream: SenderStream | undefined): boolean {
     const isFlowControl = isEqual(from, source)
-    return isFlowControl || since > 0 || this.#kept.othersWithin(series, numbers).next().done !== true
+    return isFlowControl || since > 0 || this.#kept.othersWithin(stream, ranges).next().done !== true
   }
 
   /** The first own event that is kept. Members of version 0.3 ask for it from a Lamport time on. */
   #firstOwn(since: number): number {
-    for (const { number, lamportTime } of this.#kept.own.events) if (lamportTime >= since) return number
+    for (const { seq, lamportTime } of this.#kept.own.events) if (lamportTime >= since) return seq
     return this.#order.own.next
   }
 
-  #withinBudget(found: Iterable<NumberedEvent>): Uint8Array[] {
+  #withinBudget(found: Iterable<SequencedEvent>): Uint8Array[] {
     const { clock, counters } = this.#context
     const events: Uint8Array[] = []
     for (const { event } of found) {
@@ -90,15 +90,15 @@ export class EventResponder {
     return events
   }
 
-  #sendEvents({ from, isRelayed }: EventQuestion, answer: EventAnswer, events: Uint8Array[]): void {
+  #sendEvents({ from, isRelayed }: RepairRequest, response: RepairResponse, events: Uint8Array[]): void {
     const send = (some: Uint8Array[]) =>
-      this.#routes.send(from, writeEventAnswer({ ...answer, events: some }), isRelayed)
-    const frame = ANSWER_FRAME.bytes + answer.source.length + RELAY_FRAME_BYTES + from.length
+      this.#routes.send(from, writeRepairResponse({ ...response, events: some }), isRelayed)
+    const frame = RESPONSE_FRAME.bytes + response.source.length + RELAY_FRAME_BYTES + from.length
     const room = this.#context.broadcasts.longest - frame
     let some: Uint8Array[] = []
     let used = 0
     for (const event of events) {
-      const bytes = event.length + ANSWER_FRAME.perEvent
+      const bytes = event.length + RESPONSE_FRAME.perEvent
       if (used + bytes > room && some.length > 0) {
         send(some)
         some = []
@@ -111,7 +111,7 @@ export class EventResponder {
         used += bytes
       }
     }
-    const hasNews = answer.hasEnded || answer.first > 0
-    if (some.length > 0 || (events.length === 0 && hasNews)) send(some)
+    const hasContent = response.hasEnded || response.first > 0
+    if (some.length > 0 || (events.length === 0 && hasContent)) send(some)
   }
 }

@@ -42,7 +42,7 @@ const QUEUED_FOR_MS = 10_000
 
 type EventCommand = GossipCommand & { type: 'user-event' }
 
-interface Call {
+interface PendingEvent {
   readonly id: number
   readonly name: Uint8Array
   readonly payload: Uint8Array | null
@@ -58,7 +58,7 @@ export class EventSender implements TimedPart {
   readonly #apply: (message: Uint8Array) => void
   readonly #sizeLimit: number
   readonly #writer = new Writer()
-  readonly #calls = new Fifo<Call>()
+  readonly #calls = new Fifo<PendingEvent>()
   readonly #flushes = new Fifo<{ id: number; until: number }>()
   #acceptedAt = Number.NEGATIVE_INFINITY
   #pausedUntil = Number.NEGATIVE_INFINITY
@@ -115,10 +115,10 @@ export class EventSender implements TimedPart {
   }
 
   /** Another member lacks own events from this number on. */
-  onRequest(number: number): void {
+  onRequest(seq: number): void {
     const { now } = this.#context.clock
     this.#busyAt = now
-    const lag = this.#order.own.next - number
+    const lag = this.#order.own.next - seq
     if (lag > MAX_RECEIVER_LAG) this.#pausedUntil = now + LAG_PAUSE_MS
   }
 
@@ -148,17 +148,17 @@ export class EventSender implements TimedPart {
     }
   }
 
-  #accept(call: Call): void {
+  #accept(call: PendingEvent): void {
     const { lamport, broadcasts, outbox, clock } = this.#context
     // The Lamport time may have grown by a byte while the call waited.
     const error = this.#sizeError(call)
     if (error !== undefined) return outbox.replyError(call.id, error)
     const lamportTime = lamport.events.time
     const { source, processNumber, next } = this.#order.own
-    const numbered = this.#write(call, { source, processNumber, number: next })
+    const sequenced = this.#write(call, { source, processNumber, seq: next })
     // An event that fills a packet alone goes without its number, like those of Serf agents.
-    const fits = broadcasts.fits(numbered.length) && numbered.length <= MAX_EVENT_BYTES
-    const message = fits ? numbered : this.#write(call)
+    const fits = broadcasts.fits(sequenced.length) && sequenced.length <= MAX_EVENT_BYTES
+    const message = fits ? sequenced : this.#write(call)
     lamport.events.increment()
     broadcasts.noteOwnNews()
     const copy = fits && this.#context.settings.share !== undefined ? message.slice() : undefined
@@ -172,7 +172,7 @@ export class EventSender implements TimedPart {
     )
   }
 
-  #sizeError(call: Call): EventTooLarge | undefined {
+  #sizeError(call: PendingEvent): EventTooLarge | undefined {
     const { broadcasts } = this.#context
     const limit = this.#sizeLimit
     const raw = call.name.length + (call.payload?.length ?? 0)
@@ -183,7 +183,7 @@ export class EventSender implements TimedPart {
     return broadcasts.fits(length) ? undefined : new EventTooLarge(length, broadcasts.longest, 'in a packet')
   }
 
-  #write({ name, payload, coalesce }: Call, origin?: Origin): Uint8Array {
+  #write({ name, payload, coalesce }: PendingEvent, origin?: Origin): Uint8Array {
     const lamportTime = this.#context.lamport.events.time
     this.#writer.reset().byte(MESSAGE.user)
     writeUserEvent(this.#writer, { lamportTime, name, payload, coalesce }, origin)

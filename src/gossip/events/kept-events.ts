@@ -1,6 +1,6 @@
 /** The last events, kept for members that miss them. Beyond either bound the oldest is dropped. */
 import { Fifo } from '../../util/fifo.ts'
-import type { EventSeries, NumberedEvent } from './event-series.ts'
+import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 
 /** At 200 events a second, a partition of half a minute needs 6,000. */
 export const MAX_OWN_EVENTS = 8_192
@@ -12,7 +12,7 @@ const MAX_OTHER_EVENTS = 1_024
 const MAX_BYTES = 8 * 1024 * 1024
 
 class EventWindow {
-  readonly events = new Fifo<NumberedEvent>()
+  readonly events = new Fifo<SequencedEvent>()
   readonly #capacity: number
   #bytes = 0
 
@@ -20,7 +20,7 @@ class EventWindow {
     this.#capacity = capacity
   }
 
-  add(event: NumberedEvent): void {
+  add(event: SequencedEvent): void {
     this.events.push(event)
     this.#bytes += event.event.bytes.length
     while (this.events.length > this.#capacity || this.#bytes > MAX_BYTES)
@@ -34,11 +34,11 @@ export class KeptEvents {
 
   /** The number of the oldest own event that is kept; 0 if there is none. */
   get firstOwn(): number {
-    return this.own.events.first?.number ?? 0
+    return this.own.events.first?.seq ?? 0
   }
 
   /** Own events within ranges, which are pairs of a first and a last number. */
-  *ownWithin(ranges: readonly number[]): Generator<NumberedEvent> {
+  *ownWithin(ranges: readonly number[]): Generator<SequencedEvent> {
     const { events } = this.own
     const first = this.firstOwn
     for (let i = 0; i < ranges.length; i += 2) {
@@ -48,13 +48,13 @@ export class KeptEvents {
   }
 
   /** Events of another sender within ranges. */
-  *othersWithin(series: EventSeries | undefined, ranges: readonly number[]): Generator<NumberedEvent> {
+  *othersWithin(stream: SenderStream | undefined, ranges: readonly number[]): Generator<SequencedEvent> {
     for (const event of this.others.events)
-      if (event.series === series && isWithin(event.number, ranges)) yield event
+      if (event.stream === stream && isWithin(event.seq, ranges)) yield event
   }
 }
 
-function isWithin(number: number, ranges: readonly number[]): boolean {
-  for (let i = 0; i < ranges.length; i += 2) if (number >= ranges[i] && number <= ranges[i + 1]) return true
+function isWithin(seq: number, ranges: readonly number[]): boolean {
+  for (let i = 0; i < ranges.length; i += 2) if (seq >= ranges[i] && seq <= ranges[i + 1]) return true
   return false
 }

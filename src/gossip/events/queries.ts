@@ -54,14 +54,14 @@ export class Queries {
    * Starts a query of this node. Dispatch gets `query-started` before any response, its own one
    * included.
    */
-  start(number: number, question: NewQuery): void {
+  start(id: number, request: NewQuery): void {
     const { outbox } = this.#context
-    const outcome = this.#send(question)
+    const outcome = this.#send(request)
     const reply =
       outcome instanceof Error
         ? ({ ok: false, error: serializeError(outcome) } as const)
         : ({ ok: true, value: outcome, after: 0 } as const)
-    outbox.toDispatch({ type: 'query-started', number, outcome: reply })
+    outbox.toDispatch({ type: 'query-started', number: id, outcome: reply })
   }
 
   /**
@@ -103,11 +103,11 @@ export class Queries {
     else if (!outbox.queryResponse(bytes, start, end)) counters.add('drop.query-response-dispatch')
   }
 
-  #send(question: NewQuery): StartedQuery | Error {
+  #send(request: NewQuery): StartedQuery | Error {
     const { lamport, broadcasts, random, self, settings, clock } = this.#context
     const lamportTime = lamport.queries.time
     const id = random.below(ID_RANGE)
-    const { filters, flags, relayFactor, timeout, payload } = question
+    const { filters, flags, relayFactor, timeout, payload } = request
     this.#writer.reset().byte(MESSAGE.user)
     writeQuery(this.#writer, {
       lamportTime,
@@ -119,7 +119,7 @@ export class Queries {
       flags,
       relayFactor,
       timeout,
-      name: new TextEncoder().encode(question.name),
+      name: new TextEncoder().encode(request.name),
       payload,
     })
     const bytes = this.#writer.view()
@@ -150,13 +150,13 @@ export class Queries {
       return false
     }
     clock.witness(query.lamportTime)
-    const novelty = this.#seen.add(query.lamportTime, clock.time, query.id)
-    if (novelty === 'new') {
+    const status = this.#seen.add(query.lamportTime, clock.time, query.id)
+    if (status === 'new') {
       counters.add('serf.queries')
       this.#names.count(query.bytes, query.nameStart, query.nameEnd)
       return true
     }
-    if (novelty !== 'seen') counters.add(novelty === 'old' ? 'drop.query-old' : 'drop.query-ring-full')
+    if (status !== 'seen') counters.add(status === 'old' ? 'drop.query-old' : 'drop.query-ring-full')
     return false
   }
 }

@@ -5,7 +5,7 @@
  * Members exchange marks as ages, so their clocks need not agree. Latency only makes a mark later,
  * and a later mark is still true. An event may therefore look newer than it is, but never older.
  */
-import type { AgedMark } from '../../wire/messages/event-series.ts'
+import type { AgedMark } from '../../wire/messages/event-repair.ts'
 
 /** Beyond it, the mark whose removal loses the least precision is dropped. */
 const MAX_MARKS = 32
@@ -13,7 +13,7 @@ const MAX_MARKS = 32
 const RESOLUTION_MS = 10
 
 interface Mark {
-  number: number
+  seq: number
   at: number
 }
 
@@ -36,34 +36,32 @@ export class SendHistory {
   }
 
   /** This member learns now that the event with this number exists. */
-  add(number: number, now: number): void {
+  add(seq: number, now: number): void {
     const marks = this.#marks
-    if (number <= (marks.at(-1)?.number ?? 0)) return
+    if (seq <= (marks.at(-1)?.seq ?? 0)) return
     if (marks.length > 1 && now < marks[marks.length - 2].at + RESOLUTION_MS) marks.pop()
-    marks.push({ number, at: now })
+    marks.push({ seq, at: now })
     this.#thin(now)
   }
 
   /** Adds the marks of another member. */
   merge(told: readonly AgedMark[], now: number): void {
-    const all = [...this.#marks, ...told.map(({ number, ageMs }) => ({ number, at: now - ageMs }))]
+    const all = [...this.#marks, ...told.map(({ seq, ageMs }) => ({ seq, at: now - ageMs }))]
     all.sort((a, b) => a.at - b.at)
     this.#marks = []
-    for (const mark of all) if (mark.number > (this.#marks.at(-1)?.number ?? 0)) this.#marks.push(mark)
+    for (const mark of all) if (mark.seq > (this.#marks.at(-1)?.seq ?? 0)) this.#marks.push(mark)
     this.#thin(now)
   }
 
   /** The highest number that was certainly sent before a time; 0 if none was. */
   sentBefore(time: number): number {
-    return this.#marks.findLast(({ at }) => at < time)?.number ?? 0
+    return this.#marks.findLast(({ at }) => at < time)?.seq ?? 0
   }
 
   /** The marks of the last `withinMs`, and the one before them. */
   aged(now: number, withinMs: number): AgedMark[] {
     const before = this.#marks.findLastIndex(({ at }) => at <= now - withinMs)
-    return this.#marks
-      .slice(Math.max(0, before))
-      .map(({ number, at }) => ({ number, ageMs: Math.floor(now - at) }))
+    return this.#marks.slice(Math.max(0, before)).map(({ seq, at }) => ({ seq, ageMs: Math.floor(now - at) }))
   }
 
   /** Keeps the distance between marks proportional to their age. */

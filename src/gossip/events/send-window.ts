@@ -8,10 +8,10 @@
  * members of version 0.3 and unreachable members do not stop the sender.
  */
 import { isEqual } from '../../util/bytes.ts'
-import { writeEventQuestion } from '../../wire/messages/event-series.ts'
+import { writeRepairRequest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
-import type { EventSeries } from './event-series.ts'
 import type { RepairRoutes } from './repair-routes.ts'
+import type { SenderStream } from './sender-stream.ts'
 
 const WINDOW_EVENTS = 512
 const PROBE_EVERY_EVENTS = WINDOW_EVENTS / 4
@@ -43,7 +43,7 @@ export class SendWindow {
   }
 
   /** Whether the next event of this stream must wait. */
-  isFull({ newest }: EventSeries): boolean {
+  isFull({ newest }: SenderStream): boolean {
     const { now } = this.#context.clock
     return this.#receivers.some(
       ({ confirmed = newest, probedAt = now }) =>
@@ -52,12 +52,12 @@ export class SendWindow {
   }
 
   /** An event of this process was accepted. */
-  onSent(own: EventSeries): void {
+  onSent(own: SenderStream): void {
     if (own.newest % PROBE_EVERY_EVENTS === 0) this.#probe(own)
   }
 
   /** Calls are waiting. The last probes may have been lost. */
-  onWaiting(own: EventSeries): void {
+  onWaiting(own: SenderStream): void {
     if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#probe(own)
   }
 
@@ -68,7 +68,7 @@ export class SendWindow {
     receiver.probedAt = undefined
   }
 
-  #probe({ source, processNumber, newest }: EventSeries): void {
+  #probe({ source, processNumber, newest }: SenderStream): void {
     const { now } = this.#context.clock
     this.#retryAt = now + RETRY_MS
     this.#addReceivers()
@@ -79,8 +79,8 @@ export class SendWindow {
       }
       receiver.probedAt ??= now
       const probe = newest * MAX_RECEIVERS + index
-      const question = { from: source, source, processNumber, numbers: [newest, newest], probe }
-      this.#routes.send(receiver.name, writeEventQuestion({ ...question, since: 0, isRelayed: false }), false)
+      const request = { from: source, source, processNumber, ranges: [newest, newest], probe }
+      this.#routes.send(receiver.name, writeRepairRequest({ ...request, since: 0, isRelayed: false }), false)
     }
   }
 

@@ -14,11 +14,11 @@
  */
 import type { EventPosition } from '../../actors/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
-import type { AgedMark, StreamSummary } from '../../wire/messages/event-series.ts'
+import type { AgedMark, StreamSummary } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
-import type { EventSeries } from './event-series.ts'
-import { MAX_SERIES } from './series-table.ts'
+import type { SenderStream } from './sender-stream.ts'
+import { MAX_STREAMS } from './stream-table.ts'
 
 /** A state for a join has the history of this time, which covers the start of the other member. */
 const JOIN_HISTORY_MS = 10_000
@@ -63,11 +63,11 @@ export class StreamStarts {
     order.link.hasState = position !== undefined
     for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
       const name = fromLatin(source)
-      const series = order.findOrAdd(name, 0, name.length, processNumber)
-      order.begin(series, 1)
-      series.next = next
-      series.deliveredTime = lamportTime
-      order.hear(series, next - 1)
+      const stream = order.findOrAdd(name, 0, name.length, processNumber)
+      order.begin(stream, 1)
+      stream.next = next
+      stream.deliveredTime = lamportTime
+      order.noteNewest(stream, next - 1)
     }
   }
 
@@ -102,45 +102,45 @@ export class StreamStarts {
     const order = this.#order
     const last = marks.at(-1)
     const known = order.table.find(source, 0, source.length, processNumber)
-    if (last === undefined || last.number === 0 || order.isOwn(known)) return
+    if (last === undefined || last.seq === 0 || order.isOwn(known)) return
     // Members with full tables would otherwise keep replacing each other's streams.
-    const isFull = order.table.all.size >= MAX_SERIES
+    const isFull = order.table.all.size >= MAX_STREAMS
     if (known === undefined && isFull && this.#context.clock.now - last.ageMs < this.#countsFrom) return
-    const series = known ?? order.findOrAdd(source, 0, source.length, processNumber)
-    if (last.number > series.newest) series.witness = peer
-    if (isOld) order.begin(series, last.number + 1)
-    this.learn(series, marks, 'peer')
+    const stream = known ?? order.findOrAdd(source, 0, source.length, processNumber)
+    if (last.seq > stream.newest) stream.witness = peer
+    if (isOld) order.begin(stream, last.seq + 1)
+    this.learn(stream, marks, 'peer')
   }
 
   /** Merges a history. The sender's own history is complete, so it always decides the start. */
-  learn(series: EventSeries, marks: readonly AgedMark[], from: 'sender' | 'peer'): void {
-    const { history } = series
+  learn(stream: SenderStream, marks: readonly AgedMark[], from: 'sender' | 'peer'): void {
+    const { history } = stream
     history.merge(marks, this.#context.clock.now)
     const old = history.sentBefore(this.#countsFrom)
-    if (old > 0 || from === 'sender') this.#order.begin(series, old + 1)
-    this.#order.hear(series, marks.at(-1)?.number ?? 0)
+    if (old > 0 || from === 'sender') this.#order.begin(stream, old + 1)
+    this.#order.noteNewest(stream, marks.at(-1)?.seq ?? 0)
   }
 
   /**
    * Whether a stream begins with an event that gossip has brought, without a probe. `looksNew`: its
    * Lamport time is not below that of the join.
    */
-  beginsWith(number: number, looksNew: boolean): boolean {
+  beginsWith(seq: number, looksNew: boolean): boolean {
     // A member that has not tried to join has nobody to ask.
     if (!this.hasState && this.#statesSent === 0) return looksNew
-    return number === 1 && (looksNew || this.#context.clock.now > this.#countsFrom + GOSSIP_LIFETIME_MS)
+    return seq === 1 && (looksNew || this.#context.clock.now > this.#countsFrom + GOSSIP_LIFETIME_MS)
   }
 
   /**
    * No member has told where a stream begins. Members of version 0.3 send events instead of a
    * history. Of those, the ones before the Lamport time of the join are taken for old.
    */
-  guess(series: EventSeries, joinTime: number): void {
-    if (!this.hasState) return this.#order.begin(series, Math.min(series.newest, ...series.parked.keys()))
+  guess(stream: SenderStream, joinTime: number): void {
+    if (!this.hasState) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
     let old = 0
-    for (const [number, { arrival, lamportTime }] of series.parked)
-      if (arrival === 'answer' && lamportTime < joinTime) old = Math.max(old, number)
-    this.#order.begin(series, old + 1)
+    for (const [seq, { arrival, lamportTime }] of stream.parked)
+      if (arrival === 'answer' && lamportTime < joinTime) old = Math.max(old, seq)
+    this.#order.begin(stream, old + 1)
   }
 
   /**

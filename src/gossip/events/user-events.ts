@@ -18,11 +18,11 @@ import { ByteArena } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
 import { MESSAGE, SERF } from '../../wire/message-types.ts'
 import {
-  readEventAnswer,
-  readEventQuestion,
   readNewestEvents,
+  readRepairRequest,
+  readRepairResponse,
   type StreamSummary,
-} from '../../wire/messages/event-series.ts'
+} from '../../wire/messages/event-repair.ts'
 import type { SlotEvent } from '../../wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messages/user-events.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
@@ -34,12 +34,12 @@ import { EventOrder } from './event-order.ts'
 import { EventRepair } from './event-repair.ts'
 import { EventResponder } from './event-responder.ts'
 import { EventSender, MAX_EVENT_BYTES } from './event-sender.ts'
-import type { Arrival, EventSeries, NumberedEvent } from './event-series.ts'
 import { KeptEvents } from './kept-events.ts'
-import { NewestNumbers } from './newest-numbers.ts'
+import { NewestSeqs } from './newest-seqs.ts'
 import { OldEventLimit } from './old-events.ts'
 import { RepairRoutes } from './repair-routes.ts'
 import { SendWindow } from './send-window.ts'
+import type { Arrival, SenderStream, SequencedEvent } from './sender-stream.ts'
 import { type StateOrigin, StreamStarts } from './stream-starts.ts'
 
 /** How often to check whether dispatch has room again. */
@@ -66,7 +66,7 @@ export class UserEvents implements TimedPart {
   readonly #repair: EventRepair
   readonly #responder: EventResponder
   readonly #routes: RepairRoutes
-  readonly #newest: NewestNumbers
+  readonly #newest: NewestSeqs
   readonly #timed: readonly TimedPart[]
   readonly #kept = new KeptEvents()
   readonly #copies = new EventCopies()
@@ -74,7 +74,7 @@ export class UserEvents implements TimedPart {
    * Numbers of events that dispatch was too far behind to take. They are reported when it has room
    * again.
    */
-  readonly #dropped = new Map<EventSeries, number>()
+  readonly #dropped = new Map<SenderStream, number>()
   readonly #context: GossipContext
   readonly #cursor = new UserEventCursor()
   readonly #writer = new Writer()
@@ -87,7 +87,7 @@ export class UserEvents implements TimedPart {
     const { settings, counters } = context
     const order = new EventOrder(context, {
       deliver: (event) => this.#deliver(event),
-      lose: (series, count) => this.#lose(series, count),
+      lose: (stream, count) => this.#lose(stream, count),
     })
     const routes = new RepairRoutes(context)
     const window = new SendWindow(context, routes)
@@ -102,7 +102,7 @@ export class UserEvents implements TimedPart {
     this.starts = new StreamStarts(context, order)
     this.sender = sender
     this.#routes = routes
-    this.#newest = new NewestNumbers(context, order)
+    this.#newest = new NewestSeqs(context, order)
     this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
       sender.onRequest(first),
     )
@@ -152,7 +152,7 @@ export class UserEvents implements TimedPart {
     if (!readUserEvent(cursor, bytes, start + 2, end)) return counters.add('drop.user-event')
     if (!lamport.events.admits(cursor.lamportTime)) return counters.add('drop.lamport-time')
     lamport.events.witness(cursor.lamportTime)
-    if (cursor.number > 0) this.#applyNumbered(start, end, arrival)
+    if (cursor.seq > 0) this.#applySequenced(start, end, arrival)
     else this.#applyAsSerf(start, end, arrival)
   }
 
@@ -160,14 +160,14 @@ export class UserEvents implements TimedPart {
   applyRepair(bytes: Uint8Array, start: number, end: number): void {
     const type = bytes[start + 1]
     if (type === SERF.eventQuestion) {
-      const question = readEventQuestion(bytes, start + 2, end)
-      if (question !== undefined) {
-        this.#routes.addPeer(question.from)
-        return this.#responder.respond(question)
+      const request = readRepairRequest(bytes, start + 2, end)
+      if (request !== undefined) {
+        this.#routes.addPeer(request.from)
+        return this.#responder.respond(request)
       }
     } else if (type === SERF.eventAnswer) {
-      const answer = readEventAnswer(bytes, start + 2, end)
-      if (answer !== undefined) return this.#repair.onAnswer(answer)
+      const response = readRepairResponse(bytes, start + 2, end)
+      if (response !== undefined) return this.#repair.onAnswer(response)
     } else {
       const newest = readNewestEvents(bytes, start + 2, end)
       if (newest !== undefined) return this.#repair.onNewest(newest)
@@ -206,22 +206,22 @@ export class UserEvents implements TimedPart {
   }
 
   /** The event in the cursor has a sender and a sequence number. */
-  #applyNumbered(start: number, end: number, arrival: Arrival): void {
+  #applySequenced(start: number, end: number, arrival: Arrival): void {
     const { order, starts } = this
-    const { bytes, sourceStart, sourceEnd, processNumber, number, lamportTime } = this.#cursor
-    let series = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (series === undefined || series.first === 0) {
+    const { bytes, sourceStart, sourceEnd, processNumber, seq, lamportTime } = this.#cursor
+    let stream = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (stream === undefined || stream.first === 0) {
       const looksNew = lamportTime >= this.old.joinTime
-      if (series === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
+      if (stream === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
         return this.#applyUnlisted(start, end, arrival)
-      series ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
-      if (arrival !== 'message' || !starts.beginsWith(number, looksNew))
-        return this.#park(series, start, end, arrival)
-      order.begin(series, number)
+      stream ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
+      if (arrival !== 'message' || !starts.beginsWith(seq, looksNew))
+        return this.#park(stream, start, end, arrival)
+      order.begin(stream, seq)
     }
-    if (number >= series.first) return this.#applyInOrder(series, start, end, arrival)
+    if (seq >= stream.first) return this.#applyInOrder(stream, start, end, arrival)
     // An old event does not follow newer ones of its sender, unless the application asks for it.
-    if (series.next === series.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
+    if (stream.next === stream.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
   }
 
   /**
@@ -234,60 +234,60 @@ export class UserEvents implements TimedPart {
       this.#copies.add(event, this.#cursor.lamportTime, this.#context.clock.now, 'delivered')
   }
 
-  #park(series: EventSeries, start: number, end: number, arrival: Arrival): void {
-    const { bytes, number, lamportTime } = this.#cursor
-    if (series.parked.has(number)) return
-    if (!this.order.hasRoom(series, number)) return this.#context.counters.add('drop.event-order')
-    this.order.park(series, number, { message: this.#slab.keep(bytes, start, end), lamportTime, arrival })
+  #park(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
+    const { bytes, seq, lamportTime } = this.#cursor
+    if (stream.parked.has(seq)) return
+    if (!this.order.hasRoom(stream, seq)) return this.#context.counters.add('drop.event-order')
+    this.order.park(stream, seq, { message: this.#slab.keep(bytes, start, end), lamportTime, arrival })
   }
 
   #applyParked(): void {
-    for (const series of this.order.started)
-      for (const { message, arrival } of this.order.unpark(series))
+    for (const stream of this.order.started)
+      for (const { message, arrival } of this.order.unpark(stream))
         this.apply(message, 0, message.length, arrival)
   }
 
-  #applyInOrder(series: EventSeries, start: number, end: number, arrival: Arrival): void {
+  #applyInOrder(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
     const { broadcasts, counters, lamport } = this.#context
     const cursor = this.#cursor
-    const { number, lamportTime } = cursor
-    if (!series.lacks(number)) return
-    if (!this.order.hasRoom(series, number)) return counters.add('drop.event-order')
-    const novelty = this.seen.novelty(lamportTime, lamport.events.time, cursor, 'number')
+    const { seq, lamportTime } = cursor
+    if (!stream.lacks(seq)) return
+    if (!this.order.hasRoom(stream, seq)) return counters.add('drop.event-order')
+    const status = this.seen.statusOf(lamportTime, lamport.events.time, cursor, 'number')
     const event = this.#copyOf(cursor, start, end)
     const copy = this.#copies.claim(event, lamportTime)
-    const isKnown = novelty === 'seen' || copy === 'delivered'
+    const isKnown = status === 'seen' || copy === 'delivered'
     if (!isKnown && copy === undefined) this.#count(cursor)
-    if (novelty === 'new') {
+    if (status === 'new') {
       this.seen.add(lamportTime, event)
       if (arrival === 'message') broadcasts.add('events', event.bytes)
     }
     const source = isKnown ? 'known' : sourceOf(cursor, arrival)
-    const numbered: NumberedEvent = { series, number, event, lamportTime, source }
-    const kept = this.order.isOwn(series) ? this.#kept.own : this.#kept.others
-    kept.add(numbered)
-    this.order.take(numbered)
+    const sequenced: SequencedEvent = { stream, seq, event, lamportTime, source }
+    const kept = this.order.isOwn(stream) ? this.#kept.own : this.#kept.others
+    kept.add(sequenced)
+    this.order.take(sequenced)
     this.#newest.onEvent()
   }
 
-  #deliver({ series, event, lamportTime, source }: NumberedEvent): void {
+  #deliver({ stream, event, lamportTime, source }: SequencedEvent): void {
     const { counters, outbox } = this.#context
     if (source === 'known') return
-    if (this.#dropped.has(series) && outbox.hasRoom) this.#reportDropped()
+    if (this.#dropped.has(stream) && outbox.hasRoom) this.#reportDropped()
     if (outbox.userEvent(event, lamportTime, source)) return
     counters.add('drop.event-dispatch')
-    this.#dropped.set(series, (this.#dropped.get(series) ?? 0) + 1)
+    this.#dropped.set(stream, (this.#dropped.get(stream) ?? 0) + 1)
   }
 
   /** Events of a sender are lost: the application hears of it before the next one. */
-  #lose(series: EventSeries, count: number): void {
+  #lose(stream: SenderStream, count: number): void {
     const { counters, outbox } = this.#context
     counters.add('events.lost', count)
-    outbox.eventsLost(series.source, count)
+    outbox.eventsLost(stream.source, count)
   }
 
   #reportDropped(): void {
-    for (const [series, count] of this.#dropped) this.#lose(series, count)
+    for (const [stream, count] of this.#dropped) this.#lose(stream, count)
     this.#dropped.clear()
   }
 
@@ -295,7 +295,7 @@ export class UserEvents implements TimedPart {
   #applyFromState(event: SlotEvent): void {
     const { counters, outbox, clock, lamport } = this.#context
     const { lamportTime } = event
-    if (event.number > 0) return this.#applyNumberedFromState(event)
+    if (event.seq > 0) return this.#applySequencedFromState(event)
     const cursor = this.#cursor
     const start = Math.min(event.nameStart, event.payloadStart)
     const end = Math.max(event.nameEnd, event.payloadEnd)
@@ -314,13 +314,13 @@ export class UserEvents implements TimedPart {
   }
 
   /** Most events of a state are known. The others become the message that they were. */
-  #applyNumberedFromState(event: SlotEvent): void {
-    const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, number } = event
-    const series = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (series !== undefined && number >= series.first && !series.lacks(number)) return
+  #applySequencedFromState(event: SlotEvent): void {
+    const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, seq } = event
+    const stream = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (stream !== undefined && seq >= stream.first && !stream.lacks(seq)) return
     const name = bytes.subarray(event.nameStart, event.nameEnd)
     const payload = event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd)
-    const origin = { source: bytes.subarray(sourceStart, sourceEnd), processNumber, number }
+    const origin = { source: bytes.subarray(sourceStart, sourceEnd), processNumber, seq }
     this.#writer.reset().byte(MESSAGE.user)
     writeUserEvent(this.#writer, { lamportTime, name, payload, coalesce: false }, origin)
     this.apply(this.#writer.view(), 0, this.#writer.length, 'state')
@@ -334,10 +334,10 @@ export class UserEvents implements TimedPart {
 
   #isNew(cursor: UserEventCursor): boolean {
     const { lamport, counters } = this.#context
-    const novelty = this.seen.novelty(cursor.lamportTime, lamport.events.time, cursor)
-    if (novelty === 'new') this.#count(cursor)
-    else if (novelty !== 'seen') counters.add(novelty === 'old' ? 'drop.event-old' : 'drop.event-ring-full')
-    return novelty === 'new'
+    const status = this.seen.statusOf(cursor.lamportTime, lamport.events.time, cursor)
+    if (status === 'new') this.#count(cursor)
+    else if (status !== 'seen') counters.add(status === 'old' ? 'drop.event-old' : 'drop.event-ring-full')
+    return status === 'new'
   }
 
   #count({ bytes, nameStart, nameEnd }: UserEventCursor): void {
@@ -357,7 +357,7 @@ export class UserEvents implements TimedPart {
       sourceStart: cursor.sourceStart - start,
       sourceEnd: cursor.sourceEnd - start,
       processNumber: cursor.processNumber,
-      number: cursor.number,
+      seq: cursor.seq,
     }
   }
 }

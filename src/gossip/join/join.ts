@@ -20,10 +20,10 @@ import type { GossipContext } from '../context.ts'
 import type { AdvertisedAddress } from '../local/advertised-address.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 import type { AntiEntropy } from '../push-pull/anti-entropy.ts'
-import type { Merged } from '../push-pull/state-merger.ts'
+import type { MergeResult } from '../push-pull/state-merger.ts'
 import type { OldEvents, Reason } from '../streams/exchange.ts'
 import { isOwnMessage } from '../table/own-entry.ts'
-import type { Remembered } from '../table/remembered.ts'
+import type { RememberedMember } from '../table/remembered.ts'
 import { EntryReport } from './entry-report.ts'
 import type { JoinConfirmation, JoinResult } from './join-confirmation.ts'
 import { JoinWaits } from './join-waits.ts'
@@ -163,7 +163,7 @@ export class Joins {
   }
 
   /** A push/pull that a peer started is finished. */
-  onServed({ peerEntry }: Merged, reason: Reason): void {
+  onServed({ peerEntry }: MergeResult, reason: Reason): void {
     this.#confirmation.onServed(reason, peerEntry)
   }
 
@@ -174,7 +174,7 @@ export class Joins {
   }
 
   /** Tries these members and the seeds at once, and the members until one was reached. */
-  recall(members: readonly Remembered[]): void {
+  recall(members: readonly RememberedMember[]): void {
     this.#rejoin.recall(members)
   }
 

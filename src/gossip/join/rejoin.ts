@@ -25,7 +25,7 @@ import type { GossipContext } from '../context.ts'
 import type { LeftAddresses } from '../membership/left-addresses.ts'
 import type { OldEvents } from '../streams/exchange.ts'
 import { isActive } from '../table/protocol-rules.ts'
-import { type Remembered, rememberedMembers } from '../table/remembered.ts'
+import { type RememberedMember, rememberedMembers } from '../table/remembered.ts'
 import type { JoinRequest } from './seed-dialer.ts'
 
 /**
@@ -93,7 +93,7 @@ export class Rejoin {
   }
 
   /** Tries these members and the seeds at once, and the members until one was reached. */
-  recall(members: readonly Remembered[]): void {
+  recall(members: readonly RememberedMember[]): void {
     if (!this.#settings.isOn || this.#isLeaving) return
     this.#wait = this.#settings.minInterval
     for (const { seed, name } of members.slice(-MAX_SEEDS)) this.#recalled.set(seed, name)

@@ -10,7 +10,7 @@
 import { BroadcastTimeout, InvalidArgument, TooManyPrunes, UnknownMember } from '../../errors/errors.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
-import type { Afterwards, MemberStatuses } from '../membership/member-status.ts'
+import type { LeaveAction, MemberStatuses } from '../membership/member-status.ts'
 
 /** Prunes at once, and in a second. */
 const PRUNE_BURST = 64
@@ -21,7 +21,7 @@ interface ForceLeave {
   readonly id: number
   readonly name: Uint8Array
   readonly text: string
-  readonly afterwards: Afterwards
+  readonly leaveAction: LeaveAction
   endsAt: number
   isSent: boolean
 }
@@ -46,13 +46,13 @@ export class ForceLeaves {
   }
 
   /** The command `force-leave`. */
-  start(id: number, text: string, afterwards: Afterwards): void {
+  start(id: number, text: string, leaveAction: LeaveAction): void {
     const { outbox, clock } = this.#context
     const name = new TextEncoder().encode(text)
-    const refusal = this.#refusal(text, name, afterwards)
+    const refusal = this.#refusal(text, name, leaveAction)
     if (refusal !== undefined) return outbox.replyError(id, refusal)
-    const leave: ForceLeave = { id, name, text, afterwards, endsAt: clock.now, isSent: false }
-    if (afterwards === 'prune' && !this.#prunes.take(clock.now)) this.#waiting.push(leave)
+    const leave: ForceLeave = { id, name, text, leaveAction, endsAt: clock.now, isSent: false }
+    if (leaveAction === 'prune' && !this.#prunes.take(clock.now)) this.#waiting.push(leave)
     else this.#broadcast(leave)
   }
 
@@ -68,11 +68,11 @@ export class ForceLeaves {
     for (const leave of ended) this.#answer(leave)
   }
 
-  #refusal(text: string, name: Uint8Array, afterwards: Afterwards): Error | undefined {
+  #refusal(text: string, name: Uint8Array, leaveAction: LeaveAction): Error | undefined {
     if (text === this.#context.self.identity.name)
       return new InvalidArgument('forceLeave: we leave with leave()')
     if (this.#statuses.find(name) < 0) return new UnknownMember(text)
-    const isFull = afterwards === 'prune' && this.#waiting.length >= MAX_QUEUED_PRUNES
+    const isFull = leaveAction === 'prune' && this.#waiting.length >= MAX_QUEUED_PRUNES
     return isFull ? new TooManyPrunes(MAX_QUEUED_PRUNES) : undefined
   }
 
@@ -89,7 +89,7 @@ export class ForceLeaves {
     leave.isSent = isAlone
     leave.endsAt = isAlone ? clock.now : clock.now + settings.broadcastTimeout
     this.#running.push(leave)
-    this.#statuses.announceLeave(row, leave.afterwards, () => {
+    this.#statuses.announceLeave(row, leave.leaveAction, () => {
       leave.isSent = true
       leave.endsAt = Number.NEGATIVE_INFINITY
     })

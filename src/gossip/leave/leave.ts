@@ -13,7 +13,7 @@ import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { ClockReport } from '../outbox.ts'
 
-type Step = 'none' | 'intent' | 'death' | 'delay' | 'done'
+type LeaveStep = 'none' | 'intent' | 'death' | 'delay' | 'done'
 
 export class GracefulLeave {
   readonly #context: GossipContext
@@ -23,7 +23,7 @@ export class GracefulLeave {
   readonly #clockReport: ClockReport
   /** Commands that are answered when this node has left. */
   #commands: number[] = []
-  #step: Step = 'none'
+  #step: LeaveStep = 'none'
   #hasPeers = false
   /** Peers that have acknowledged the intent. */
   #told = 0
@@ -102,13 +102,13 @@ export class GracefulLeave {
     }
   }
 
-  #enter(step: Step): void {
+  #enter(step: LeaveStep): void {
     const { clock, settings } = this.#context
     this.#step = step
     this.wakeAt = this.#hasPeers ? clock.now + settings.broadcastTimeout : clock.now
   }
 
-  #finish(step: Step): void {
+  #finish(step: LeaveStep): void {
     if (this.#step === step) this.wakeAt = Number.NEGATIVE_INFINITY
   }
 

@@ -32,11 +32,11 @@ import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
 import { NODE_STATE, suspicionMin } from '../table/protocol-rules.ts'
-import { type Remembered, rememberedMembers } from '../table/remembered.ts'
+import { type RememberedMember, rememberedMembers } from '../table/remembered.ts'
 import type { EncryptionKeys } from './encryption-keys.ts'
 
 /** `apart`: the old address is gone, and no member can be reached. */
-type Step = 'settled' | 'apart' | 'returning' | 'ending' | 'arriving'
+type MoveStep = 'settled' | 'apart' | 'returning' | 'ending' | 'arriving'
 
 const STEP_MS = 1_000
 const SENDS_PER_STEP = 3
@@ -74,7 +74,7 @@ export class AdvertisedAddress {
   #knownUntil = Number.NEGATIVE_INFINITY
   /** Until then the address stays that of the last peer. */
   #heldUntil = Number.NEGATIVE_INFINITY
-  #step: Step = 'settled'
+  #step: MoveStep = 'settled'
   #stepEndsAt = Number.POSITIVE_INFINITY
   #next: AddressChange | undefined
   #message: Uint8Array = new Uint8Array(0)
@@ -147,7 +147,7 @@ export class AdvertisedAddress {
    * This machine has another address, or its old one again. Can be repeated until the address is
    * used. If this node is alone and may reach others now, returns the members to join.
    */
-  change(change: AddressChange): readonly Remembered[] | undefined {
+  change(change: AddressChange): readonly RememberedMember[] | undefined {
     const { self, outbox, members, clock } = this.#context
     if (this.#isInactive || parseIp(change.ip) === undefined) return undefined
     if (change.bindIp !== undefined) {
@@ -221,7 +221,7 @@ export class AdvertisedAddress {
     return Math.max(MIN_SUSPICION_MS, suspicion) + gossipToTheDeadTime + members.nodeCount * probeInterval
   }
 
-  #enter(step: Step): void {
+  #enter(step: MoveStep): void {
     const { members, self, clock } = this.#context
     this.#step = step
     if (step === 'apart') {
@@ -288,7 +288,7 @@ export class AdvertisedAddress {
   }
 
   /** All other members, if none is alive for this node: they may all live. */
-  #membersToJoin(): readonly Remembered[] | undefined {
+  #membersToJoin(): readonly RememberedMember[] | undefined {
     const { members, self } = this.#context
     if (members.aliveCount > 1) return undefined
     const others: SnapshotMember[] = []

@@ -3,7 +3,7 @@
  * command is answered when their broadcast is done, or after `broadcastTimeout`.
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
-import { longestTags } from '../../options/encryption.ts'
+import { maxTagsBytes } from '../../options/encryption.ts'
 import { encodeTags } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
@@ -12,7 +12,7 @@ import type { Membership } from '../membership/membership.ts'
 
 type Tags = Record<string, string>
 
-interface Change {
+interface PendingChange {
   readonly id: number
   /** Number of the event that shows the new tags. */
   readonly event: number
@@ -26,8 +26,8 @@ export class LocalTags {
   readonly #membership: Membership
   readonly #statuses: MemberStatuses
   /** Longest encoded tags. */
-  readonly #longest: number
-  #changes: Change[] = []
+  readonly #maxBytes: number
+  #changes: PendingChange[] = []
   /** Tags of the application. */
   #tags: Tags = {}
   /** Tags that Folkmoot adds to them. */
@@ -43,7 +43,7 @@ export class LocalTags {
     this.#environment = environment
     this.#membership = membership
     this.#statuses = statuses
-    this.#longest = longestTags(context.settings)
+    this.#maxBytes = maxTagsBytes(context.settings)
   }
 
   get wakeAt(): number {
@@ -65,7 +65,7 @@ export class LocalTags {
     // New tags would be the message of a live member, and peers would add this node again.
     if (this.#context.self.phase === 'left') return true
     const meta = this.#encode({ ...this.#tags, ...tags })
-    if (meta.length > this.#longest) return false
+    if (meta.length > this.#maxBytes) return false
     this.#added = tags
     this.#membership.updateSelf(meta)
     return true
@@ -76,11 +76,11 @@ export class LocalTags {
     const { outbox, self, clock, settings } = this.#context
     if (self.phase === 'left') return outbox.replyError(id, new ClusterLeft('setTags'))
     const meta = this.#encode({ ...tags, ...this.#added })
-    if (meta.length > this.#longest)
-      return outbox.replyError(id, new TagsTooLarge(meta.length, this.#longest))
+    if (meta.length > this.#maxBytes)
+      return outbox.replyError(id, new TagsTooLarge(meta.length, this.#maxBytes))
     this.#keep(tags)
     const isSent = this.#statuses.counts().othersAlive === 0
-    const change: Change = {
+    const change: PendingChange = {
       id,
       // `updateSelf` writes the next event.
       event: outbox.lastEvent + 1,

@@ -69,7 +69,7 @@ export class Admission {
 
   /** Whether a member may be in the cluster. */
   admits(claim: Claim): boolean {
-    const reason = this.#objection(claim) || this.#veto(claim)
+    const reason = this.#rejectionOf(claim) || this.#veto(claim)
     if (reason === '') return true
     this.#context.counters.add('drop.refused')
     this.#report(claim, reason)
@@ -96,8 +96,8 @@ export class Admission {
   }
 
   /** Why the rules refuse a member of a cluster that is to be joined; empty when they do not. */
-  objection(claim: Claim): string {
-    const reason = this.#objection(claim)
+  rejectionOf(claim: Claim): string {
+    const reason = this.#rejectionOf(claim)
     return reason === '' ? '' : `${candidateOf(claim).name}: ${reason}`
   }
 
@@ -106,7 +106,7 @@ export class Admission {
     return ask(() => this.#environment.vetoes?.()?.merge?.(members))
   }
 
-  #objection(claim: Claim): string {
+  #rejectionOf(claim: Claim): string {
     const { cidrsAllowed, validateNodeNames, admit } = this.#context.settings
     if (cidrsAllowed.length > 0 && !this.#networks.allows(claim.bytes, addressStart(claim), claim.addressEnd))
       return 'its address is in none of the allowed networks'
@@ -165,9 +165,9 @@ function brokenRule(rules: AdmitRules, { name, tags, protocol }: Candidate): str
     return `its name begins with none of ${namePrefixes.join(', ')}`
   if (nameSuffixes.length > 0 && !nameSuffixes.some((suffix) => name.endsWith(suffix)))
     return `its name ends with none of ${nameSuffixes.join(', ')}`
-  const { least = 0, most = 255 } = rules.protocol ?? {}
-  if (protocol >= least && protocol <= most) return ''
-  return `it speaks Serf protocol ${protocol}, not ${least} to ${most}`
+  const { least: min = 0, most: max = 255 } = rules.protocol ?? {}
+  if (protocol >= min && protocol <= max) return ''
+  return `it speaks Serf protocol ${protocol}, not ${min} to ${max}`
 }
 
 /** Calls a function of the application's module. An error counts as a refusal. */

@@ -19,7 +19,7 @@ const MAX_NAMES = 65_536
 const MAX_NAME_BYTES = 1024
 
 /** Which of two intents with the same Lamport time counts: see `MemberStatuses.applyJoinIntent`. */
-export type Ties = 'to the first' | 'to the join'
+export type TieBreak = 'to the first' | 'to the join'
 
 export class RecentIntents {
   readonly #byName = new Map<string, Intent>()
@@ -32,7 +32,7 @@ export class RecentIntents {
    * Keeps an intent, unless a newer one is known. Returns whether it was kept, and so is
    * worth a broadcast.
    */
-  keep(name: string, intent: Intent, ties: Ties = 'to the first'): boolean {
+  keep(name: string, intent: Intent, ties: TieBreak = 'to the first'): boolean {
     const known = this.#byName.get(name)
     const isRefused = this.#byName.size >= MAX_NAMES || name.length > MAX_NAME_BYTES
     if (known === undefined && isRefused) return false

@@ -15,20 +15,20 @@
  * `handleNodeJoinIntent` of Serf.
  */
 import type { ForcedStatus } from '../../actors/commands.ts'
-import { type Before, EVENT, type MemberEventKind, STATUS } from '../../actors/event-records.ts'
+import { EVENT, type MemberEventKind, type PreviousFields, STATUS } from '../../actors/event-records.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import { writeJoin, writeLeave } from '../../wire/messages/user-events.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import { type Forward, isActive, NODE_STATE } from '../table/protocol-rules.ts'
-import type { Intent, RecentIntents, Ties } from './intents.ts'
+import type { Intent, RecentIntents, TieBreak } from './intents.ts'
 import type { LeftAddresses } from './left-addresses.ts'
 import type { Reaper } from './reaper.ts'
 import { RestartDetection } from './restart-detection.ts'
 
 /** Whether a member that is made to leave is also removed. */
-export type Afterwards = 'keep' | 'prune'
+export type LeaveAction = 'keep' | 'prune'
 
 const STATUS_NAMES: readonly ForcedStatus[] = ['erased', 'alive', 'leaving', 'left', 'failed']
 
@@ -106,7 +106,7 @@ export class MemberStatuses {
   }
 
   /** A member has new tags. `before` is what they replaced. */
-  onUpdate(row: number, before: Before): void {
+  onUpdate(row: number, before: PreviousFields): void {
     this.#restarts.afterNewIncarnation(row)
     this.#context.counters.add('serf.member.update')
     this.#emit(EVENT.memberUpdate, row, before)
@@ -149,7 +149,7 @@ export class MemberStatuses {
     start: number,
     end: number,
     lamportTime: number,
-    afterwards: Afterwards = 'keep',
+    leaveAction: LeaveAction = 'keep',
   ): Forward {
     const { members, lamport, self } = this.#context
     lamport.members.witness(lamportTime)
@@ -173,7 +173,7 @@ export class MemberStatuses {
       members.status[row] = STATUS.left
       this.#emit(EVENT.memberLeave, row)
     } else this.#emit(EVENT.memberState, row)
-    if (afterwards === 'prune') this.#reaper.prune(row)
+    if (leaveAction === 'prune') this.#reaper.prune(row)
     return 'rebroadcast'
   }
 
@@ -259,12 +259,12 @@ export class MemberStatuses {
    * Broadcasts a leave intent about a member, this node included. `finished` is called when that is
    * done. Returns the message.
    */
-  announceLeave(row: number, afterwards: Afterwards, finished: () => void): Uint8Array {
+  announceLeave(row: number, leaveAction: LeaveAction, finished: () => void): Uint8Array {
     const { broadcasts, members, self } = this.#context
     const name = members.name(row).slice()
     const lamportTime = this.#nextTime()
-    this.applyLeaveIntent(name, 0, name.length, lamportTime, afterwards)
-    const message = this.#writeLeave(name, lamportTime, afterwards)
+    this.applyLeaveIntent(name, 0, name.length, lamportTime, leaveAction)
+    const message = this.#writeLeave(name, lamportTime, leaveAction)
     broadcasts.add('intents', message, -1, finished, row === self.row ? 'first' : 'in turn')
     return message
   }
@@ -297,7 +297,7 @@ export class MemberStatuses {
     return counts
   }
 
-  #emit(kind: MemberEventKind, row: number, before?: Before): void {
+  #emit(kind: MemberEventKind, row: number, before?: PreviousFields): void {
     this.#leftAddresses.onMemberEvent(kind, row)
     this.#context.outbox.memberEvent(kind, row, before)
   }
@@ -312,9 +312,9 @@ export class MemberStatuses {
     return time
   }
 
-  #writeLeave(name: Uint8Array, lamportTime: number, afterwards: Afterwards): Uint8Array {
+  #writeLeave(name: Uint8Array, lamportTime: number, leaveAction: LeaveAction): Uint8Array {
     this.#writer.reset().byte(MESSAGE.user)
-    writeLeave(this.#writer, { lamportTime, name, prune: afterwards === 'prune' })
+    writeLeave(this.#writer, { lamportTime, name, prune: leaveAction === 'prune' })
     return this.#writer.copy()
   }
 
@@ -324,7 +324,7 @@ export class MemberStatuses {
     start: number,
     end: number,
     lamportTime: number,
-    ties: Ties = 'to the first',
+    ties: TieBreak = 'to the first',
   ): Forward {
     const intent = { kind, lamportTime, receivedAt: this.#context.clock.now }
     return this.#intents.keep(toLatin(bytes, start, end), intent, ties) ? 'rebroadcast' : 'stop'

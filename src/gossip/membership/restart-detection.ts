@@ -24,14 +24,14 @@ interface Hint {
   at: number
 }
 
-interface Growth extends Hint {
+interface IncarnationHint extends Hint {
   previous: MemberRestart['previous']
 }
 
 export class RestartDetection {
   readonly #context: GossipContext
   /** By row. */
-  readonly #grown = new BoundedMap<number, Growth>(MAX_HINTS)
+  readonly #grown = new BoundedMap<number, IncarnationHint>(MAX_HINTS)
   readonly #joined = new BoundedMap<number, Hint>(MAX_HINTS)
 
   constructor(context: GossipContext) {

@@ -196,8 +196,8 @@ export class SuspicionTimers {
   #planNextPing(row: number, suspicion: Suspicion, now: number): void {
     const { probeInterval } = this.#rules
     suspicion.isPinged = true
-    const least = now + MIN_ACK_WAIT_INTERVALS * probeInterval
-    if (suspicion.endsAt <= now) this.#setEnd(row, suspicion, least)
+    const min = now + MIN_ACK_WAIT_INTERVALS * probeInterval
+    if (suspicion.endsAt <= now) this.#setEnd(row, suspicion, min)
     this.#setPing(row, suspicion, now + PING_SPACING_INTERVALS * probeInterval)
   }
 

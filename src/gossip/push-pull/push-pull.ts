@@ -15,7 +15,7 @@ import {
   SILENT_CLOSE_MESSAGE,
 } from '../streams/exchange.ts'
 import { isFramed, type PeerStream, type RemoteState, type TcpStreams } from '../streams/tcp-streams.ts'
-import { type Merged, StateMerger } from './state-merger.ts'
+import { type MergeResult, StateMerger } from './state-merger.ts'
 import { StateWriter, type WrittenState } from './state-writer.ts'
 
 /**
@@ -105,7 +105,7 @@ export class PushPull {
   }
 
   /** Answers a push/pull of a peer. `done` gets the result once the peer's state is merged. */
-  serve(stream: PeerStream, state: RemoteState, done: (merged: Merged, reason: Reason) => void): void {
+  serve(stream: PeerStream, state: RemoteState, done: (merged: MergeResult, reason: Reason) => void): void {
     if (this.#served + 1 >= MAX_INBOUND_PUSH_PULLS)
       return this.#streams.refuse(stream, 'too-many-push-pulls', BUSY_MESSAGE)
     this.#served += 1
@@ -119,7 +119,7 @@ export class PushPull {
   *#answer(
     stream: PeerStream,
     state: RemoteState,
-    done: (merged: Merged, reason: Reason) => void,
+    done: (merged: MergeResult, reason: Reason) => void,
   ): Generator<void, void> {
     const reason = state.join ? 'join' : 'sync'
     this.#streams.answer(stream, yield* this.#encodeState(reason, stream.ip, 'reply'))
@@ -136,7 +136,7 @@ export class PushPull {
     done(merged.error, merged)
   }
 
-  #report({ error }: Merged): void {
+  #report({ error }: MergeResult): void {
     if (error === '') return
     this.#context.counters.add('drop.push-pull')
     this.#context.log('warn', `push/pull refused: ${error}`)

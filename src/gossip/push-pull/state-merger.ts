@@ -34,7 +34,7 @@ import { VersionRange } from '../table/protocol-versions.ts'
 import { Newcomers } from './newcomers.ts'
 
 /** Result of a merge. */
-export interface Merged extends Findings {
+export interface MergeResult extends Findings {
   /** Why nothing was merged; empty after a success. */
   error: string
   /**
@@ -85,7 +85,12 @@ export class StateMerger {
   }
 
   /** Merges a state. `source` is the address of a peer that started the push/pull itself. */
-  *merge(state: RemoteState, oldEvents: OldEvents, reason: Reason, source = ''): Generator<void, Merged> {
+  *merge(
+    state: RemoteState,
+    oldEvents: OldEvents,
+    reason: Reason,
+    source = '',
+  ): Generator<void, MergeResult> {
     const reader = new Reader().reset(state.bytes, state.nodesStart)
     const claims = new ClaimList(state.bytes, state.nodes)
     const refused =
@@ -179,7 +184,7 @@ export class StateMerger {
    * Reads all members into the list without applying them. Returns a refusal if the state is
    * malformed or the versions do not fit.
    */
-  *#check(state: RemoteState, reader: Reader, claims: ClaimList): Generator<void, Merged | undefined> {
+  *#check(state: RemoteState, reader: Reader, claims: ClaimList): Generator<void, MergeResult | undefined> {
     const range = new VersionRange()
     const refused = yield* this.#readNodes(state, reader, claims, range)
     if (refused !== undefined) return refused
@@ -190,7 +195,7 @@ export class StateMerger {
       range.speaks(set[2], set[5], number)
     })
     return refusal(
-      range.complaint((number) => this.#nameWithVersions(number)),
+      range.describeMismatch((number) => this.#nameWithVersions(number)),
       'version',
     )
   }
@@ -200,7 +205,7 @@ export class StateMerger {
     reader: Reader,
     claims: ClaimList,
     range: VersionRange,
-  ): Generator<void, Merged | undefined> {
+  ): Generator<void, MergeResult | undefined> {
     for (let i = 0; i < state.nodes; i++) {
       if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       const found = this.#readNode(reader, claims, range)
@@ -233,7 +238,7 @@ export class StateMerger {
   }
 
   /** Asks the application's rules about each member, and its module about all of them. */
-  *#checkRules(claims: ClaimList): Generator<void, Merged | undefined> {
+  *#checkRules(claims: ClaimList): Generator<void, MergeResult | undefined> {
     if (!this.#admission.hasRules) return undefined
     const claim = this.#claim
     const candidates: Candidate[] = []
@@ -241,8 +246,8 @@ export class StateMerger {
       if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       claims.read(i, claim)
       if (claim.state !== STATE.alive || isAboutSelf(this.#context, claim)) continue
-      const objection = this.#admission.objection(claim)
-      if (objection !== '') return refusal(`refused by a rule: ${objection}`, 'rule')
+      const rejection = this.#admission.rejectionOf(claim)
+      if (rejection !== '') return refusal(`refused by a rule: ${rejection}`, 'rule')
       candidates.push(candidateOf(claim))
     }
     const veto = this.#admission.mergeVeto(candidates)
@@ -323,7 +328,7 @@ export class StateMerger {
   }
 }
 
-function refusal(error: string, reason: Refusal): Merged | undefined {
+function refusal(error: string, reason: Refusal): MergeResult | undefined {
   return error === '' ? undefined : { error, refusal: reason, newcomer: -1 }
 }
 

@@ -10,7 +10,7 @@ import type { SeenEvent } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
 import { writeNodeFromSlab, writePushPullHeader } from '../../wire/messages/claim.ts'
-import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-series.ts'
+import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-repair.ts'
 import { type EventSlot, writePushPullState } from '../../wire/messages/push-pull-state.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
@@ -152,12 +152,12 @@ export class StateWriter {
 }
 
 function asWritten(event: SeenEvent): EventSlot['events'][number] {
-  const { bytes, processNumber, number } = event
+  const { bytes, processNumber, seq } = event
   const source = bytes.subarray(event.sourceStart, event.sourceEnd)
   return {
     name: bytes.subarray(event.nameStart, event.nameEnd),
     payload: event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd),
-    origin: number === 0 ? undefined : { source, processNumber, number },
+    origin: seq === 0 ? undefined : { source, processNumber, seq },
   }
 }
 

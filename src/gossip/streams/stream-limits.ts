@@ -10,7 +10,7 @@
 import type { MetricName } from '../../util/metric-names.ts'
 
 /** A stream that a peer has opened. */
-export interface Inbound {
+export interface InboundStream {
   readonly ip: string
   /** Number of received bytes. */
   readonly received: number
@@ -21,16 +21,16 @@ export interface Inbound {
 }
 
 /** Which sides of a stream have ended. */
-export interface Ends {
+export interface StreamEnds {
   /** The first side that ended. */
   ended: 'none' | 'ours' | 'theirs'
   isOver: boolean
 }
 
-export const STILL_OPEN: Readonly<Ends> = { ended: 'none', isOver: false }
+export const STILL_OPEN: Readonly<StreamEnds> = { ended: 'none', isOver: false }
 
 /** Notes that one side has ended. */
-export function ended(stream: Ends, side: 'ours' | 'theirs'): void {
+export function ended(stream: StreamEnds, side: 'ours' | 'theirs'): void {
   if (stream.ended === 'none') stream.ended = side
   else if (stream.ended !== side) stream.isOver = true
 }
@@ -50,26 +50,26 @@ export const MAX_STREAMS_PER_SOURCE = 128
  * The stream to close before a new one from `ip` is added, and the counter for it. `streams` are
  * ordered by age, oldest first.
  */
-export function streamToClose<Stream extends Inbound>(
+export function streamToClose<Stream extends InboundStream>(
   streams: Iterable<Stream>,
   ip: string,
 ): { stream: Stream; counter: MetricName } | undefined {
   const all = [...streams]
   const ofSource = all.filter((stream) => stream.ip === ip)
   if (ofSource.length >= MAX_STREAMS_PER_SOURCE)
-    return chosen(leastWorth(ofSource), 'drop.stream-source-full')
-  if (all.length >= MAX_INBOUND_STREAMS) return chosen(leastWorth(all), 'drop.stream-full')
+    return chosen(leastValuable(ofSource), 'drop.stream-source-full')
+  if (all.length >= MAX_INBOUND_STREAMS) return chosen(leastValuable(all), 'drop.stream-full')
   return undefined
 }
 
-function chosen<Stream extends Inbound>(
+function chosen<Stream extends InboundStream>(
   stream: Stream,
   counter: MetricName,
 ): { stream: Stream; counter: MetricName } {
   return { stream, counter: stream.isOver ? 'streams.over' : counter }
 }
 
-function leastWorth<Stream extends Inbound>(streams: readonly Stream[]): Stream {
+function leastValuable<Stream extends InboundStream>(streams: readonly Stream[]): Stream {
   const over = streams.find(({ isOver }) => isOver)
   const silent = streams.find(({ received, isSettled }) => received === 0 && !isSettled)
   return over ?? silent ?? streams.find(({ isSettled }) => !isSettled) ?? streams[0]

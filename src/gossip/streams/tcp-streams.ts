@@ -34,7 +34,7 @@ import {
   KEY_REASONS,
   SILENT_CLOSE_MESSAGE,
 } from './exchange.ts'
-import { type Ends, ended, type Inbound, STILL_OPEN, streamToClose } from './stream-limits.ts'
+import { ended, type InboundStream, STILL_OPEN, type StreamEnds, streamToClose } from './stream-limits.ts'
 import { CLOSE_REASON, MAX_WATCHED_STREAMS, type WatchEnd, WatchedStreams } from './watched-streams.ts'
 
 export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
@@ -71,7 +71,7 @@ interface PingRequest {
   failed(error: string, findings: Findings): void
 }
 
-interface Stream extends Inbound, Ends {
+interface Stream extends InboundStream, StreamEnds {
   readonly id: number
   received: number
   /** Undefined once the message is complete, so that its bytes do not stay until the deadline. */
@@ -362,7 +362,7 @@ export class TcpStreams {
         this.#finish(stream)
         return
       case 'refused':
-        this.#warnOfStranger(stream, step.reason)
+        this.#warnOfUnknownPeer(stream, step.reason)
         this.refuse(stream, step.reason, step.reply)
         return
       default:
@@ -411,7 +411,7 @@ export class TcpStreams {
   }
 
   /** Logs refusals that a wrong label or key causes. */
-  #warnOfStranger({ ip }: Stream, reason: string): void {
+  #warnOfUnknownPeer({ ip }: Stream, reason: string): void {
     const { now } = this.#context.clock
     if (reason === 'label') this.#framingWarnings.onOtherLabel('streams', ip, undefined, now)
     if (KEY_REASONS.has(reason)) this.#framingWarnings.onUnreadable('stream', ip, now)
@@ -425,7 +425,7 @@ export class TcpStreams {
       else request.failed('answered another ping', {})
     } else if (request.kind !== 'ping' && step.kind === 'push-pull') request.answered(step)
     else {
-      if (step.kind === 'refused') this.#warnOfStranger(stream, step.reason)
+      if (step.kind === 'refused') this.#warnOfUnknownPeer(stream, step.reason)
       if (step.kind !== 'err') this.#context.counters.add('drop.stream-answer')
       const { error, findings } = describeRefusal(step, this.#likelyRefusal)
       request.failed(error, findings)

@@ -13,7 +13,7 @@
  * the bytes, so in the other form a member would be in conflict with itself.
  */
 
-import { type Before, STATUS } from '../../actors/event-records.ts'
+import { type PreviousFields, STATUS } from '../../actors/event-records.ts'
 import { hashOf, isEqualRange } from '../../util/bytes.ts'
 import {
   type Column,
@@ -369,7 +369,7 @@ export class MemberTable {
   }
 
   /** A copy of all that an alive message can replace. */
-  snapshot(row: number): Before {
+  snapshot(row: number): PreviousFields {
     const [incarnation, port] = [this.incarnation.get(row), this.port[row]]
     return { incarnation, port, address: this.address(row).slice(), meta: this.meta(row).slice() }
   }

@@ -113,7 +113,7 @@ export class VersionRange {
    * Names a member that speaks a version which an alive member does not understand; empty
    * when there is none.
    */
-  complaint(nameOf: (set: number) => string): string {
+  describeMismatch(nameOf: (set: number) => string): string {
     for (const [spoken, who] of this.#spoken) {
       const serf = spoken & 255
       const memberlist = spoken >> 8

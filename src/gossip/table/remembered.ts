@@ -6,7 +6,7 @@ import { fromLatin } from '../../util/bytes.ts'
 import { formatAddress } from '../../wire/address.ts'
 
 /** A member from before a restart. */
-export interface Remembered {
+export interface RememberedMember {
   /** Its address in the form of a seed. */
   seed: string
   name: Uint8Array
@@ -16,7 +16,7 @@ export interface Remembered {
  * The remembered members except this one. Live ones come last, since the first are dropped
  * when there are too many.
  */
-export function rememberedMembers(members: readonly SnapshotMember[], self: Self): Remembered[] {
+export function rememberedMembers(members: readonly SnapshotMember[], self: Self): RememberedMember[] {
   const own = formatAddress(self.ip, self.port)
   const others = members.filter(({ name, address }) => name !== self.name && address !== own)
   const withStatus = (wanted: SnapshotMember['status']) =>
@@ -25,6 +25,6 @@ export function rememberedMembers(members: readonly SnapshotMember[], self: Self
 }
 
 /** The seed has the member's name, if that can stand before an address. */
-function toRemembered({ name, address }: SnapshotMember): Remembered {
+function toRemembered({ name, address }: SnapshotMember): RememberedMember {
   return { seed: /^[!-.0-~]+$/.test(name) ? `${name}/${address}` : address, name: fromLatin(name) }
 }

@@ -24,9 +24,9 @@ export const REST_RULES: Readonly<Record<string, (world: World, node: SimulatedN
 export const BOUND_RULES: Readonly<Record<string, (world: World, node: SimulatedNode) => string>> = {
   'queues stay within their bounds': (world, node) => {
     const stats = node.stats()
-    const most = Math.max(4096, 2 * world.nodes.length)
+    const max = Math.max(4096, 2 * world.nodes.length)
     const depths = Object.entries(stats).filter(([name]) => QUEUES.some((queue) => name === queue))
-    return depths.some(([, depth]) => depth > most) ? JSON.stringify(depths) : ''
+    return depths.some(([, depth]) => depth > max) ? JSON.stringify(depths) : ''
   },
   'mailboxes stay within their bounds': (_world, node) =>
     node.backlogs.some((weight) => weight > MAX_QUEUED_MESSAGES) ? node.backlogs.join(' ') : '',

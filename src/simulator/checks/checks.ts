@@ -9,11 +9,11 @@ import { Counters } from '../../util/counters.ts'
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
 import { EventChecks, InvariantBroken } from './events.ts'
-import { type Change, nameOf, TableChecks } from './member-table.ts'
+import { nameOf, type TableChange, TableChecks } from './member-table.ts'
 
 const HELD_NAMES = Object.fromEntries(Object.entries(NODE_STATE).map(([name, number]) => [number, name]))
 
-interface Life {
+interface ProcessChecks {
   host: EventChecks
   table: TableChecks
   /**
@@ -28,8 +28,8 @@ interface Life {
 type Clocks = readonly number[]
 const NO_CLOCKS: Clocks = [0, 0, 0]
 
-export class Checks {
-  readonly #lives = new Map<SimulatedNode, Life>()
+export class InvariantChecks {
+  readonly #lives = new Map<SimulatedNode, ProcessChecks>()
   /** The address and tags that each member has announced, by name and incarnation. */
   readonly #announced = new Map<string, string>()
   /** Names with more than one process. These can announce different things with one incarnation. */
@@ -91,11 +91,11 @@ export class Checks {
   }
 
   /** The table after the last turn, and the events of the application. */
-  life(node: SimulatedNode): Life | undefined {
+  life(node: SimulatedNode): ProcessChecks | undefined {
     return this.#lives.get(node)
   }
 
-  #onChange(node: SimulatedNode, change: Change): void {
+  #onChange(node: SimulatedNode, change: TableChange): void {
     const { before, after } = change
     const from = before === undefined ? 'nothing' : HELD_NAMES[before.held]
     if (before?.held !== after.held) this.sometimes.add(`table: ${from} > ${HELD_NAMES[after.held]}`)
@@ -114,7 +114,7 @@ export class Checks {
     if (announced !== current) throw this.#broken('a member says one thing at one incarnation', node, change)
   }
 
-  #broken(rule: string, { name }: SimulatedNode, { before, after }: Change): InvariantBroken {
+  #broken(rule: string, { name }: SimulatedNode, { before, after }: TableChange): InvariantBroken {
     const change = `${JSON.stringify(before)} -> ${JSON.stringify(after)}`
     return new InvariantBroken(rule, `at ${this.#now().toFixed(1)} ms in the table of ${name}: ${change}`)
   }

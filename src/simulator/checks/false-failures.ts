@@ -46,8 +46,8 @@ export class FalseFailures {
     if (subject === undefined || rivals.length > 0 || member?.address !== subject.ip) return
     // Of two with the observer's name, the others answer one alone. The other one is
     // right to miss them.
-    const [seer, ...doubles] = nodes.filter((node) => node.isUp && node.name === observer)
-    if (doubles.length > 0 || ![subject, seer].every((node) => this.#isHealthy(node, at))) return
+    const [witness, ...doubles] = nodes.filter((node) => node.isUp && node.name === observer)
+    if (doubles.length > 0 || ![subject, witness].every((node) => this.#isHealthy(node, at))) return
     this.count += 1
     this.members.add(name)
   }

@@ -9,7 +9,7 @@ import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 
 /** The state of one member in the table. */
-export interface Holding {
+export interface MemberView {
   name: string
   instance: number
   incarnation: number
@@ -26,17 +26,17 @@ export interface Holding {
 /**
  * A change of a member within one turn. If the row has a new member, there is a change for each.
  */
-export interface Change {
+export interface TableChange {
   isSelf: boolean
   /** Whether this process was told to leave. */
   mayLeave: boolean
   /** Undefined for a new member. */
-  before: Holding | undefined
-  after: Holding
+  before: MemberView | undefined
+  after: MemberView
 }
 
 /** Each rule returns whether a change is allowed. */
-export const TABLE_RULES: Readonly<Record<string, (change: Change) => boolean>> = {
+export const TABLE_RULES: Readonly<Record<string, (change: TableChange) => boolean>> = {
   'an incarnation never falls while a member stays': ({ before, after }) =>
     !isStaying(before, after) || after.incarnation >= before.incarnation,
   'nobody rises from the dead at the same incarnation': ({ before, after }) =>
@@ -69,7 +69,7 @@ export const TABLE_RULES: Readonly<Record<string, (change: Change) => boolean>> 
 }
 
 /** Whether it is the same member at the same address, and memberlist did not forget it. */
-function isStaying(before: Holding | undefined, after: Holding): before is Holding {
+function isStaying(before: MemberView | undefined, after: MemberView): before is MemberView {
   return (
     before !== undefined &&
     before.held !== NODE_STATE.forgotten &&
@@ -80,18 +80,18 @@ function isStaying(before: Holding | undefined, after: Holding): before is Holdi
 
 export class TableChecks {
   readonly #own: string
-  readonly #rows: (Holding | undefined)[] = []
-  readonly #byName = new Map<string, Holding>()
-  readonly #report: (rule: string, change: Change) => void
-  readonly #seen: (change: Change) => void
+  readonly #rows: (MemberView | undefined)[] = []
+  readonly #byName = new Map<string, MemberView>()
+  readonly #report: (rule: string, change: TableChange) => void
+  readonly #seen: (change: TableChange) => void
   readonly #mayLeave: () => boolean
 
   /** `report` is called for each broken rule, `seen` for each change. */
   constructor(
     own: string,
     mayLeave: () => boolean,
-    report: (rule: string, change: Change) => void,
-    seen: (change: Change) => void,
+    report: (rule: string, change: TableChange) => void,
+    seen: (change: TableChange) => void,
   ) {
     this.#mayLeave = mayLeave
     this.#own = toLatin(new TextEncoder().encode(own))
@@ -118,26 +118,26 @@ export class TableChecks {
   }
 
   /** The state of a member after the last turn. */
-  of(name: string): Holding | undefined {
+  of(name: string): MemberView | undefined {
     return this.#byName.get(toLatin(new TextEncoder().encode(name)))
   }
 
-  get holdings(): Holding[] {
+  get holdings(): MemberView[] {
     return this.#rows.filter((holding) => holding !== undefined)
   }
 
-  #forget(row: number, holding: Holding): void {
+  #forget(row: number, holding: MemberView): void {
     this.#rows[row] = undefined
     if (this.#byName.get(holding.name) === holding) this.#byName.delete(holding.name)
   }
 
-  #judge(change: Change): void {
+  #judge(change: TableChange): void {
     this.#seen(change)
     for (const [rule, holds] of Object.entries(TABLE_RULES)) if (!holds(change)) this.#report(rule, change)
   }
 }
 
-function isUnchanged(table: MemberTable, row: number, before: Holding): boolean {
+function isUnchanged(table: MemberTable, row: number, before: MemberView): boolean {
   return (
     table.instance.get(row) === before.instance &&
     table.incarnation.get(row) === before.incarnation &&
@@ -149,7 +149,7 @@ function isUnchanged(table: MemberTable, row: number, before: Holding): boolean 
   )
 }
 
-function holdingOf(table: MemberTable, row: number): Holding {
+function holdingOf(table: MemberTable, row: number): MemberView {
   return {
     name: toLatin(table.name(row)),
     instance: table.instance.get(row),
@@ -164,6 +164,6 @@ function holdingOf(table: MemberTable, row: number): Holding {
   }
 }
 
-export function nameOf({ name }: Holding): string {
+export function nameOf({ name }: MemberView): string {
   return new TextDecoder().decode(fromLatin(name))
 }

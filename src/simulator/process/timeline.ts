@@ -20,7 +20,7 @@ const EVENT_VERBS: Partial<Record<Transition['kind'], string>> = {
   failed: 'fail',
 }
 
-interface Entry {
+interface TimelineEntry {
   readonly at: number
   readonly text: string
   /** The members that saw it. Empty for a change of the simulation itself. */
@@ -28,7 +28,7 @@ interface Entry {
 }
 
 export class Timeline {
-  #entries: Entry[] = []
+  #entries: TimelineEntry[] = []
 
   /** Adds a change of the simulation, such as a cut. */
   add(at: number, text: string): void {
@@ -57,7 +57,7 @@ export class Timeline {
     ].join('\n')
   }
 
-  #push(entry: Entry): void {
+  #push(entry: TimelineEntry): void {
     this.#entries.push(entry)
     // Many entries are removed at a time, since removing from the front of an array moves
     // all others.
@@ -65,7 +65,7 @@ export class Timeline {
   }
 }
 
-function lineOf({ text, observers }: Entry): string {
+function lineOf({ text, observers }: TimelineEntry): string {
   if (observers.length === 0) return text
   return `${namesOf(observers)} ${observers.length === 1 ? 'sees' : 'see'} ${text}`
 }

@@ -26,7 +26,7 @@ export interface VirtualTime {
 }
 
 type Task = (...args: unknown[]) => void
-type Waiting = { signal?: AbortSignal }
+type TimerOptions = { signal?: AbortSignal }
 
 /** Installs virtual time. The returned function removes it. */
 export function install(time: VirtualTime): () => void {
@@ -105,15 +105,19 @@ function assertFunction(task: unknown): void {
 
 /** The functions of `node:timers/promises`. */
 function waitsOf({ timers: virtual, thread }: Pick<VirtualTime, 'timers' | 'thread'>) {
-  const wait = <Value>(delay: number, value?: Value, { signal }: Waiting = {}): Promise<Value | undefined> =>
+  const wait = <Value>(
+    delay: number,
+    value?: Value,
+    { signal }: TimerOptions = {},
+  ): Promise<Value | undefined> =>
     promised(signal, (resolve) => virtual.start(thread(), 'once', Number(delay), () => resolve(value)))
-  const turn = <Value>(value?: Value, { signal }: Waiting = {}): Promise<Value | undefined> =>
+  const turn = <Value>(value?: Value, { signal }: TimerOptions = {}): Promise<Value | undefined> =>
     promised(signal, (resolve) => virtual.next(thread(), () => resolve(value)))
   const scheduler = {
-    wait: (delay: number, options?: Waiting) => wait(delay, undefined, options),
+    wait: (delay: number, options?: TimerOptions) => wait(delay, undefined, options),
     yield: () => turn(),
   }
-  async function* again<Value>(delay: number, value?: Value, options?: Waiting) {
+  async function* again<Value>(delay: number, value?: Value, options?: TimerOptions) {
     for (;;) yield await wait(delay, value, options)
   }
   return { setTimeout: wait, setImmediate: turn, setInterval: again, scheduler }

@@ -34,7 +34,7 @@ import { Registration, type RegistrationState } from './registration.ts'
 const COORDINATE_INTERVAL_MS = 15_000
 const COORDINATE_RETRY_MS = 1_000
 const COORDINATE_TIMEOUT_MS = 5_000
-const TTL_MS = { least: 10_000, most: 3_600_000, usual: 15_000 }
+const TTL_MS = { min: 10_000, max: 3_600_000, usual: 15_000 }
 /** Longest wait at the end, until the services are out of the catalog and the locks are free. */
 const CLOSE_TIMEOUT_MS = 3_000
 const NEW_LEADER = 'consul:new-leader'

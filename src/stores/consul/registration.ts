@@ -13,7 +13,7 @@ import { ClusterLeft } from '../../errors/errors.ts'
 import { NotListed, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
 import { messageOf } from '../../util/error-text.ts'
-import { wordsOf } from '../lead/answers.ts'
+import { serverMessageOf } from '../lead/answers.ts'
 import type { Clock } from '../lead/lock.ts'
 import { type AskStore, integerAt, listAt, type StoreAnswer, textAt } from '../lead/requests.ts'
 import { type CatalogService, corrections, type ServiceHealth } from './catalog.ts'
@@ -33,7 +33,7 @@ export interface RegistrationOptions {
   readonly services: readonly CatalogService[]
 }
 
-interface Waiting {
+interface Waiter {
   resolve(): void
   reject(error: unknown): void
 }
@@ -64,8 +64,8 @@ export class Registration {
   readonly #health = new Map<string, ServiceHealth>()
   #areDraining = false
   #state: RegistrationState = 'waiting'
-  #waiting: Waiting[] = []
-  #nap = new AbortController()
+  #waiting: Waiter[] = []
+  #sleepAbort = new AbortController()
   #isOver = false
   /**
    * The time since which Consul's servers have this member in their pool, and not in the catalog.
@@ -121,7 +121,7 @@ export class Registration {
 
   /** Compares soon. */
   compare(): void {
-    this.#nap.abort()
+    this.#sleepAbort.abort()
   }
 
   end(): void {
@@ -130,7 +130,7 @@ export class Registration {
 
   #fail(error: unknown): void {
     this.#isOver = true
-    this.#nap.abort()
+    this.#sleepAbort.abort()
     for (const { reject } of this.#waiting.splice(0)) reject(error)
   }
 
@@ -140,18 +140,18 @@ export class Registration {
     let before = this.#state
     while (!this.#isOver) {
       // Changes that come while the servers are asked are for the next time.
-      this.#nap = new AbortController()
+      this.#sleepAbort = new AbortController()
       const waiting = this.#waiting.splice(0)
       this.#state = await this.#compared(waiting)
       const [first, longest] = BACKOFF_MS[this.#state]
       pause = this.#state === before ? Math.min(Math.max(2 * pause, first), longest) : first
       before = this.#state
-      if (!this.#isOver) await clock.sleep(pause, this.#nap.signal).catch(() => undefined)
+      if (!this.#isOver) await clock.sleep(pause, this.#sleepAbort.signal).catch(() => undefined)
     }
     this.#fail(new ClusterLeft('consul'))
   }
 
-  async #compared(waiting: readonly Waiting[]): Promise<RegistrationState> {
+  async #compared(waiting: readonly Waiter[]): Promise<RegistrationState> {
     try {
       const isRegistered = await this.#corrected()
       if (isRegistered) for (const { resolve } of waiting) resolve()
@@ -232,7 +232,7 @@ export class Registration {
       isAnswer: isOfTransaction,
     })
     if (status === 200) return true
-    const reason = wordsOf(body)
+    const reason = serverMessageOf(body)
     if (reason.includes(MISSING_NODE_ERROR)) return false
     throw new StoreRefused('consul', 'the services', status, reason)
   }

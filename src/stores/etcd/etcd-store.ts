@@ -21,7 +21,7 @@ import type { EtcdClient } from './etcd-client.ts'
 import { EtcdLock } from './etcd-lock.ts'
 import { addressesOf, Meeting } from './meeting.ts'
 
-const TTL_MS = { least: 2_000, most: 3_600_000, usual: 10_000 }
+const TTL_MS = { min: 2_000, max: 3_600_000, usual: 10_000 }
 const MAX_NAME_CHARS = 128
 /** Longest wait at the end, until locks are free and addresses are out of etcd. */
 const CLOSE_TIMEOUT_MS = 3_000

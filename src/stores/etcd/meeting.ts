@@ -96,8 +96,8 @@ export class Meeting {
         await this.#renew()
         if (this.#lease === '' || round % RENEWALS_PER_POLL !== 0) continue
         const known = member.alive()
-        const strangers = (await this.#others()).filter((address) => !known.has(address))
-        if (strangers.length > 0) await member.join(this.#some(strangers), ending)
+        const unknownAddresses = (await this.#others()).filter((address) => !known.has(address))
+        if (unknownAddresses.length > 0) await member.join(this.#some(unknownAddresses), ending)
         logged = ''
       } catch (error) {
         // etcd or the strangers may be away for a while. The cluster is not.

@@ -10,7 +10,7 @@
 import { StoreRefused } from '../../errors/stores.ts'
 import { type StoreAnswer, type StoreRequest, textAt, valueAt } from './requests.ts'
 
-export type Meaning =
+export type ResponseKind =
   /** The store did what was asked. */
   | 'done'
   /**
@@ -28,7 +28,7 @@ export type Meaning =
   | 'foreign'
 
 /** Status, words that the answer has, and meaning. `4xx` stands for 400 to 499. */
-export type AnswerRow = readonly [status: number | '4xx' | '5xx', words: RegExp, meaning: Meaning]
+export type AnswerRow = readonly [status: number | '4xx' | '5xx', words: RegExp, meaning: ResponseKind]
 
 export interface AnswerRules {
   /** The name of the store, for messages. */
@@ -62,8 +62,8 @@ export class Unauthenticated extends Error {
   }
 }
 
-export function meaningOf({ rows }: AnswerRules, { status, body }: StoreAnswer): Meaning {
-  const words = wordsOf(body)
+export function classify({ rows }: AnswerRules, { status, body }: StoreAnswer): ResponseKind {
+  const words = serverMessageOf(body)
   const found = [...rows, ...HTTP].find(
     ([wanted, pattern]) =>
       (wanted === status || wanted === `${Math.floor(status / 100)}xx`) && pattern.test(words),
@@ -83,8 +83,8 @@ export function judged(
 ): StoreAnswer {
   const { method = 'POST', path, isAnswer = () => true } = request
   const { status } = answer
-  const meaning = meaningOf(rules, answer)
-  const detail = shown(wordsOf(answer.body))
+  const meaning = classify(rules, answer)
+  const detail = shown(serverMessageOf(answer.body))
   if (meaning === 'later') throw new Error(`${status}: ${detail}`)
   if (meaning === 'refused' || meaning === 'unauthenticated') {
     const refusal = new StoreRefused(rules.store, `${method} ${path.replace(/\?.*/, '')}`, status, detail)
@@ -95,7 +95,7 @@ export function judged(
 }
 
 /** The words of an answer: its text, or the messages in its JSON. */
-export function wordsOf(body: unknown): string {
+export function serverMessageOf(body: unknown): string {
   if (typeof body === 'string') return body.trim()
   const errors = valueAt(body, 'Errors')
   const messages = [

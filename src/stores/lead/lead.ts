@@ -29,8 +29,8 @@ export interface LeadOptions {
 
 /** The times to live that a store allows, in milliseconds. */
 export interface TtlBounds {
-  readonly least: number
-  readonly most: number
+  readonly min: number
+  readonly max: number
   readonly usual: number
 }
 
@@ -51,10 +51,10 @@ const MAX_RETRY_MS = 5_000
 /** Pause while the store holds a free lock back. */
 const LOCK_DELAY_POLL_MS = 1_000
 
-export function ttlOf(ttl: unknown, { least, most, usual }: TtlBounds): number {
+export function ttlOf(ttl: unknown, { min, max, usual }: TtlBounds): number {
   if (ttl === undefined) return usual
-  if (typeof ttl === 'number' && Number.isInteger(ttl) && ttl >= least && ttl <= most) return ttl
-  throw new InvalidArgument(`lead: the ttl must be a whole number from ${least} to ${most}`)
+  if (typeof ttl === 'number' && Number.isInteger(ttl) && ttl >= min && ttl <= max) return ttl
+  throw new InvalidArgument(`lead: the ttl must be a whole number from ${min} to ${max}`)
 }
 
 /**

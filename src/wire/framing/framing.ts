@@ -90,7 +90,7 @@ export function writeLabel(bytes: Uint8Array, { label }: Framing): void {
  * Bytes of the longest message that fits into a packet by itself. Label, encryption and
  * checksum are subtracted.
  */
-export function longestMessage(udpBufferSize: number, framing: Framing): number {
+export function maxMessageBytes(udpBufferSize: number, framing: Framing): number {
   const encryption = outgoingEncryption(framing)
   const overhead = encryption === undefined ? 0 : SEAL_OVERHEAD[encryption.version]
   return udpBufferSize - CRC_BYTES - labelBytes(framing) - overhead
@@ -101,7 +101,7 @@ export function longestMessage(udpBufferSize: number, framing: Framing): number 
  * more than its length.
  */
 export function compoundRoom(udpBufferSize: number, framing: Framing): number {
-  return longestMessage(udpBufferSize, framing) - COMPOUND.overhead
+  return maxMessageBytes(udpBufferSize, framing) - COMPOUND.overhead
 }
 
 /** Whether a packet carries a checksum. */

@@ -68,7 +68,7 @@ export interface Key {
   readonly object: KeyObject
 }
 
-interface Held {
+interface KeyEntry {
   readonly key: Key
   readonly bytes: Uint8Array
 }
@@ -85,7 +85,7 @@ export function isKeySize(bytes: number): bytes is keyof typeof ALGORITHMS {
 
 export class Keyring {
   readonly #fill: FillRandom
-  #keys: Held[] = []
+  #keys: KeyEntry[] = []
   /** Nonces for the next messages. */
   #nonces = new Uint8Array(0)
   #nextNonce = 0
@@ -193,7 +193,7 @@ export class Keyring {
   }
 
   /** Takes the key object from `made` if it is there. */
-  #add(key: Uint8Array, made: readonly Held[]): KeyRefusal | undefined {
+  #add(key: Uint8Array, made: readonly KeyEntry[]): KeyRefusal | undefined {
     if (!isKeySize(key.length)) return 'size'
     if (this.#find(key) >= 0) return undefined
     if (this.#keys.length === MAX_KEYS) return 'full'

@@ -6,7 +6,7 @@
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { readStreams, type StreamSummary, view, writeStreams } from './event-series.ts'
+import { readStreams, type StreamSummary, view, writeStreams } from './event-repair.ts'
 import { keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
 import { type Origin, type UserEventCursor, writeOrigin } from './user-events.ts'
 
@@ -118,12 +118,12 @@ function slotEvent(reader: Reader, lamportTime: number): SlotEvent {
   const { at, bytes } = reader
   const event: SlotEvent = {
     ...{ bytes, lamportTime, nameStart: at, nameEnd: at, payloadStart: at, payloadEnd: at, payloadNil: true },
-    ...{ sourceStart: at, sourceEnd: at, processNumber: 0, number: 0 },
+    ...{ sourceStart: at, sourceEnd: at, processNumber: 0, seq: 0 },
   }
   EVENT_READER.begin(reader)
   for (let field = EVENT_READER.next(reader); field >= 0; field = EVENT_READER.next(reader)) {
     if (field === 3) event.processNumber = reader.uint(0xffff_ffff)
-    else if (field === 4) event.number = reader.lamport()
+    else if (field === 4) event.seq = reader.lamport()
     else slotText(event, field, reader)
   }
   return event

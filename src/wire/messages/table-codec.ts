@@ -238,10 +238,10 @@ function writeText(name: string, value: Value, writer: Writer): void {
   writer.raw(textBytes(name, value))
 }
 
-function writeWhole(name: string, value: Value, least: bigint, most: bigint, writer: Writer): void {
+function writeWhole(name: string, value: Value, min: bigint, max: bigint, writer: Writer): void {
   const isWhole = typeof value === 'bigint' || (typeof value === 'number' && Number.isSafeInteger(value))
-  if (!isWhole || value < least || value > most)
-    throw wrong(name, value, `a whole number from ${least} to ${most}, a bigint beyond 2^53`)
+  if (!isWhole || value < min || value > max)
+    throw wrong(name, value, `a whole number from ${min} to ${max}, a bigint beyond 2^53`)
   if (value >= 0) writer.uint(value)
   else writeNegative(BigInt(value), writer)
 }

@@ -61,7 +61,7 @@ export class UserEventCursor {
   /** The number that its process has chosen. */
   processNumber = 0
   /** The number of the event; 0 for events of Serf agents, which have none of these fields. */
-  number = 0
+  seq = 0
 }
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
@@ -81,7 +81,7 @@ export function readUserEvent(
   cursor.payloadStart = cursor.payloadEnd = start
   cursor.payloadNil = true
   cursor.sourceStart = cursor.sourceEnd = start
-  cursor.processNumber = cursor.number = 0
+  cursor.processNumber = cursor.seq = 0
   return readMessage(cursor, bytes, start, end, eventFields)
 }
 
@@ -91,7 +91,7 @@ function eventFields(cursor: UserEventCursor, reader: Reader): void {
     if (field === 0) cursor.coalesce = reader.bool()
     else if (field === 1) cursor.lamportTime = reader.lamport()
     else if (field === 5) cursor.processNumber = reader.uint(U32)
-    else if (field === 6) cursor.number = reader.lamport()
+    else if (field === 6) cursor.seq = reader.lamport()
     else eventText(cursor, field, reader)
   }
 }
@@ -176,7 +176,7 @@ export interface Origin {
   /** The number that its process has chosen. */
   processNumber: number
   /** The number of the event, from 1. */
-  number: number
+  seq: number
 }
 
 /** Writes a user event with Serf's type byte. A null payload is written as nil. */
@@ -199,11 +199,11 @@ export function writeUserEvent(
 }
 
 /** Writes the three fields of an origin. */
-export function writeOrigin(writer: Writer, { source, processNumber, number }: Origin): void {
+export function writeOrigin(writer: Writer, { source, processNumber, seq }: Origin): void {
   writer.key(S)
   writer.raw(source)
   writer.key(T)
   writer.uint(processNumber)
   writer.key(U)
-  writer.uint(number)
+  writer.uint(seq)
 }

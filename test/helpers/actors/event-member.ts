@@ -9,16 +9,16 @@ import { textOf } from '../../../src/util/bytes.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
 import {
   type AgedMark,
-  type EventAnswer,
-  type EventQuestion,
   newestEventsOf,
-  readEventAnswer,
-  readEventQuestion,
+  type RepairRequest,
+  type RepairResponse,
+  readRepairRequest,
+  readRepairResponse,
   type StreamSummary,
-  writeEventAnswer,
-  writeEventQuestion,
   writeNewest,
-} from '../../../src/wire/messages/event-series.ts'
+  writeRepairRequest,
+  writeRepairResponse,
+} from '../../../src/wire/messages/event-repair.ts'
 import type { SlotEvent } from '../../../src/wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor } from '../../../src/wire/messages/user-events.ts'
 import { decodeSerf } from '../../../src/wire/objects/decode.ts'
@@ -39,23 +39,31 @@ export function numbered(
   return userEvent(`${sender}-${number}`, lamportTime, payload, {
     source: utf8(sender),
     processNumber,
-    number,
+    seq: number,
   })
 }
 
 /** A response about process 7 of `a`, by default from `a` itself. */
-export function answer(given: Partial<EventAnswer>): Uint8Array {
+export function answer(given: Partial<RepairResponse>): Uint8Array {
   const stream = { source: utf8('a'), processNumber: 7 }
-  return writeEventAnswer({ ...stream, first: 1, hasEnded: false, events: [], probe: 0, marks: [], ...given })
+  return writeRepairResponse({
+    ...stream,
+    first: 1,
+    hasEnded: false,
+    events: [],
+    probe: 0,
+    marks: [],
+    ...given,
+  })
 }
 
 /** What a ping of `from` says about a sender. */
 export function newest(from: string, sender: string, number: number, processNumber = 7): Uint8Array {
-  return newestEventsOf(utf8(from), writeNewest([{ source: utf8(sender), processNumber, number }]))
+  return newestEventsOf(utf8(from), writeNewest([{ source: utf8(sender), processNumber, seq: number }]))
 }
 
-export const marks = (...pairs: [number: number, ageMs: number][]): AgedMark[] =>
-  pairs.map(([number, ageMs]) => ({ number, ageMs }))
+export const marks = (...pairs: [seq: number, ageMs: number][]): AgedMark[] =>
+  pairs.map(([seq, ageMs]) => ({ seq, ageMs }))
 
 export const stream = (sender: string, told: AgedMark[], processNumber = 7): StreamSummary => ({
   ...{ source: utf8(sender), processNumber, marks: told },
@@ -122,18 +130,18 @@ export class EventMember extends LoneGossip {
   }
 
   /** A question of `b`, by default about the stream of this member. */
-  ask(question: Partial<EventQuestion>): void {
+  ask(question: Partial<RepairRequest>): void {
     const { source, processNumber } = this.gossip.events.order.own
     const asked = {
       from: utf8('b'),
       source,
       processNumber,
-      numbers: [1, 9],
+      ranges: [1, 9],
       since: 0,
       probe: 0,
       isRelayed: false,
     }
-    this.receive(writeEventQuestion({ ...asked, ...question }))
+    this.receive(writeRepairRequest({ ...asked, ...question }))
   }
 
   /** The user events and losses since the last call. */
@@ -153,17 +161,17 @@ export class EventMember extends LoneGossip {
   }
 
   /** The questions among the messages since the last call of this method or of `messages`. */
-  questions(): (EventQuestion & Addressed)[] {
+  questions(): (RepairRequest & Addressed)[] {
     return this.messages(SERF.eventQuestion).map(({ message, ...address }) => {
-      const question = readEventQuestion(message, 1, message.length)
+      const question = readRepairRequest(message, 1, message.length)
       assert.ok(question !== undefined)
       return { ...question, ...address }
     })
   }
 
-  answers(): (EventAnswer & Addressed)[] {
+  answers(): (RepairResponse & Addressed)[] {
     return this.messages(SERF.eventAnswer).map(({ message, ...address }) => {
-      const given = readEventAnswer(message, 1, message.length)
+      const given = readRepairResponse(message, 1, message.length)
       assert.ok(given !== undefined)
       return { ...given, ...address }
     })

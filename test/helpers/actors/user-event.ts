@@ -17,6 +17,6 @@ export function userEvent(name: string, payload = '', sender?: Sender): UserEven
   return {
     bytes: Buffer.concat(parts),
     ...{ nameStart: 0, nameEnd, payloadStart: nameEnd, payloadEnd },
-    ...{ sourceStart: payloadEnd, sourceEnd: payloadEnd + sourceLength, processNumber, number },
+    ...{ sourceStart: payloadEnd, sourceEnd: payloadEnd + sourceLength, processNumber, seq: number },
   }
 }

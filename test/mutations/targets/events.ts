@@ -25,17 +25,17 @@ export const TARGETS: readonly Target[] = [
       'without a request in flight, a probe would name no events',
   }),
   target('event-order', {
-    'begin: series.parked.size > 0 -> true': SHORTCUT,
-    'take: number === series.next && !this.#waits(series) -> false': SHORTCUT,
+    'begin: stream.parked.size > 0 -> true': SHORTCUT,
+    'take: seq === stream.next && !this.#waits(stream) -> false': SHORTCUT,
     '#forgetOldest: oldest === undefined -> false (2)':
       'a full table has other streams; this narrows the type',
   }),
   target('event-repair', { 'wake: gap.wakeAt > now -> false': SHORTCUT }),
   target('event-responder'),
   target('event-sender', { 'wake: this.#flushes.length > 0 -> true': SHORTCUT }),
-  target('event-series'),
+  target('sender-stream'),
   target('kept-events'),
-  target('newest-numbers'),
+  target('newest-seqs'),
   target('old-events'),
   target('repair-routes', {
     'isRunning: row >= 0 -> true': 'avoids reading outside the table',
@@ -43,7 +43,7 @@ export const TARGETS: readonly Target[] = [
   }),
   target('send-history'),
   target('send-window'),
-  target('series-table', {
+  target('stream-table', {
     'find: last?.processNumber === processNumber && hasName(last, bytes, start, end) -> false': SHORTCUT,
     'remove: others.length === 0 -> false': 'only frees memory',
   }),

@@ -52,7 +52,7 @@ function done(world: World, reply: PendingReply): unknown {
 /** The events about one member that the application of another has received. */
 function eventsOf(world: World, observer: SimulatedNode, subject: SimulatedNode): string[] {
   world.run(50)
-  return world.story(observer, subject).filter((kind) => kind !== 'change')
+  return world.historyOf(observer, subject).filter((kind) => kind !== 'change')
 }
 
 function statusOf(observer: SimulatedNode, subject: SimulatedNode): string | undefined {

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { Calls } from '../../../src/client/calls.ts'
-import type { Session } from '../../../src/client/link.ts'
+import type { CheckedSession } from '../../../src/client/link.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
-const session: Session = { check: async () => undefined, close: () => undefined }
+const session: CheckedSession = { check: async () => undefined, close: () => undefined }
 
 /** Calls whose link is down until `reconnect()`. */
 function setUp() {
   const timers = new VirtualTimers()
-  const queued = new Set<(session: Session) => void>()
+  const queued = new Set<(session: CheckedSession) => void>()
   const log: unknown[] = []
-  const calls = new Calls<Session>({
+  const calls = new Calls<CheckedSession>({
     link: {
       whenOpen: (use) => {
         queued.add(use)

@@ -1,7 +1,7 @@
 /** `events()` of a client: its buffer, and what its reader gets when there is no more room. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EventReader, type EventsOptions } from '../../../src/client/event-reader.ts'
+import { ClientEventIterator, type EventsOptions } from '../../../src/client/event-reader.ts'
 import type { ClientEvent } from '../../../src/client/event-types.ts'
 import { withMethods } from '../../../src/cluster/events/payload.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
@@ -12,7 +12,7 @@ const joined: ClientEvent = { type: 'member-join', members: [] }
 
 function readerOf(options: EventsOptions) {
   const log: string[] = []
-  const reader = new EventReader(options, {
+  const reader = new ClientEventIterator(options, {
     members: () => [],
     waits: (isWaiting) => log.push(isWaiting ? 'waits' : 'goes on'),
     ended: () => log.push('ended'),
@@ -20,7 +20,7 @@ function readerOf(options: EventsOptions) {
   return { reader, log }
 }
 
-async function read(reader: EventReader, count: number): Promise<string[]> {
+async function read(reader: ClientEventIterator, count: number): Promise<string[]> {
   const events: string[] = []
   for (let i = 0; i < count; i++) {
     const { value } = await reader.next()
@@ -65,7 +65,7 @@ test('refuses wrong options', () => {
     { initial: 'all' },
     { polcy: 'x' },
   ])
-    assert.throws(() => Reflect.construct(EventReader, [options, {}]), InvalidArgument)
+    assert.throws(() => Reflect.construct(ClientEventIterator, [options, {}]), InvalidArgument)
 })
 
 test('passes on lagged whatever the types, and begins without members unless they are asked for', async () => {

@@ -1,7 +1,7 @@
 /** The lasting connection of a client, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Link, type Session } from '../../../src/client/link.ts'
+import { AgentLink, type CheckedSession } from '../../../src/client/link.ts'
 import { messageOf } from '../../../src/util/error-text.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
@@ -17,7 +17,7 @@ class Bench {
   finishOpening: () => void = () => undefined
   finishCheck: () => void = () => undefined
   onLost: () => void = () => undefined
-  readonly link = new Link<Session>({
+  readonly link = new AgentLink<CheckedSession>({
     timeout: 10_000,
     now: this.#timers.now,
     schedule: this.#timers.schedule,

@@ -1,16 +1,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type AccessRules, accessOf, cookieOf, type Visit } from '../../../src/dashboard/access.ts'
+import { type AccessRequest, type AccessRules, accessOf, cookieOf } from '../../../src/dashboard/access.ts'
 
 const secrets = { digest: (text: string) => `hash-of-${text}`, isSame: (a: string, b: string) => a === b }
 const LOCAL: AccessRules = { token: undefined, open: 'loopback' }
 const GUARDED: AccessRules = { token: 'secret', open: 'loopback' }
 
-function visit(headers: Visit['headers'] = {}, address = '127.0.0.1', httpVersion = '1.1'): Visit {
+function visit(
+  headers: AccessRequest['headers'] = {},
+  address = '127.0.0.1',
+  httpVersion = '1.1',
+): AccessRequest {
   return { headers: { host: 'localhost:7380', ...headers }, address, httpVersion }
 }
 
-const access = (one: Visit, rules = LOCAL) => accessOf(one, rules, secrets)
+const access = (one: AccessRequest, rules = LOCAL) => accessOf(one, rules, secrets)
 
 test('lets programs and browsers on this machine in', () => {
   for (const host of ['localhost:7380', '127.0.0.1:7380', '127.9.8.7', '[::1]:7380'])
@@ -40,7 +44,7 @@ test('refuses pages of other sites, with and without a token', () => {
 })
 
 test('wants the token from elsewhere, as a header or as its cookie', () => {
-  const from = (headers: Visit['headers']) =>
+  const from = (headers: AccessRequest['headers']) =>
     access(visit({ host: 'web-1:7380', ...headers }, '10.0.0.9'), GUARDED)
   const { name, value } = cookieOf('secret', secrets)
   assert.equal(from({}), 'token')

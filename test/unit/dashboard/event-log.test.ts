@@ -32,8 +32,8 @@ test('sends every reader back to a snapshot after an interruption', () => {
 
 test('knows its own ids alone', () => {
   const log = new EventLog('e')
-  assert.equal(log.numberOf('e-7'), 7)
-  for (const id of ['', 'f-7', 'e-x', 'e--1', 'e-1.5', '7']) assert.equal(log.numberOf(id), undefined, id)
+  assert.equal(log.seqOf('e-7'), 7)
+  for (const id of ['', 'f-7', 'e-x', 'e--1', 'e-1.5', '7']) assert.equal(log.seqOf(id), undefined, id)
 })
 
 test('writes each event as one line of data', () => {

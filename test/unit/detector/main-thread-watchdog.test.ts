@@ -24,7 +24,7 @@ function watching(
   const changes: string[] = []
   if (from === 0) watch.begin(0, beatsAt(0))
   for (let now = from; now <= until; now += 10) {
-    const change = watch.look(now, beatsAt(now))
+    const change = watch.check(now, beatsAt(now))
     if (change !== undefined) changes.push(`${change} at ${now}`)
     if (change === 'recovered') watch.reset()
   }
@@ -55,7 +55,7 @@ test('ignores time in which the whole process was stopped', () => {
     [],
   )
   // 30 seconds later the main thread has not run yet.
-  assert.equal(watch.look(31_000, 20), undefined)
+  assert.equal(watch.check(31_000, 20), undefined)
   assert.deepEqual(
     watching(watch, () => 20, 32_800, 31_010),
     [],
@@ -70,8 +70,8 @@ test('ignores time in which the whole process was stopped', () => {
 test('takes a late look for a stall when it runs in the main thread', () => {
   const watch = new MainThreadWatchdog({ after: AFTER }, 'inside')
   watch.begin(0, 0)
-  assert.equal(watch.look(100, 1), undefined)
-  assert.equal(watch.look(5_100, 1), 'stalled')
+  assert.equal(watch.check(100, 1), undefined)
+  assert.equal(watch.check(5_100, 1), 'stalled')
   assert.ok(watch.stalledFor(5_100) >= 4_600)
   assert.deepEqual(
     watching(watch, (now) => now, 6_500, 5_200),
@@ -162,7 +162,7 @@ test('shows the stall tag until the main thread has recovered', () => {
   for (const other of others) {
     assert.deepEqual(tagsOf(other, victim.name), { role: 'web' })
     assert.deepEqual(
-      world.story(other, victim).filter((kind) => kind === 'failed' || kind === 'leave'),
+      world.historyOf(other, victim).filter((kind) => kind === 'failed' || kind === 'leave'),
       [],
     )
   }
@@ -192,7 +192,7 @@ test('makes a stalled member fail until its main thread has recovered', () => {
   world.run(120_000)
   assert.ok(failed(), 'push/pulls and attempts to reach it do not revive it')
   for (const other of [observer, ...others]) {
-    const endings = world.story(other, victim).filter((kind) => kind === 'join' || kind === 'failed')
+    const endings = world.historyOf(other, victim).filter((kind) => kind === 'join' || kind === 'failed')
     assert.deepEqual(endings, ['join', 'failed'], 'and it does not come and go')
   }
   // The member gets suspicions as before, and refutes none.
@@ -212,7 +212,7 @@ test('makes a stalled member leave', () => {
     Number.isFinite(world.runUntil(() => observer.members.get(victim.name)?.status === 'left', 30_000)),
   )
   world.run(10_000)
-  assert.ok(!world.story(observer, victim).includes('failed'))
+  assert.ok(!world.historyOf(observer, victim).includes('failed'))
   victim.unblockMainThread()
   world.run(1_000)
   const reply = victim.command({ type: 'leave' })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { InvalidOption } from '../../../src/errors/errors.ts'
 import { DirectMessages } from '../../../src/gossip/events/direct-messages.ts'
-import { longestDirectMessage } from '../../../src/options/encryption.ts'
+import { maxDirectMessageBytes } from '../../../src/options/encryption.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { LoneGossip } from '../../helpers/actors/gossip-alone.ts'
 
@@ -106,7 +106,7 @@ test('rejects packets too small for a probe or an alive message', () => {
 test('refuses to send a message of 10 KB to one member', () => {
   const lone = new LoneGossip({ label: 'east' })
   const directed = new DirectMessages(lone.gossip.context)
-  const room = longestDirectMessage(checkOptions({ label: 'east' }, 'h'))
+  const room = maxDirectMessageBytes(checkOptions({ label: 'east' }, 'h'))
   assert.equal(room, 1_400 - 6 - 29 - 5)
   const sent = () => lone.toDetector.filter(({ type }) => type === 'send').length
   const before = sent()

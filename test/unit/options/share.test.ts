@@ -5,7 +5,10 @@ import { checkOptions } from '../../../src/options/options.ts'
 
 test('a shared member runs in one thread, and knows the tags of its process', () => {
   const { share, threads } = checkOptions({ share: 'web', tags: { a: '1' }, fixedTags: { b: '2' } }, 'h')
-  assert.deepEqual([share, threads], [{ location: 'web', tags: { a: '1', b: '2' }, id: '', build: '' }, 'one'])
+  assert.deepEqual(
+    [share, threads],
+    [{ location: 'web', tags: { a: '1', b: '2' }, id: '', build: '' }, 'one'],
+  )
   assert.equal(checkOptions({ share: '/run/web' }, 'h').share?.location, '/run/web')
   assert.equal(checkOptions({}, 'h').share, undefined)
 })

@@ -11,9 +11,9 @@ import {
   applyForce,
   areCompatible,
   type Coordinate,
+  DimensionMismatch,
   difference,
   distance,
-  Incompatible,
   isValid,
   magnitude,
   originOf,
@@ -165,7 +165,7 @@ test('pushes a coordinate away, or pulls it closer', () => {
   const low = applyForce(at([0, 0, 0]), at([0, 0, 2.9], { height: 0 }), -5.3, h, never)
   allNear(low.vector, [0, 0, 5.3])
   near(low.height, h)
-  assert.throws(() => applyForce(at([0, 0, 0]), at([0, 0]), 1, h, never), Incompatible)
+  assert.throws(() => applyForce(at([0, 0, 0]), at([0, 0]), 1, h, never), DimensionMismatch)
 })
 
 const [HERE, THERE] = [
@@ -185,7 +185,7 @@ test('adds heights and adjustments to the distance', () => {
     4.404875150354758,
   )
   near(seconds(at(HERE, { height: 0.7 }), at(THERE, { height: 0.1 })), 4.904875150354758)
-  assert.throws(() => distance(at(HERE), at([0, 0])), Incompatible)
+  assert.throws(() => distance(at(HERE), at([0, 0])), DimensionMismatch)
 })
 
 test("computes the distance as Serf's documentation describes it", () => {

@@ -15,12 +15,12 @@ function event(name: string, payload: string | null): SeenEvent {
     payloadStart: name.length,
     payloadEnd: bytes.length,
     payloadNil: payload === null,
-    ...{ sourceStart: 0, sourceEnd: 0, processNumber: 0, number: 0 },
+    ...{ sourceStart: 0, sourceEnd: 0, processNumber: 0, seq: 0 },
   }
 }
 
 function admit(buffer: SeenEvents, time: number, clock: number, one: SeenEvent): string {
-  const novelty = buffer.novelty(time, clock, one)
+  const novelty = buffer.statusOf(time, clock, one)
   if (novelty === 'new') buffer.add(time, one)
   return novelty
 }

@@ -29,7 +29,7 @@ test('delivers events in the order of their numbers, and each once', () => {
 test('tells equal events of two senders apart, and treats those of Serf agents as Serf does', () => {
   const member = new EventMember()
   const same = (sender: string, processNumber: number) =>
-    userEvent('tick', 5, '', { source: utf8(sender), processNumber, number: 1 })
+    userEvent('tick', 5, '', { source: utf8(sender), processNumber, seq: 1 })
   member.receive(same('a', 7), same('b', 9), same('a', 7))
   assert.deepEqual(member.heard(), ['tick', 'tick'])
   member.receive(userEvent('plain', 9), userEvent('plain', 9))

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { textOf } from '../../../../src/util/bytes.ts'
 import { SERF } from '../../../../src/wire/message-types.ts'
-import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-series.ts'
+import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { answer, EventMember, marks, newest, numbered, stream } from '../../../helpers/actors/event-member.ts'
 import { dead, utf8 } from '../../../helpers/actors/gossip-alone.ts'
@@ -21,8 +21,8 @@ function asked(member: EventMember, milliseconds: number): string[] {
   return member
     .questions()
     .map(
-      ({ probe, to, via, numbers }) =>
-        `${probe > 0 ? 'probe' : 'request'} ${to}${via && ' relayed'} ${numbers}`,
+      ({ probe, to, via, ranges }) =>
+        `${probe > 0 ? 'probe' : 'request'} ${to}${via && ' relayed'} ${ranges}`,
     )
 }
 
@@ -65,7 +65,7 @@ test('requests sooner when many events wait, and only so much at a time', () => 
   assert.deepEqual(asked(far, 20), ['request a 514,515'])
   const scattered = withEvents(...Array.from({ length: 300 }, (_, i) => 2 * i + 1))
   scattered.advance(50)
-  assert.equal(scattered.questions()[0].numbers.length, 400)
+  assert.equal(scattered.questions()[0].ranges.length, 400)
 })
 
 test('requests an event again only after a probe has returned without it, and once', () => {
@@ -102,9 +102,9 @@ test('requests each event once from a sender that takes a second to respond', ()
   for (let step = 1; step <= 700; step++) {
     if (step <= 400) member.receive(numbered('a', 2 * step + 1))
     member.advance(10)
-    for (const { numbers, probe } of member.questions()) {
+    for (const { ranges, probe } of member.questions()) {
       const events =
-        probe > 0 ? [] : numbers.filter((_, i) => i % 2 === 0).map((number) => numbered('a', number))
+        probe > 0 ? [] : ranges.filter((_, i) => i % 2 === 0).map((number) => numbered('a', number))
       sent += events.length
       responses.push({ at: member.now + 1_000, message: answer({ probe, events }) })
     }
@@ -241,18 +241,18 @@ test('responds with its own events, and with those of others', () => {
   }
   const ofA = { source: utf8('a'), processNumber: 7 }
   assert.deepEqual(respond({}), [['b', 1, false, 3]])
-  assert.deepEqual(respond({ numbers: [1, 1, 3, 3] }), [['b', 1, false, 2]])
+  assert.deepEqual(respond({ ranges: [1, 1, 3, 3] }), [['b', 1, false, 2]])
   assert.deepEqual(respond({ since: 2 }), [['b', 2, false, 2]], 'as version 0.3 asks')
   assert.deepEqual(respond({ since: 50 }), [['b', 4, false, 0]])
   assert.deepEqual(respond({ processNumber: 1 }), [['b', 0, true, 0]], 'an earlier process of this member')
   assert.deepEqual(respond({ processNumber: 1, probe: 5 }), [['b', 0, true, 0]])
-  assert.deepEqual(respond({ ...ofA, numbers: [2, 2] }), [['b', 0, false, 1]])
-  assert.deepEqual(respond({ ...ofA, numbers: [4, 5] }), [])
+  assert.deepEqual(respond({ ...ofA, ranges: [2, 2] }), [['b', 0, false, 1]])
+  assert.deepEqual(respond({ ...ofA, ranges: [4, 5] }), [])
   assert.deepEqual(respond({ ...ofA, processNumber: 1, probe: 5 }), [])
   assert.deepEqual(respond({ from: utf8('nobody') }), [])
-  const probe = { ...ofA, probe: 5, numbers: [4, 5] }
+  const probe = { ...ofA, probe: 5, ranges: [4, 5] }
   assert.deepEqual(respond(probe), [], 'it has none of these')
-  assert.equal(respond({ ...probe, numbers: [3, 5] }).length, 1)
+  assert.equal(respond({ ...probe, ranges: [3, 5] }).length, 1)
   assert.equal(respond({ ...probe, since: 1 }).length, 1)
   assert.equal(respond({ ...probe, from: utf8('a') }).length, 1)
   assert.equal(member.stats()['events.repaired'], 8)
@@ -277,14 +277,14 @@ test('divides a response into packets, and sends an event that fills a packet by
   const member = new EventMember({ options: { userEventSizeLimit: 1_400 } })
   member.send(3, 500)
   member.send(1, 1_300)
-  member.ask({ numbers: [1, 4] })
+  member.ask({ ranges: [1, 4] })
   assert.deepEqual(
     member.answers().map(({ events }) => events.length),
     [2, 1],
   )
-  member.ask({ numbers: [4, 4] })
+  member.ask({ ranges: [4, 4] })
   assert.equal(member.messages(SERF.userEvent).length, 1)
-  member.ask({ numbers: [4, 4] })
+  member.ask({ ranges: [4, 4] })
   assert.deepEqual(member.answers(), [])
 })
 
@@ -300,7 +300,7 @@ test('keeps 8,192 own events and 8 MiB, and responds within a budget', () => {
   }
   const many = sentAlone(8_200, 0)
   const counts = [1, 2, 3].map(() => {
-    many.ask({ numbers: [1, 9_000] })
+    many.ask({ ranges: [1, 9_000] })
     const answers = many.answers()
     assert.equal(answers[0].first, 9)
     return answers.flatMap(({ events }) => events).length
@@ -317,9 +317,7 @@ test('has pings carry its own newest number for good, and those of others for 10
     member.advance(milliseconds)
     const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
     if (mail?.type !== 'newest-events' || mail.bytes.length === 0) return []
-    return readNewest(new Reader().reset(mail.bytes, 0)).map(
-      ({ source, number }) => `${textOf(source)} ${number}`,
-    )
+    return readNewest(new Reader().reset(mail.bytes, 0)).map(({ source, seq }) => `${textOf(source)} ${seq}`)
   }
   member.receive(numbered('a', 1))
   member.send(2)
@@ -343,7 +341,7 @@ test('has pings carry the end of the stream that it continues, also after own ev
   const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
   assert.ok(mail?.type === 'newest-events')
   const listed = readNewest(new Reader().reset(mail.bytes, 0))
-  assert.deepEqual(listed.map(({ source, number }) => `${textOf(source)} ${number}`).sort(), [
+  assert.deepEqual(listed.map(({ source, seq }) => `${textOf(source)} ${seq}`).sort(), [
     'a 1',
     'self 1',
     'self 4',
@@ -362,7 +360,7 @@ test('has pings leave out its previous process after a plain restart', () => {
 
 test('takes an unknown stream from a ping if it is that of another sender', () => {
   const member = withEvents(1)
-  const list = ['a', 'b'].map((sender) => ({ source: utf8(sender), processNumber: 7, number: 1 }))
+  const list = ['a', 'b'].map((sender) => ({ source: utf8(sender), processNumber: 7, seq: 1 }))
   member.receive(newestEventsOf(utf8('a'), writeNewest(list)))
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
@@ -375,7 +373,7 @@ test('takes the end of a previous process from a ping only if it knows that stre
     [9, 1],
     [7, 3],
     [8, 5],
-  ].map(([processNumber, number]) => ({ source: utf8('a'), processNumber, number }))
+  ].map(([processNumber, seq]) => ({ source: utf8('a'), processNumber, seq }))
   member.receive(newestEventsOf(utf8('a'), writeNewest(list)))
   member.advance(3_000)
   assert.deepEqual(member.heard(), ['2 of a lost'])

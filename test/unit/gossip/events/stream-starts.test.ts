@@ -105,13 +105,13 @@ test('asks the sender where its stream begins, and parks its events meanwhile', 
   member.receive(numbered('a', 42, 7, 120), numbered('a', 42, 7, 120), numbered('a', 40, 7, 3))
   assert.deepEqual(member.heard(), [])
   assert.equal(member.stats()['events.held'], 2)
-  const [{ to, numbers, since, probe }, ...more] = member.questions()
-  assert.deepEqual([to, numbers, since, more], ['a', [1, 42], 100, []])
+  const [{ to, ranges, since, probe }, ...more] = member.questions()
+  assert.deepEqual([to, ranges, since, more], ['a', [1, 42], 100, []])
   member.receive(answer({ probe, marks: marks([39, 2_000], [42, 10]) }))
   assert.deepEqual(member.heard(), ['a-40'])
   member.advance(100)
   assert.deepEqual(
-    member.questions().map(({ numbers, since, probe }) => [numbers, since, probe]),
+    member.questions().map(({ ranges, since, probe }) => [ranges, since, probe]),
     [[[41, 41], 0, 0]],
   )
   assert.ok(member.hasGossiped(numbered('a', 42, 7, 120)))

@@ -21,7 +21,7 @@ test('delivers its own event to the application, and gossips it', () => {
   lone.advance(300)
   const { processNumber } = lone.gossip.events.order.own
   assert.ok(
-    lone.hasGossiped(userEvent('deploy', 1, '1.2.3', { source: utf8('self'), processNumber, number: 1 })),
+    lone.hasGossiped(userEvent('deploy', 1, '1.2.3', { source: utf8('self'), processNumber, seq: 1 })),
   )
 })
 

@@ -6,7 +6,12 @@ import assert from 'node:assert/strict'
 import { randomFillSync } from 'node:crypto'
 import { test } from 'node:test'
 import { Counters } from '../../../../src/util/counters.ts'
-import { COMPOUND, compoundRoom, type Framing, longestMessage } from '../../../../src/wire/framing/framing.ts'
+import {
+  COMPOUND,
+  compoundRoom,
+  type Framing,
+  maxMessageBytes,
+} from '../../../../src/wire/framing/framing.ts'
 import { Keyring, type SealVersion } from '../../../../src/wire/framing/keyring.ts'
 import { makeCompound, PacketReader, writePacket } from '../../../../src/wire/framing/packet.ts'
 import { StreamReader, type StreamSide, type StreamStep } from '../../../../src/wire/framing/stream-reader.ts'
@@ -155,7 +160,7 @@ test('limits a single message to the bytes of longestMessage', () => {
   fc.assert(
     fc.property(choices, fc.integer({ min: 576, max: 9_000 }), (choice, udpBufferSize) => {
       const framing = framingWith({ ...choice, version: 1 })
-      const room = longestMessage(udpBufferSize, framing)
+      const room = maxMessageBytes(udpBufferSize, framing)
       assert.equal(writePacket(noise(room), 'crc', framing).length, udpBufferSize)
       assert.ok(writePacket(noise(room), 'plain', framing).length <= udpBufferSize)
     }),

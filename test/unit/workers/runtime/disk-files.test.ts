@@ -40,7 +40,7 @@ test('runs the operations on a path in order, before close() resolves', async (t
   files.read(path, (outcome) => order.push(outcome.ok ? Buffer.from(outcome.bytes).toString() : outcome.code))
   await disk.close()
   assert.deepEqual(order, ['append true', 'replace true', 'append true', 'two\nthree\n'])
-  assert.equal(files.underWay, 0)
+  assert.equal(files.inFlight, 0)
 })
 
 test('replaces a file with the given mode, and leaves no other file', async (t) => {

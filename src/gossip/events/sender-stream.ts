@@ -13,9 +13,9 @@ import { SendHistory } from './send-history.ts'
 export type Arrival = 'message' | 'answer' | 'state'
 
 /** An event with its sequence number. */
-export interface NumberedEvent {
-  readonly series: EventSeries
-  readonly number: number
+export interface SequencedEvent {
+  readonly stream: SenderStream
+  readonly seq: number
   readonly event: SeenEvent
   readonly lamportTime: number
   /** `known`: it fills its place, but the application already has it. */
@@ -29,14 +29,14 @@ export interface ParkedEvent {
   readonly arrival: Arrival
 }
 
-export class EventSeries {
+export class SenderStream {
   /** Name of the sender, in UTF-8. */
   readonly source: Uint8Array
   /** The random number that identifies the sender's process. */
   readonly processNumber: number
   readonly history = new SendHistory()
   /** Events that wait for an earlier one. */
-  readonly held = new Map<number, NumberedEvent>()
+  readonly held = new Map<number, SequencedEvent>()
   readonly parked = new Map<number, ParkedEvent>()
   /** The first event that this member must deliver or report; 0 while that is unknown. */
   first = 0
@@ -51,10 +51,10 @@ export class EventSeries {
   /** The name of the member that last reported a newer event. It probably has that event. */
   witness: Uint8Array | undefined
   /** The sender's previous process, whose missing events come first, until `waitsUntil`. */
-  predecessor: EventSeries | undefined
+  predecessor: SenderStream | undefined
   waitsUntil = 0
   /** The sender's next process. */
-  successor: EventSeries | undefined
+  successor: SenderStream | undefined
 
   constructor(source: Uint8Array, processNumber: number) {
     this.source = source
@@ -67,7 +67,7 @@ export class EventSeries {
   }
 
   /** Whether this event has not arrived yet. */
-  lacks(number: number): boolean {
-    return number >= this.next && !this.held.has(number)
+  lacks(seq: number): boolean {
+    return seq >= this.next && !this.held.has(seq)
   }
 }

@@ -7,15 +7,15 @@ import type { Member } from '../../actors/member.ts'
 /** Members whose last turn is remembered. Beyond it the oldest turns are forgotten. */
 const MAX_TRACKED_MEMBERS = 4_096
 
-interface Turn<Of> {
+interface Rotation<Of> {
   readonly order: readonly Of[]
   next: number
 }
 
-export class Turns<Of extends Pick<Member, 'name'> = Member> {
+export class RoundRobin<Of extends Pick<Member, 'name'> = Member> {
   /** Gives a whole number from 0 to 255. */
   readonly #random: () => number
-  readonly #turns = new WeakMap<readonly Of[], Turn<Of>>()
+  readonly #turns = new WeakMap<readonly Of[], Rotation<Of>>()
   /** The numbers of last picks by name, oldest first. */
   readonly #picked = new Map<string, number>()
   #picks = 0

@@ -2,22 +2,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member } from '../../../../src/actors/member.ts'
-import { Turns } from '../../../../src/cluster/members/turns.ts'
+import { RoundRobin } from '../../../../src/cluster/members/round-robin.ts'
 import { madeUpMember } from '../../../helpers/made-up-member.ts'
 
 const listOf = (names: string): readonly Member[] => [...names].map(madeUpMember)
-const picked = (turns: Turns, members: readonly Member[], times: number) =>
+const picked = (turns: RoundRobin, members: readonly Member[], times: number) =>
   Array.from({ length: times }, () => turns.next(members)?.name).join('')
 
 test('gives each member its turn, from a random one on', () => {
-  assert.equal(picked(new Turns(() => 0), listOf('abc'), 7), 'abcabca')
-  assert.equal(picked(new Turns(() => 200), listOf('abc'), 4), 'cabc')
-  assert.equal(picked(new Turns(() => 0), listOf(''), 1), '')
-  assert.equal(picked(new Turns(() => 0), listOf('a'), 2), 'aa')
+  assert.equal(picked(new RoundRobin(() => 0), listOf('abc'), 7), 'abcabca')
+  assert.equal(picked(new RoundRobin(() => 200), listOf('abc'), 4), 'cabc')
+  assert.equal(picked(new RoundRobin(() => 0), listOf(''), 1), '')
+  assert.equal(picked(new RoundRobin(() => 0), listOf('a'), 2), 'aa')
 })
 
 test('goes on with those that were picked longest ago when the list is another one', () => {
-  const turns = new Turns(() => 0)
+  const turns = new RoundRobin(() => 0)
   const seen = Array.from({ length: 6 }, () => picked(turns, listOf('ab'), 1)).join('')
   assert.equal(seen, 'ababab')
   assert.equal(picked(turns, listOf('abc'), 4), 'cabc')

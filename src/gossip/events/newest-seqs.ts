@@ -5,7 +5,7 @@
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { type NewestEvent, writeNewest } from '../../wire/messages/event-series.ts'
+import { type NewestEvent, writeNewest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 
@@ -20,7 +20,7 @@ const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
 const EMPTY = new Uint8Array(0)
 
-export class NewestNumbers implements TimedPart {
+export class NewestSeqs implements TimedPart {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder
@@ -50,11 +50,11 @@ export class NewestNumbers implements TimedPart {
     const since = clock.now - Math.max(RECENT_MS, RECENT_PROBES * settings.probeInterval)
     const all = [...order.latest.values()]
     if (this.#isContinuing)
-      for (const series of order.table.all)
-        if (series.successor !== undefined && order.isOwn(order.latest.get(toLatin(series.source))))
-          all.push(series)
-    const own = all.filter((series) => order.isOwn(series))
-    const recent = all.filter((series) => !order.isOwn(series) && series.history.lastAt >= since)
+      for (const stream of order.table.all)
+        if (stream.successor !== undefined && order.isOwn(order.latest.get(toLatin(stream.source))))
+          all.push(stream)
+    const own = all.filter((stream) => order.isOwn(stream))
+    const recent = all.filter((stream) => !order.isOwn(stream) && stream.history.lastAt >= since)
     this.wakeAt = recent.length === 0 ? Number.POSITIVE_INFINITY : clock.now + UPDATE_INTERVAL_MS
     const first = random.below(recent.length)
     const list: NewestEvent[] = []
@@ -66,7 +66,7 @@ export class NewestNumbers implements TimedPart {
     ]) {
       bytes += source.length + ENTRY_BYTES
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
-      list.push({ source, processNumber, number: newest })
+      list.push({ source, processNumber, seq: newest })
     }
     outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? EMPTY : writeNewest(list) })
   }

@@ -18,7 +18,7 @@ const MAX_MARKS = 64
 const WRONG_NUMBERS = new Malformed('numbers that are no pairs, or too many')
 
 /** The events of one process of a member. */
-export interface SeriesName {
+export interface StreamId {
   /** Name of the member, in UTF-8. */
   source: Uint8Array
   /** The number that the process has chosen. */
@@ -27,20 +27,20 @@ export interface SeriesName {
 
 /** All events up to a sequence number were sent at least so long ago. */
 export interface AgedMark {
-  number: number
+  seq: number
   ageMs: number
 }
 
 /** What a push/pull says about a stream. The last mark has its newest number. */
-export interface StreamSummary extends SeriesName {
+export interface StreamSummary extends StreamId {
   marks: AgedMark[]
 }
 
-export interface EventQuestion extends SeriesName {
+export interface RepairRequest extends StreamId {
   /** Name of the member that asks. */
   from: Uint8Array
   /** The first and the last number of each gap, in ascending order. */
-  numbers: number[]
+  ranges: number[]
   /**
    * If it is not known which event is the first one for the asker: the Lamport time from which on
    * events count. Else 0.
@@ -52,7 +52,7 @@ export interface EventQuestion extends SeriesName {
   probe: number
 }
 
-export interface EventAnswer extends SeriesName {
+export interface RepairResponse extends StreamId {
   /** The first event that its sender can still send; 0 if another member answers. */
   first: number
   /** Whether the sender says that this process has ended. */
@@ -65,8 +65,8 @@ export interface EventAnswer extends SeriesName {
   marks: AgedMark[]
 }
 
-export interface NewestEvent extends SeriesName {
-  number: number
+export interface NewestEvent extends StreamId {
+  seq: number
 }
 
 export interface NewestEvents {
@@ -75,86 +75,86 @@ export interface NewestEvents {
   newest: NewestEvent[]
 }
 
-const QUESTION = recordReader(SERF_MESSAGES.eventQuestion)
-const ANSWER = recordReader(SERF_MESSAGES.eventAnswer)
+const REQUEST = recordReader(SERF_MESSAGES.eventQuestion)
+const RESPONSE = recordReader(SERF_MESSAGES.eventAnswer)
 const NEWEST_EVENTS = recordReader(SERF_MESSAGES.newestEvents)
 const ONE = recordReader(NEWEST)
 const SUMMARY = recordReader(STREAM)
-const question = keysOf(SERF_MESSAGES.eventQuestion)
-const answer = keysOf(SERF_MESSAGES.eventAnswer)
+const requestKeys = keysOf(SERF_MESSAGES.eventQuestion)
+const response = keysOf(SERF_MESSAGES.eventAnswer)
 const newest = keysOf(SERF_MESSAGES.newestEvents)
 
 /** Writes a question, with the type bytes of memberlist and Serf. */
-export function writeEventQuestion(asked: EventQuestion): Uint8Array {
-  const writer = begin(SERF.eventQuestion, asked.probe === 0 ? 6 : 7)
-  writer.key(question.From)
-  writer.raw(asked.from)
-  writer.key(question.Numbers)
-  writer.array(asked.numbers.length)
+export function writeRepairRequest(request: RepairRequest): Uint8Array {
+  const writer = begin(SERF.eventQuestion, request.probe === 0 ? 6 : 7)
+  writer.key(requestKeys.From)
+  writer.raw(request.from)
+  writer.key(requestKeys.Numbers)
+  writer.array(request.ranges.length)
   // Each number as its distance from the one before, which is short.
-  for (const [i, number] of asked.numbers.entries()) writer.uint(number - (asked.numbers[i - 1] ?? 0))
-  writer.key(question.Process)
-  writer.uint(asked.processNumber)
-  writer.key(question.Relayed)
-  writer.bool(asked.isRelayed)
-  writer.key(question.Since)
-  writer.uint(asked.since)
-  writer.key(question.Source)
-  writer.raw(asked.source)
-  if (asked.probe === 0) return writer.copy()
-  writer.key(question.Probe)
-  writer.uint(asked.probe)
+  for (const [i, seq] of request.ranges.entries()) writer.uint(seq - (request.ranges[i - 1] ?? 0))
+  writer.key(requestKeys.Process)
+  writer.uint(request.processNumber)
+  writer.key(requestKeys.Relayed)
+  writer.bool(request.isRelayed)
+  writer.key(requestKeys.Since)
+  writer.uint(request.since)
+  writer.key(requestKeys.Source)
+  writer.raw(request.source)
+  if (request.probe === 0) return writer.copy()
+  writer.key(requestKeys.Probe)
+  writer.uint(request.probe)
   return writer.copy()
 }
 
 /** Reads the body of a question; undefined if it is malformed. */
-export function readEventQuestion(bytes: Uint8Array, start: number, end: number): EventQuestion | undefined {
-  const asked: EventQuestion = {
-    ...{ source: EMPTY, processNumber: 0, from: EMPTY, numbers: [], since: 0, isRelayed: false, probe: 0 },
+export function readRepairRequest(bytes: Uint8Array, start: number, end: number): RepairRequest | undefined {
+  const request: RepairRequest = {
+    ...{ source: EMPTY, processNumber: 0, from: EMPTY, ranges: [], since: 0, isRelayed: false, probe: 0 },
   }
-  return readMessage(asked, bytes, start, end, questionFields) ? asked : undefined
+  return readMessage(request, bytes, start, end, requestFields) ? request : undefined
 }
 
-function questionFields(asked: EventQuestion, reader: Reader): void {
-  QUESTION.begin(reader)
-  for (let field = QUESTION.next(reader); field >= 0; field = QUESTION.next(reader)) {
-    if (field === 0) asked.from = view(reader)
-    else if (field === 1) asked.numbers = numbersIn(reader)
-    else if (field === 2) asked.processNumber = reader.uint(U32)
-    else if (field === 3) asked.isRelayed = reader.bool()
-    else if (field === 4) asked.since = reader.lamport()
-    else if (field === 6) asked.probe = reader.lamport()
-    else asked.source = view(reader)
+function requestFields(request: RepairRequest, reader: Reader): void {
+  REQUEST.begin(reader)
+  for (let field = REQUEST.next(reader); field >= 0; field = REQUEST.next(reader)) {
+    if (field === 0) request.from = view(reader)
+    else if (field === 1) request.ranges = rangesIn(reader)
+    else if (field === 2) request.processNumber = reader.uint(U32)
+    else if (field === 3) request.isRelayed = reader.bool()
+    else if (field === 4) request.since = reader.lamport()
+    else if (field === 6) request.probe = reader.lamport()
+    else request.source = view(reader)
   }
-  if (asked.numbers.length === 0 || asked.numbers.length % 2 !== 0) throw WRONG_NUMBERS
+  if (request.ranges.length === 0 || request.ranges.length % 2 !== 0) throw WRONG_NUMBERS
 }
 
-function numbersIn(reader: Reader): number[] {
+function rangesIn(reader: Reader): number[] {
   const count = reader.array()
   if (count > MAX_REQUESTED_SEQS) throw WRONG_NUMBERS
-  const numbers: number[] = []
-  for (let i = 0; i < count; i++) numbers.push(reader.lamport() + (numbers[i - 1] ?? 0))
-  return numbers
+  const ranges: number[] = []
+  for (let i = 0; i < count; i++) ranges.push(reader.lamport() + (ranges[i - 1] ?? 0))
+  return ranges
 }
 
 /** Writes an answer, with the type bytes of memberlist and Serf. */
-export function writeEventAnswer(given: EventAnswer): Uint8Array {
+export function writeRepairResponse(given: RepairResponse): Uint8Array {
   const writer = begin(SERF.eventAnswer, given.probe === 0 ? 5 : 7)
-  writer.key(answer.Ended)
+  writer.key(response.Ended)
   writer.bool(given.hasEnded)
-  writer.key(answer.Events)
+  writer.key(response.Events)
   writer.array(given.events.length)
   for (const event of given.events) writer.raw(event)
-  writer.key(answer.First)
+  writer.key(response.First)
   writer.uint(given.first)
-  writer.key(answer.Process)
+  writer.key(response.Process)
   writer.uint(given.processNumber)
-  writer.key(answer.Source)
+  writer.key(response.Source)
   writer.raw(given.source)
   if (given.probe === 0) return writer.copy()
-  writer.key(answer.Probe)
+  writer.key(response.Probe)
   writer.uint(given.probe)
-  writer.key(answer.Marks)
+  writer.key(response.Marks)
   writeMarks(writer, given.marks)
   return writer.copy()
 }
@@ -162,11 +162,15 @@ export function writeEventAnswer(given: EventAnswer): Uint8Array {
 /**
  * Bytes of an answer beside the name of the sender and the events, and those that each event adds.
  */
-export const ANSWER_FRAME = { bytes: 64, perEvent: 3 }
+export const RESPONSE_FRAME = { bytes: 64, perEvent: 3 }
 
 /** Reads the body of an answer; undefined if it is malformed. */
-export function readEventAnswer(bytes: Uint8Array, start: number, end: number): EventAnswer | undefined {
-  const given: EventAnswer = {
+export function readRepairResponse(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): RepairResponse | undefined {
+  const given: RepairResponse = {
     source: EMPTY,
     processNumber: 0,
     first: 0,
@@ -175,12 +179,12 @@ export function readEventAnswer(bytes: Uint8Array, start: number, end: number): 
     probe: 0,
     marks: [],
   }
-  return readMessage(given, bytes, start, end, answerFields) ? given : undefined
+  return readMessage(given, bytes, start, end, responseFields) ? given : undefined
 }
 
-function answerFields(given: EventAnswer, reader: Reader): void {
-  ANSWER.begin(reader)
-  for (let field = ANSWER.next(reader); field >= 0; field = ANSWER.next(reader)) {
+function responseFields(given: RepairResponse, reader: Reader): void {
+  RESPONSE.begin(reader)
+  for (let field = RESPONSE.next(reader); field >= 0; field = RESPONSE.next(reader)) {
     if (field === 0) given.hasEnded = reader.bool()
     else if (field === 1) for (let left = reader.array(); left > 0; left--) given.events.push(view(reader))
     else if (field === 2) given.first = reader.lamport()
@@ -195,12 +199,12 @@ function answerFields(given: EventAnswer, reader: Reader): void {
 export function writeNewest(list: readonly NewestEvent[]): Uint8Array {
   const writer = WRITER.reset()
   writer.array(list.length)
-  for (const { source, processNumber, number } of list) {
+  for (const { source, processNumber, seq } of list) {
     // A record as a list of its values, which Go's codec reads too, is shorter.
     writer.array(3)
     writer.raw(source)
     writer.uint(processNumber)
-    writer.uint(number)
+    writer.uint(seq)
   }
   return writer.copy()
 }
@@ -220,32 +224,32 @@ export function newestEventsOf(from: Uint8Array, list: Uint8Array): Uint8Array {
 
 /** Reads the body of a message about the newest numbers; undefined if it is malformed. */
 export function readNewestEvents(bytes: Uint8Array, start: number, end: number): NewestEvents | undefined {
-  const said: NewestEvents = { from: EMPTY, newest: [] }
-  return readMessage(said, bytes, start, end, newestFields) ? said : undefined
+  const response: NewestEvents = { from: EMPTY, newest: [] }
+  return readMessage(response, bytes, start, end, newestFields) ? response : undefined
 }
 
-function newestFields(said: NewestEvents, reader: Reader): void {
+function newestFields(response: NewestEvents, reader: Reader): void {
   NEWEST_EVENTS.begin(reader)
   for (let field = NEWEST_EVENTS.next(reader); field >= 0; field = NEWEST_EVENTS.next(reader)) {
-    if (field === 0) said.from = view(reader)
-    else said.newest = readNewest(reader)
+    if (field === 0) response.from = view(reader)
+    else response.newest = readNewest(reader)
   }
 }
 
 /** Reads the newest numbers as a ping carries them. Throws Malformed. */
 export function readNewest(reader: Reader): NewestEvent[] {
   const list: NewestEvent[] = []
-  for (let left = reader.array(); left > 0; left--) list.push(seriesIn(reader))
+  for (let left = reader.array(); left > 0; left--) list.push(newestEventIn(reader))
   return list
 }
 
-function seriesIn(reader: Reader): NewestEvent {
-  const one: NewestEvent = { source: EMPTY, processNumber: 0, number: 0 }
+function newestEventIn(reader: Reader): NewestEvent {
+  const one: NewestEvent = { source: EMPTY, processNumber: 0, seq: 0 }
   ONE.begin(reader)
   for (let field = ONE.next(reader); field >= 0; field = ONE.next(reader)) {
     if (field === 0) one.source = view(reader)
     else if (field === 1) one.processNumber = reader.uint(U32)
-    else one.number = reader.lamport()
+    else one.seq = reader.lamport()
   }
   return one
 }
@@ -289,8 +293,8 @@ function summaryIn(reader: Reader): StreamSummary {
 
 function writeMarks(writer: Writer, marks: readonly AgedMark[]): void {
   writer.array(2 * marks.length)
-  for (const { number, ageMs } of marks) {
-    writer.uint(number)
+  for (const { seq, ageMs } of marks) {
+    writer.uint(seq)
     writer.uint(ageMs)
   }
 }
@@ -299,7 +303,7 @@ function marksIn(reader: Reader): AgedMark[] {
   const count = reader.array()
   if (count % 2 !== 0 || count > 2 * MAX_MARKS) throw WRONG_NUMBERS
   const marks: AgedMark[] = []
-  while (marks.length < count / 2) marks.push({ number: reader.lamport(), ageMs: reader.lamport() })
+  while (marks.length < count / 2) marks.push({ seq: reader.lamport(), ageMs: reader.lamport() })
   return marks
 }
 
