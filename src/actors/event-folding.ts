@@ -1,7 +1,7 @@
 /**
- * Folding: several events of a member become few, if the application could not get them in time.
- * The result is always a possible sequence, from the state that the application knows to the
- * present one. It has two events at most.
+ * Folding collapses the queued events of one member when the application cannot keep up. The result
+ * is a valid sequence of at most two events, which leads from the state that the application last
+ * saw to the current one.
  *
  *     known               now               events
  *     any but alive       alive             join
@@ -12,8 +12,8 @@
  *     alive               nothing (reaped)  failed or leave, reap
  *     failed or left      nothing (reaped)  reap
  *
- * If both states are equal, it depends on why the events have waited: see `foldEvents` for a slow
- * application, and `coalesceEvents` in `waiting-members.ts` for coalescing.
+ * If the two states are equal, the result depends on why the events were queued: see `foldEvents`
+ * for a slow application, and `coalesceEvents` in `waiting-members.ts` for coalescing.
  */
 
 import type { Template } from '../util/columns.ts'
@@ -21,15 +21,15 @@ import { copyColumn, grownLength, longer, partOf } from '../util/columns.ts'
 import { EVENT, STATUS, withEvent } from './event-records.ts'
 
 /**
- * A member as the application knows it from its events. `nothing`: there was no event about the
- * member, or it was reaped.
+ * A member's state according to the events delivered so far. `nothing` means that there was no
+ * event, or that the member was reaped.
  */
 export type DeliveredState = 'nothing' | 'alive' | 'failed' | 'left'
 
-/** In the order of their numbers in a column. A column begins with zeros. */
+/** Indexed by the value in the column, whose initial value is 0. */
 const STATES: readonly DeliveredState[] = ['nothing', 'alive', 'failed', 'left']
 
-/** The state of the member in each row, in one byte. Its next event follows from it. */
+/** The delivered state of each row, in one byte. It determines the member's next event. */
 export class DeliveredStates {
   #states = new Uint8Array(0)
 
@@ -45,7 +45,7 @@ export class DeliveredStates {
 
   // Simulator
 
-  /** Copies the states of a template. Only the state of this node must be known. */
+  /** Copies the states of a template. Only the local node may have a state yet. */
   copyFrom(template: Template<DeliveredStates>): void {
     this.#states = longer(this.#states.subarray(0, 1), new Uint8Array(template.rows))
     copyColumn(
@@ -55,7 +55,7 @@ export class DeliveredStates {
   }
 }
 
-/** The state of a member that the application knows from before a crash. */
+/** The delivered state of a member that the application saw before a crash. */
 export function deliveredStateOf(status: number): DeliveredState {
   if (status === STATUS.failed) return 'failed'
   return status === STATUS.left ? 'left' : 'alive'
@@ -96,8 +96,8 @@ export function isLegal(known: DeliveredState, event: number): boolean {
 }
 
 /**
- * The events that lead from one state to another one. `departure` is the event with which the
- * member went last: `memberFailed` or `memberLeave`.
+ * The events that lead from one state to another. `departure` is how the member last went away:
+ * `memberFailed` or `memberLeave`.
  */
 export function eventsBetween(known: DeliveredState, now: DeliveredState, departure: number): number[] {
   if (now === 'alive') return [EVENT.memberJoin]
@@ -107,9 +107,9 @@ export function eventsBetween(known: DeliveredState, now: DeliveredState, depart
 }
 
 /**
- * Folds the events of a member that waited for a slow application. If the member was away
- * meanwhile, the application must know, since the member may have lost its state. So it gets the
- * events that the member went and came back, or came and went.
+ * Folds the events of a member that were queued for a slow application. A member that was away in
+ * between may have lost its state, so a departure and return, or a join and departure, is
+ * preserved.
  */
 export function foldEvents(known: DeliveredState, events: readonly number[]): number[] {
   const now = events.reduce(stateAfter, known)
@@ -137,8 +137,8 @@ export const STATUS_AFTER: Partial<Record<number, number>> = {
 }
 
 /**
- * Makes the records of these events from the newest record of their member. The last one shows the
- * member as it is now. An earlier one shows the status that the member had then.
+ * Builds records for these events from the member's newest record. The last one shows the current
+ * member; an earlier one has the status that matches its event.
  */
 export function recordsOf(events: readonly number[], newest: Uint8Array): Uint8Array[] {
   const last = events.length - 1

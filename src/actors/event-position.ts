@@ -1,30 +1,30 @@
 /**
- * How far a process has heard the user events of its member. Another process that continues the
- * member, or runs it from now on, goes on from there: each event comes once.
+ * A process's position in the user events of its member. A process that restarts or takes over the
+ * member resumes from this position, so that each event is delivered once.
  */
 import { toLatin } from '../util/bytes.ts'
 import { BoundedMap } from '../util/rate-limits.ts'
 import { EVENT, EventReader } from './event-records.ts'
 
-/** Beyond it, the sender that was silent for longest is forgotten. */
+/** Beyond this, the least recently active sender is evicted. */
 const MAX_STREAMS = 4_096
 
 export interface EventPosition {
-  /** Events before this Lamport time are from before the process came; 0 if unknown. */
+  /** Events before this Lamport time predate the process; 0 if unknown. */
   first: number
   /** The Lamport time after the last event. */
   next: number
-  /** How long ago the process came. Of a stream that is not in `series`, all events since count. */
+  /** The age of the process. For a stream that is not in `series`, all events since then count. */
   ageMs?: number
   series: readonly SeriesPosition[]
 }
 
-/** The events of one process of a sender. */
+/** The position in the stream of one sender process. */
 export interface SeriesPosition {
-  /** Name of the sender, with one character for each byte. */
+  /** The sender's name, one character per byte. */
   source: string
   processNumber: number
-  /** The number after that of the last event. */
+  /** The next expected sequence number. */
   next: number
   /** Lamport time of the last event. */
   lamportTime: number
@@ -34,7 +34,7 @@ export class EventPositionTracker {
   readonly #first: number
   #next: number
   readonly #streams = new BoundedMap<string, SeriesPosition>(MAX_STREAMS)
-  /** Most events continue the stream of the one before. */
+  /** A cache: most events belong to the same stream as the previous one. */
   #last: SeriesPosition | undefined
 
   constructor({ first, next, series }: EventPosition) {
@@ -51,7 +51,7 @@ export class EventPositionTracker {
     }
   }
 
-  /** Notes the user events of a delivery. */
+  /** Records the user events of a delivery. */
   addAll({ buffers, runs }: { buffers: Uint8Array[]; runs: number[] }): void {
     for (let run = 0; run < runs.length; run += 3) {
       const reader = new EventReader(buffers[runs[run]], runs[run + 1])
@@ -62,7 +62,7 @@ export class EventPositionTracker {
     }
   }
 
-  /** Notes the user event at which the reader is. */
+  /** Records the user event at the reader's position. */
   add({ lamportTime, senderName, processNumber, seq }: EventReader): void {
     this.#next = Math.max(this.#next, lamportTime + 1)
     if (seq === 0) return

@@ -1,19 +1,19 @@
 /**
- * Packed records of member events, user events and queries. Gossip writes them, and dispatch and
- * the facade read them. They go to the main thread as bytes and become objects only when they are
- * read, since cloned objects take almost twice the processor time.
+ * Packed records of member events, user events and queries. Gossip writes them; dispatch and the
+ * facade read them. They reach the main thread as bytes and are decoded on demand, because cloning
+ * objects takes almost twice the CPU time.
  *
- *     any record     length u32 of the whole record | kind u8 | ...
- *     member         status u8, port u16, row u32, instance u32, incarnation u32, statusTime f64,
- *                    versions 6 x u8, address length u8, flags u8, name length u16, meta length u16,
- *                    address, name, meta, and with flag 2 what an update has replaced:
- *                    incarnation u32, port u16, address length u8, (pad u8), address, meta
- *     user event     source u8, name length u16, payload length u32, lamportTime f64,
- *                    process number u32, number f64, name, name of the sender, payload
- *     query          as a user event, with the fields of a query between name and payload: see `query-records.ts`
+ *     any record  length u32 of the whole record | kind u8 | ...
+ *     member      status u8, port u16, row u32, instance u32, incarnation u32, statusTime f64,
+ *                 versions 6 x u8, address length u8, flags u8, name length u16,
+ *                 meta length u16, address, name, meta, and with flag 2 the previous values:
+ *                 incarnation u32, port u16, address length u8, (pad u8), address, meta
+ *     user event  source u8, name length u16, payload length u32, lamportTime f64,
+ *                 process number u32, seq f64, name, sender name, payload
+ *     query       like a user event, with more fields before the payload: see `query-records.ts`
  *
- * A member record has the whole member after the event, not only the change. So a reader that has
- * missed one is right again with the next. With flag 1 the next record belongs to the same event,
+ * A member record holds the whole member after the event, not a diff, so a reader that misses one
+ * record is up to date with the next. Flag 1 means that the next record belongs to the same event,
  * since an event can have many members.
  */
 
@@ -29,15 +29,15 @@ export const EVENT = {
   memberReap: 4,
   userEvent: 5,
   query: 6,
-  /** A change of a member that only the mirror shows. It is no event. */
+  /** A member change that updates the mirror without emitting an event. */
   memberState: 7,
-  /** A query that dispatch has removed, since it is not for the application. */
+  /** A query that dispatch filtered out because it is not for the application. */
   skipped: 8,
-  /** A member that the application knows from before a crash. Only the mirror gets it. */
+  /** A member that the application saw before a crash. Only the mirror receives it. */
   memberRestored: 9,
 } as const
 
-/** The kinds of member events by the names that programs know. */
+/** Record kinds by public event name. */
 export const MEMBER_EVENTS = {
   'member-join': EVENT.memberJoin,
   'member-leave': EVENT.memberLeave,
@@ -98,11 +98,11 @@ const MEMBER_OFFSETS = {
   address: MEMBER_HEADER_BYTES,
 } as const
 
-/** A member as gossip has it. The writer copies the byte fields. */
+/** A member as stored by gossip. The writer copies the byte fields. */
 export interface MemberFields {
   status: number
   row: number
-  /** Counts the members that have had this row. */
+  /** Incremented each time the row is reused for another member. */
   instance: number
   incarnation: number
   /** Lamport time of the last intent about the member. */
@@ -138,12 +138,12 @@ export function writeMemberRecord(
   copy(bytes, nameAt + name.length, meta, 0, meta.length)
 }
 
-/** The numbers of a member. */
+/** The numeric fields of a member. */
 export type MemberNumbers = Omit<MemberFields, 'address' | 'name' | 'meta'>
 
 /**
- * Writes a record without address, name and meta. Their place begins `MEMBER_HEADER_BYTES` bytes after
- * the returned offset.
+ * Writes a record without address, name and meta. The caller copies those to `MEMBER_HEADER_BYTES`
+ * after the returned offset.
  */
 export function writeMemberNumbers(
   byteBuffer: ByteBuffer,
@@ -204,19 +204,17 @@ export function withEvent(record: Uint8Array, event: number, status?: number): U
   return copied
 }
 
-/** Marks that the event of this member record has another member, in the next record. */
+/** Marks that the next record is another member of the same event. */
 export function continueEvent(record: Uint8Array): void {
   record[MEMBER_OFFSETS.flags] |= IS_CONTINUED
 }
 
 /**
- * Where a user event comes from. `single` and `coalesce`: from a message, whose sender says whether
- * it may be coalesced. `replayed`: from a push/pull, which does not say it.
+ * The origin of a user event. `single` and `coalesce` come from a message, which states whether it
+ * may be coalesced. `replayed` comes from a push/pull, which does not.
  */
 export type EventSource = 'single' | 'coalesce' | 'replayed'
-/**
- * `lost`: no event, but the number of those that are missing in this place. It lies in the payload.
- */
+/** `lost` marks a gap instead of an event. Its payload is the number of missing events. */
 const EVENT_SOURCES: Readonly<Record<EventSource | 'lost', number>> = {
   ...{ single: 0, coalesce: 1, replayed: 2 },
   lost: 3,
@@ -229,10 +227,7 @@ export interface UserEventFields {
   nameEnd: number
   payloadStart: number
   payloadEnd: number
-  /**
-   * The name of the sender, the number of its process, and that of the event; 0 for events of Serf
-   * agents.
-   */
+  /** The sender's name, process number and sequence number; 0 for events from Serf agents. */
   sourceStart: number
   sourceEnd: number
   processNumber: number
@@ -279,10 +274,7 @@ export function writeUserEvent(
   )
 }
 
-/**
- * Writes that events of a sender are missing in this place. For queues it is a user event without a
- * name.
- */
+/** Writes a marker for lost events of a sender. Queues treat it as a user event without a name. */
 export function writeEventsLost(byteBuffer: ByteBuffer, sender: Uint8Array, count: number): void {
   const length = EVENT_HEADER_BYTES + sender.length + LOST_BYTES
   const at = byteBuffer.reserve(length)
@@ -311,7 +303,7 @@ export function recordLength(bytes: Uint8Array, at: number): number {
 let viewed: Uint8Array = new Uint8Array(0)
 let view: DataView = new DataView(viewed.buffer)
 
-/** A view of the bytes. The last one is kept, since many readers are made for one buffer. */
+/** A `DataView` of the bytes. The last one is cached, since many readers share one buffer. */
 function viewOf(bytes: Uint8Array): DataView {
   if (viewed !== bytes) {
     view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -320,9 +312,7 @@ function viewOf(bytes: Uint8Array): DataView {
   return view
 }
 
-/**
- * Reads the records of a buffer in place, one after the other. The getters read the record at `at`.
- */
+/** Reads the records of a buffer in place. The getters read the record at `at`. */
 export class EventReader {
   readonly bytes: Uint8Array
   readonly #view: DataView
@@ -343,7 +333,7 @@ export class EventReader {
   get length(): number {
     return this.#view.getUint32(this.at, true)
   }
-  /** The record, to be kept. One in shared memory is not copied. */
+  /** The record, safe to retain. A record in shared memory is not copied. */
   get record(): Uint8Array {
     const { bytes, at } = this
     const end = at + this.length
@@ -422,7 +412,7 @@ export class EventReader {
   get isReplayed(): boolean {
     return this.bytes[this.at + 5] === EVENT_SOURCES.replayed
   }
-  /** Number of events that are missing in this place; 0 for an event. */
+  /** The number of lost events if this record marks a gap; otherwise 0. */
   get lostEvents(): number {
     if (this.bytes[this.at + 5] !== EVENT_SOURCES.lost) return 0
     return this.#view.getFloat64(this.at + this.length - LOST_BYTES, true)
@@ -430,7 +420,7 @@ export class EventReader {
   get lamportTime(): number {
     return this.#view.getFloat64(this.at + 12, true)
   }
-  /** The process of the sender that has numbered a user event; 0 for those of Serf agents. */
+  /** Identifies the sender process of a user event; 0 for Serf agents. */
   get processNumber(): number {
     return this.#view.getUint32(this.at + 20, true)
   }
@@ -441,7 +431,7 @@ export class EventReader {
     const start = this.at + EVENT_HEADER_BYTES
     return this.bytes.subarray(start, start + this.#view.getUint16(this.at + 6, true))
   }
-  /** Name of the member that says it has sent a user event; empty if it is not known. */
+  /** The claimed sender of a user event; empty if unknown. */
   get senderName(): Uint8Array {
     const start = this.at + EVENT_HEADER_BYTES + this.#view.getUint16(this.at + 6, true)
     return this.bytes.subarray(start, this.at + this.length - this.#view.getUint32(this.at + 8, true))

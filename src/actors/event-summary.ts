@@ -1,22 +1,22 @@
 /**
- * The user events that a shared member has delivered, as one process knows them. When a process
- * attaches again, the difference between two summaries is what it has missed.
+ * A summary of the user events that a shared member has delivered, as seen by one process. When a
+ * process reattaches, the difference between two summaries is what it missed.
  */
 import { toLatin } from '../util/bytes.ts'
 import { BoundedMap } from '../util/rate-limits.ts'
 import type { EventReader } from './event-records.ts'
 
-/** Beyond it, the sender that has been silent for the longest time is forgotten. */
+/** Beyond this, the least recently active sender is evicted. */
 const MAX_STREAMS = 4_096
 
-/** The sequence numbers of one process of a sender: the first one, and the one after the last. */
+/** The sequence numbers of one sender process, as a half-open range. */
 type Range = readonly [first: number, next: number]
 
 export interface EventSummary {
   streams: (readonly [key: string, range: Range])[]
   /** The Lamport time after the last event. */
   nextTime: number
-  /** The same for the events of Serf agents, which have no sequence numbers. */
+  /** Like `nextTime`, for events from Serf agents, which have no sequence numbers. */
   nextAgentTime: number
 }
 
@@ -42,14 +42,14 @@ export class SummedEvents {
     this.#nextAgentTime = Math.max(this.#nextAgentTime, nextAgentTime)
   }
 
-  /** An event of a Serf agent counts as known if it is not later than all known events. */
+  /** An event from a Serf agent counts as seen unless it is newer than all seen events. */
   has(event: EventReader): boolean {
     if (event.lostEvents > 0) return false
     if (event.seq === 0) return event.lamportTime < this.#nextTime
     return event.seq < (this.#streams.get(keyOf(event))?.[1] ?? 0)
   }
 
-  /** Counts the events of a later summary that are missing here. Those of agents count as one. */
+  /** Counts the events of a newer summary that are missing here. Agent events count as one. */
   countMissing({ streams, nextAgentTime }: EventSummary): number {
     let count = nextAgentTime > this.#nextTime ? 1 : 0
     for (const [key, [first, next]] of streams)

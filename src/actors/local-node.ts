@@ -1,7 +1,4 @@
-/**
- * This node: its name, its address, and whether it stays in the cluster. The detector and
- * gossip have one each.
- */
+/** The local node's name, address and leave phase. The detector and gossip each have a copy. */
 
 import { toLatin } from '../util/bytes.ts'
 import { parseIp } from '../wire/address.ts'
@@ -16,8 +13,8 @@ export interface ProbeTarget {
 }
 
 /**
- * `leaving`: the leave intent is sent. `left`: this node has declared itself dead, and answers
- * no suspicion any more.
+ * `leaving`: the leave intent was sent. `left`: this node has declared itself dead and no longer
+ * refutes suspicions.
  */
 export type Phase = 'alive' | 'leaving' | 'left'
 
@@ -26,16 +23,16 @@ const UNKNOWN_SELF: Self = { name: '', ip: '', port: 0, bindPort: 0 }
 export class LocalNode {
   /** The name in UTF-8, as on the wire. */
   name: Uint8Array = new Uint8Array(0)
-  /** The same bytes, with one character for each. */
+  /** The same bytes as a string, one character per byte. */
   key = ''
   /** The advertised address; null until it is known. */
   address: Uint8Array | null = null
-  /** Row in the member table; -1 until this node has begun. */
+  /** The row in the member table; -1 before startup. */
   row = -1
   phase: Phase = 'alive'
-  /** Whether this node must look dead, since its main thread is stalled (option `hostStall`). */
+  /** Whether this node must appear dead because its main thread is stalled (option `hostStall`). */
   isMuted = false
-  /** Where another member answers to the same name, as `ip:port`; empty for nowhere. */
+  /** The `ip:port` of another member that uses the same name; empty if there is none. */
   contestedBy = ''
   #identity: Self = UNKNOWN_SELF
 
@@ -43,7 +40,7 @@ export class LocalNode {
     if (identity !== undefined) this.identity = identity
   }
 
-  /** Name, addresses and ports as they travel between the actors. */
+  /** Name, addresses and ports, in the form that the actors exchange. */
   get identity(): Self {
     return this.#identity
   }
@@ -98,10 +95,7 @@ export class LocalNode {
     })
   }
 
-  /**
-   * A message that asks a helper to ping `target`. With `ack-or-nack` the helper also
-   * reports that no ack came.
-   */
+  /** Asks a relay to ping `target`. With `ack-or-nack`, the relay also reports a timeout. */
   indirectPing(seqNo: number, target: ProbeTarget, answer: 'ack' | 'ack-or-nack'): Uint8Array {
     return writeIndirectPing({
       seqNo,

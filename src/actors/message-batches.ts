@@ -1,14 +1,15 @@
 /**
- * Packed mail between the detector and gossip: many messages in one buffer, so that a burst takes
- * one mail and no objects. The formats are named after the mail:
+ * Batches between the detector and gossip. Many messages share one buffer, so a burst needs one
+ * mail and no objects. Each format is named after its mail:
  *
- *     messages:   { length u32 [+ FANNED_OUT], message | length u32 + SOURCE, ip text }*   the source of the messages after it
- *     send:       { length u32, port u16, crc u8, ip length u8, ip text, message }*    length: of the message
+ *     messages:   { length u32 [+ FANNED_OUT_BIT], message | length u32 + SOURCE_BIT, ip text }*
+ *     send:       { message length u32, port u16, crc u8, ip length u8, ip text, message }*
  *     piggyback:  { length u32, message }*
  *     peers:      { row u32, instance u32, incarnation u32, port u16, state u8, protocolMax u8,
  *                   address length u8, name length u16, address, name }*
  *
- * Numbers are little-endian. They do not leave the process.
+ * In `messages`, an IP address is the source of the messages after it. Numbers are little-endian.
+ * These formats never leave the process.
  */
 
 import type { ByteBuffer } from '../util/byte-buffer.ts'
@@ -17,7 +18,7 @@ import type { Checksum } from '../wire/framing/framing.ts'
 
 const ASCII_RANGE = 128
 
-/** This bit of a length marks a message that came by a fan-out. No message is that long. */
+/** Set in the length of a message that arrived by fan-out. No message is that long. */
 const FANNED_OUT_BIT = 0x4000_0000
 
 /** Adds a message for `messages` or `piggyback`. */
@@ -34,12 +35,12 @@ export function addMessage(
   copy(byteBuffer.bytes, at + 4, bytes, start, end)
 }
 
-/** Whether the message of `messages` whose type byte is at `start` came by a fan-out. */
+/** Whether the message whose type byte is at `start` arrived by fan-out. */
 export function isFannedOut(bytes: Uint8Array, start: number): boolean {
   return ((bytes[start - 1] << 24) & FANNED_OUT_BIT) !== 0
 }
 
-/** This bit of a length marks an address. */
+/** Set in the length of a source address. */
 const SOURCE_BIT = 0x8000_0000
 
 /** Adds the source of the messages that follow, for `messages`. */
@@ -50,8 +51,8 @@ export function addSource(byteBuffer: ByteBuffer, ip: string): void {
 }
 
 /**
- * Reads `messages` or `piggyback`. `visit` gets each message, with its type byte at `start`, and
- * `from` each source.
+ * Reads `messages` or `piggyback`. Calls `visit` for each message, with its type byte at `start`,
+ * and `from` for each source.
  */
 export function eachMessage(
   bytes: Uint8Array,
@@ -68,7 +69,7 @@ export function eachMessage(
   }
 }
 
-/** Adds a packet for `send`. `crc` says whether the receiver reads checksums. */
+/** Adds a packet for `send`. `crc` is true if the receiver supports checksums. */
 export function addOutgoing(
   byteBuffer: ByteBuffer,
   message: Uint8Array,
@@ -105,14 +106,14 @@ export function eachOutgoing(
   }
 }
 
-/** `gone`: left or dead, and not probed any more. `forgotten`: removed from the member table. */
+/** `gone`: left or dead, and no longer probed. `forgotten`: removed from the member table. */
 export type PeerState = 'alive' | 'suspect' | 'gone' | 'forgotten'
 
 const STATES: readonly PeerState[] = ['alive', 'suspect', 'gone', 'forgotten']
 /** Bytes of a peer without address and name. */
 const PEER_HEADER_BYTES = 19
 
-/** A change of a peer, for the detector. Row and instance are those of the member table. */
+/** A peer update for the detector. Row and instance refer to the member table. */
 export interface PeerUpdate {
   row: number
   instance: number
@@ -134,7 +135,7 @@ export function addPeerUpdate(byteBuffer: ByteBuffer, update: PeerUpdate): void 
   copy(byteBuffer.bytes, at + address.length, name, 0, name.length)
 }
 
-/** Adds a change without address and name. Their place begins at the returned offset. */
+/** Adds an update without address and name. The caller copies those to the returned offset. */
 export function addPeerNumbers(
   byteBuffer: ByteBuffer,
   numbers: Omit<PeerUpdate, 'address' | 'name'>,
@@ -155,7 +156,7 @@ export function addPeerNumbers(
 }
 
 /**
- * Reads up to `max` changes of `peers` from `start` on, and returns where the next one begins.
+ * Reads up to `max` updates of `peers` from `start`, and returns the offset of the next one.
  * Address and name are views into the buffer.
  */
 export function readPeerUpdates(

@@ -1,42 +1,33 @@
 /**
- * The newest record of each member, by row. Records in shared memory stay where they are. Others
- * are copied into blocks, since their buffer goes on to another thread.
+ * The newest record of each member, by row. Records in shared memory are referenced in place.
+ * Others are copied into blocks, because their buffer is transferred to another thread.
  *
- * Replaced records are garbage. When there is more garbage than records in use, these move to new
- * blocks. Without this, one member could keep the buffer of the 100,000 members that it came with.
+ * Replaced records become garbage, and live records are compacted once garbage exceeds them.
+ * Otherwise a single member could pin the buffer of the 100,000 members that it arrived with.
  */
 
 import { copy, isEqualRange } from '../util/bytes.ts'
 import { EventReader, recordLength } from './event-records.ts'
 
 const INITIAL_ROWS = 16
-/**
- * Bytes of a block: as many as are in use, within these limits. So a small cluster takes
- * little memory.
- */
+/** A new block matches the live bytes, within these limits, so small clusters use little memory. */
 const MIN_BLOCK_BYTES = 1024
 const MAX_BLOCK_BYTES = 262_144
-/** Fewer bytes of garbage are not worth the work. */
+/** Less garbage than this is not worth compacting. */
 const MIN_GARBAGE_BYTES = 4_096
 
-/**
- * The part of `PackedMembers` that dispatch needs. Simulated nodes share their records
- * and have another class.
- */
+/** The subset that dispatch needs. Simulated nodes implement it with shared records. */
 export type MemberRecords = Pick<PackedMembers, 'size' | 'rows' | 'at' | 'put' | 'drop' | 'each' | 'compact'>
 
 export class PackedMembers {
   #buffers: Uint8Array[] = []
-  /**
-   * The place of each row's record: the index of its buffer plus one, or 0 for none, and the
-   * offset in the buffer.
-   */
+  /** The location of each row's record: its buffer index plus one (0 for none), and its offset. */
   #buffer = new Uint32Array(INITIAL_ROWS)
   #offset = new Uint32Array(INITIAL_ROWS)
-  /** The block for the next copies, and the bytes of it that are in use. */
+  /** The block that receives the next copies, and its used bytes. */
   #block = new Uint8Array(0)
   #used = 0
-  /** Bytes of all buffers so far, and those of the records in use. */
+  /** Total bytes of all buffers, and bytes of live records. */
   #held = 0
   #live = 0
   #size = 0
@@ -46,12 +37,12 @@ export class PackedMembers {
     return this.#size
   }
 
-  /** Bytes that are kept in memory, with garbage. */
+  /** Retained bytes, including garbage. */
   get heldBytes(): number {
     return this.#held
   }
 
-  /** All rows are below this number. */
+  /** The exclusive upper bound of the rows. */
   get rows(): number {
     return this.#buffer.length
   }
@@ -63,11 +54,11 @@ export class PackedMembers {
   /** A new reader for the record of a row. */
   at(row: number): EventReader | undefined {
     const buffer = this.#buffer[row]
-    // A row beyond the end of the column is undefined, which is not above 0 either.
+    // A row beyond the column reads as undefined, which also fails this test.
     return buffer > 0 ? new EventReader(this.#buffers[buffer - 1], this.#offset[row]) : undefined
   }
 
-  /** Whether its row has this record, or one with the same bytes. */
+  /** Whether the row holds this record, or an identical one. */
   holds({ row, bytes, at, length }: EventReader): boolean {
     const buffer = this.#buffer[row]
     if (!(buffer > 0)) return false
@@ -78,8 +69,7 @@ export class PackedMembers {
   }
 
   /**
-   * Replaces the record of the member at which the reader is. After the last one of a buffer
-   * `compact` must be called.
+   * Stores the record at the reader's position. Call `compact` after the last record of a buffer.
    */
   put(reader: EventReader): void {
     const { row, at, length, bytes } = reader
@@ -98,7 +88,7 @@ export class PackedMembers {
     this.#buffer[row] = 0
   }
 
-  /** Calls `visit` with each member, in the order of the rows. */
+  /** Calls `visit` for each member, in row order. */
   each(visit: (row: number, record: EventReader) => void): void {
     for (let row = 0; row < this.#buffer.length; row++) {
       const record = this.at(row)
@@ -107,9 +97,9 @@ export class PackedMembers {
   }
 
   /**
-   * Moves the records to new blocks if there is more garbage than records. So each byte is moved at
-   * most once for each byte that was written. It must not be called in the middle of a buffer,
-   * since a shared one counts as a whole from its first record on.
+   * Moves live records to new blocks if garbage exceeds them, which costs amortized O(1) per
+   * written byte. Do not call it in the middle of a buffer: a shared buffer is accounted for in
+   * full from its first record.
    */
   compact(): void {
     const garbage = this.#held - this.#live
@@ -128,7 +118,7 @@ export class PackedMembers {
   }
 
   #refer(row: number, bytes: Uint8Array, at: number): void {
-    // The records of a buffer come one after the other, so only the last buffer can be the same.
+    // Records arrive buffer by buffer, so only the last buffer can match.
     if (this.#buffers.at(-1) !== bytes) {
       this.#buffers.push(bytes)
       this.#held += bytes.length

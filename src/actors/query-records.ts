@@ -1,9 +1,9 @@
 /**
- * The packed record of a query. It begins like that of a user event, so `EventReader` reads name,
- * Lamport time and payload of both. The other fields are between name and payload:
+ * The packed record of a query. It starts like a user event, so `EventReader` reads the name,
+ * Lamport time and payload of both. The other fields lie between name and payload:
  *
- *     id u32, flags u32, filters length u32, timeout f64, port u16, source length u16, relay factor u8, address length u8,
- *     address, source, filters
+ *     id u32, flags u32, filters length u32, timeout f64, port u16, source length u16,
+ *     relay factor u8, address length u8, address, source, filters
  */
 
 import type { ByteBuffer } from '../util/byte-buffer.ts'
@@ -27,10 +27,7 @@ const FIELD_OFFSETS = {
   addressLength: 25,
 } as const
 
-/**
- * Most bytes of a query's name, and of its origin's name. The lengths in this record
- * cannot be larger.
- */
+/** The limit for a query's name and its origin's name, whose length fields have 16 bits. */
 export const MAX_QUERY_TEXT_BYTES = 0xffff
 
 /** Writes a query. Its names, filters and payload are copied from the bytes of the cursor. */
@@ -76,7 +73,7 @@ export function writeQueryRecord(byteBuffer: ByteBuffer, query: QueryCursor): vo
   copy(bytes, to, query.bytes, query.payloadStart, query.payloadEnd)
 }
 
-/** Where a response goes, and the query that it names. */
+/** The destination of a response, and the query that it refers to. */
 export interface QueryOrigin {
   lamportTime: number
   id: number
@@ -86,12 +83,12 @@ export interface QueryOrigin {
   relayFactor: number
 }
 
-/** A query out of its record. Byte fields are copies. */
+/** A decoded query record. Byte fields are copies. */
 export interface QueryRecord {
   lamportTime: number
   id: number
   flags: number
-  /** Milliseconds for which the origin waits, from when this node got the query. */
+  /** How long the origin waits, in milliseconds since this node received the query. */
   timeout: number
   port: number
   relayFactor: number
@@ -103,7 +100,7 @@ export interface QueryRecord {
   payload: Uint8Array
 }
 
-/** Reads the record at which the reader is. */
+/** Decodes the record at the reader's position. */
 export function readQueryRecord(reader: EventReader): QueryRecord {
   const { bytes, at, eventName, payload, lamportTime } = reader
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -127,7 +124,7 @@ export function readQueryRecord(reader: EventReader): QueryRecord {
   }
 }
 
-/** Removes the record at which the reader is from the events, in place. */
+/** Marks the record at the reader's position as skipped, in place. */
 export function skipRecord(reader: EventReader): void {
   reader.bytes[reader.at + 4] = EVENT.skipped
 }

@@ -1,14 +1,13 @@
 /**
- * Member events that wait, folded by member: in dispatch for a slow application or for the end of a
- * coalesce period, and in an iterator for its reader. The rules are in `event-folding.ts`.
+ * Queued member events, folded by member. Dispatch uses them for a slow application and for
+ * coalescing, and iterators for a slow reader. The rules are in `event-folding.ts`.
  */
 import { type DeliveredState, foldEvents, stateAfter } from './event-folding.ts'
 import { EVENT } from './event-records.ts'
 
 /**
- * The events of a member that have waited for an application that coalesces. It wants lasting
- * changes only. So a member that went and came back is no event, unless it has changed, and neither
- * is one that came and went.
+ * Coalesces the queued events of a member to its net change. A member that left and returned
+ * unchanged, or that joined and left, produces no event.
  */
 export function coalesceEvents<Item>(
   { known, events, hasUpdate, first, newest }: WaitingMember<Item>,
@@ -18,28 +17,25 @@ export function coalesceEvents<Item>(
   return known === 'alive' && (hasUpdate || isChanged(first, newest)) ? [EVENT.memberUpdate] : []
 }
 
-/** A member whose events wait. An `Item` is what is kept of an event: its record, or an object. */
+/** A member with queued events. `Item` is what is stored of an event: its record, or an object. */
 export interface WaitingMember<Item> {
-  /** The member as the application knows it. */
+  /** The state that the application last saw. */
   known: DeliveredState
-  /** The folded events, which lead from there to the present state. */
+  /** The folded events that lead from `known` to the current state. */
   events: readonly number[]
-  /** Whether an update was among all events. */
+  /** Whether any of the original events was an update. */
   hasUpdate: boolean
   first: Item
   newest: Item
-  /** The place of its last event among all that wait. */
+  /** The position of its last event among all queued events. */
   order: number
 }
 
-/** Member events that wait, folded. `Key` tells the members apart. */
+/** Queued member events, folded. `Key` identifies a member. */
 export class WaitingMembers<Key, Item> {
   readonly #sortedBy: 'first event' | 'last event'
   readonly #members = new Map<Key, WaitingMember<Item>>()
-  /**
-   * An iterator of the map, right after the oldest member. A new one would step over all deleted
-   * entries again.
-   */
+  /** A map iterator just past the oldest member. A new one would rescan all deleted entries. */
   #behindOldest = this.#members.entries()
   #oldest: [Key, WaitingMember<Item>] | undefined
 
@@ -55,9 +51,7 @@ export class WaitingMembers<Key, Item> {
     return this.#members.has(key)
   }
 
-  /**
-   * Adds an event. `known` is the member before it. Returns how many events folding has removed.
-   */
+  /** Adds an event. `known` is the state before it. Returns how many events were folded away. */
   add(key: Key, event: number, item: Item, known: DeliveredState, order = 0): number {
     const before = this.#members.get(key)
     const waiting = before ?? { known, events: [], hasUpdate: false, first: item, newest: item, order }
@@ -67,13 +61,13 @@ export class WaitingMembers<Key, Item> {
     waiting.hasUpdate ||= event === EVENT.memberUpdate
     waiting.newest = item
     waiting.order = order
-    // The application never knew a member that came and was forgotten.
+    // The application never saw a member that joined and was reaped in between.
     if (events.length === 0 || this.#sortedBy === 'last event') this.#delete(key)
     if (events.length > 0) this.#members.set(key, waiting)
     return folded
   }
 
-  /** The member has changed without an event. */
+  /** Records a change that emits no event. */
   change(key: Key, item: Item): void {
     const waiting = this.#members.get(key)
     if (waiting !== undefined) waiting.newest = item
@@ -84,7 +78,7 @@ export class WaitingMembers<Key, Item> {
     return this.#findOldest()?.[1]
   }
 
-  /** Takes the first event of the first member. Its second one stays. */
+  /** Takes the first event of the first member. A second event stays queued. */
   take(): { event: number; waiting: WaitingMember<Item> } | undefined {
     const oldest = this.#findOldest()
     if (oldest === undefined) return undefined
@@ -115,7 +109,7 @@ export class WaitingMembers<Key, Item> {
     if (this.#oldest !== undefined) return this.#oldest
     let next = this.#behindOldest.next()
     if (next.done) {
-      // An iterator that has reached the end ignores later entries.
+      // An exhausted iterator ignores entries that are added later.
       this.#behindOldest = this.#members.entries()
       next = this.#behindOldest.next()
     }

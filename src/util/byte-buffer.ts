@@ -1,15 +1,12 @@
 const MIN_CAPACITY_BYTES = 512
 const MAX_INITIAL_BYTES = 262_144
 
-/** A buffer that grows while it is written. `take` hands the bytes over and starts again. */
+/** A growable buffer. `take` hands over its content and resets it. */
 export class ByteBuffer {
   bytes = new Uint8Array(0)
   view = new DataView(this.bytes.buffer)
   length = 0
-  /**
-   * Length of the last content. The next one is probably as long, so its buffer starts
-   * with this size.
-   */
+  /** The length of the previous content, used as the initial capacity for the next. */
   #lastLength = 0
 
   get isEmpty(): boolean {
@@ -36,9 +33,8 @@ export class ByteBuffer {
   }
 
   /**
-   * Returns a copy of the content in shared memory. This buffer is empty afterwards. It
-   * keeps its memory after a long content, since a large merge fills it many times, and
-   * frees it after a short one.
+   * Returns a copy of the content in shared memory, and empties this buffer. The memory is kept
+   * after large content, since a large merge fills it many times, and freed after small content.
    */
   takeShared(): Uint8Array {
     const taken = new Uint8Array(new SharedArrayBuffer(this.length))

@@ -1,12 +1,11 @@
 /**
- * Copies, comparisons, hashes and texts of byte ranges. `toLatin` and `fromLatin` make
- * one character of each byte. They are for map keys and compact storage, since names need
- * not be valid UTF-8.
+ * Copying, comparing, hashing and decoding byte ranges. `toLatin` and `fromLatin` map each byte to
+ * one character, for map keys and compact storage: names need not be valid UTF-8.
  */
 
 const UTF8 = new TextDecoder()
 
-// Names have no limit in memberlist, but the number of arguments has one.
+// memberlist does not limit the length of names, but V8 limits the number of arguments.
 const MAX_ARGUMENTS = 4096
 
 export function toLatin(bytes: Uint8Array, start = 0, end = bytes.length): string {
@@ -37,11 +36,11 @@ export function isEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, i) => byte === b[i])
 }
 
-/** A 32-bit hash: FNV-1a, with its bits mixed afterwards. */
+/** 32-bit FNV-1a with a final mixing step. */
 export function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = 0x811c9dc5 ^ seed
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i], 0x01000193)
-  // Without this, the low bits, which choose a slot, would depend on few bits of the name.
+  // Otherwise the low bits, which select a slot, would depend on only a few bits of the name.
   hash ^= hash >>> 15
   hash = Math.imul(hash, 0x2c1b3c6d)
   return (hash ^ (hash >>> 12)) >>> 0
@@ -61,7 +60,7 @@ export function isEqualRange(
   return true
 }
 
-/** The text of bytes that may be in shared memory. TextDecoder does not read shared memory. */
+/** Decodes bytes that may be in shared memory, which TextDecoder does not accept. */
 export function textOf(bytes: Uint8Array): string {
   let text = ''
   for (const byte of bytes) {
@@ -71,13 +70,13 @@ export function textOf(bytes: Uint8Array): string {
   return text
 }
 
-/** A block is as long as all earlier blocks together, within these bounds. */
+/** Each block is as large as all earlier blocks together, within these bounds. */
 const MIN_BLOCK_BYTES = 1_024
 const MAX_BLOCK_BYTES = 64 * 1024
 
 /**
- * Keeps copies of messages in large blocks, since a buffer for each copy would cost more than the
- * copy. A block is freed with the last of its messages.
+ * Copies messages into large blocks, because allocating a buffer costs more than the copy. A block
+ * is freed with the last of its messages.
  */
 export class ByteArena {
   #block = new Uint8Array(0)

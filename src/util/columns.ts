@@ -1,11 +1,11 @@
 /**
- * Columns: typed arrays with one entry for each row. They grow by half their length, so on average
- * a quarter of the length is unused.
+ * Columns are typed arrays with one entry per row. They grow by 50%, so a quarter is unused on
+ * average.
  */
 
 export type Column = Uint8Array | Uint16Array | Uint32Array | Int32Array | Float64Array
 
-/** The next length of a column that is too short for this number of rows. */
+/** The new length for a column that must hold `rows` rows. */
 export function grownLength(length: number, rows: number): number {
   return Math.max(rows, length + (length >> 1))
 }
@@ -22,16 +22,13 @@ const MAX_UINT16 = 0xffff
 type Width = Uint8Array | Uint16Array | Uint32Array
 
 /**
- * A column of whole numbers with 1, 2 or 4 bytes a row, as its largest number needs. It is for
- * numbers such as incarnations, which start small and rarely grow. In a simulation of ten thousand
- * members, one byte a row is a tenth of a gigabyte.
+ * A column of integers that uses 1, 2 or 4 bytes per row, depending on its largest value. It suits
+ * values such as incarnations, which start small and rarely grow. In a simulation of 10,000
+ * members, each byte per row costs 100 MB.
  */
 export class NumberColumn {
   #numbers: Width = new Uint8Array(0)
-  /**
-   * The largest number that fits. With 4 bytes there is no limit, but larger numbers lose
-   * their upper bits.
-   */
+  /** The largest value that fits. At 4 bytes there is no limit, but larger values are truncated. */
   #max = MAX_UINT8
 
   constructor(rows: number) {
@@ -42,7 +39,7 @@ export class NumberColumn {
     return this.#numbers.length
   }
 
-  /** Bytes for each row. */
+  /** Bytes per row. */
   get width(): number {
     return this.#numbers.BYTES_PER_ELEMENT
   }
@@ -56,14 +53,14 @@ export class NumberColumn {
     this.#numbers[row] = number
   }
 
-  /** Adds rows with the number 0. `rows` must not be less than the length. */
+  /** Appends rows with the value 0. `rows` must be at least the current length. */
   lengthen(rows: number): void {
     this.#numbers = longer(this.#numbers, this.#zeros(rows))
   }
 
   /**
-   * Makes the column wide enough for numbers up to this one. Doing it before many numbers are set
-   * saves V8 from optimizing their code again.
+   * Widens the column for values up to `number`. Doing this before a bulk write keeps V8 from
+   * deoptimizing the writing code.
    */
   widenFor(number: number): void {
     if (number > this.#max) this.#widen(number)
@@ -81,7 +78,7 @@ export class NumberColumn {
 
   // Simulator
 
-  /** Copies the column of a template. Row 0 keeps its number. */
+  /** Copies the column of a template. Row 0 keeps its value. */
   copyFrom({ first, second, row, rows }: Template<NumberColumn>): void {
     const own = this.get(0)
     this.#max = first.#max
@@ -91,7 +88,7 @@ export class NumberColumn {
   }
 }
 
-/** A column for numbers below `end`, with 2 bytes a row if that is enough, else 4. */
+/** A column for values below `end`: 2 bytes per row if that is enough, otherwise 4. */
 export function columnBelow(end: number, rows: number): Uint16Array | Uint32Array {
   return end <= MAX_UINT16 + 1 ? new Uint16Array(rows) : new Uint32Array(rows)
 }
@@ -99,17 +96,16 @@ export function columnBelow(end: number, rows: number): Uint16Array | Uint32Arra
 // Simulator
 
 /**
- * Two members that know a whole cluster, from which a simulated member copies what it would
- * know too. In a simulation of ten thousand members, this replaces a hundred million
- * additions to member tables.
+ * Two members with a complete member list, from which a simulated member copies its state. In a
+ * simulation of 10,000 members, this saves 100 million table insertions.
  *
  *     rows of `first`       first  second  ...  new member  ...
  *     rows of `second`      second  first  ...
  *     rows of new member    new member  second  ...  first  ...
  *
- * Each member is in its own row 0. So the new member copies all rows of `first` but two: row 0,
- * which is its own, and row `row`, where `first` has the new member. There it puts what `second`
- * knows of `first`, from row 1.
+ * Each member is in row 0 of its own table. The new member therefore copies all rows of `first`
+ * except row 0 and row `row`, where `first` has the new member. That row gets the entry for `first`
+ * from row 1 of `second`.
  */
 export interface Template<Of> {
   readonly first: Of
@@ -124,7 +120,7 @@ export function partOf<Whole, Part>(template: Template<Whole>, part: (whole: Who
   return { ...template, first: part(template.first), second: part(template.second) }
 }
 
-/** Copies the column of a template into one that is long enough. Row 0 keeps its number. */
+/** Copies the column of a template into one that is long enough. Row 0 keeps its value. */
 export function copyColumn(column: Column, { first, second, row, rows }: Template<Column>): void {
   const own = column[0]
   column.set(first.subarray(0, rows))

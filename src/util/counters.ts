@@ -1,6 +1,6 @@
 /**
- * Counters, gauges and histograms of an actor, by name. The names of a member's metrics are in
- * `metric-names.ts`. The simulator has other names.
+ * The counters, gauges and histograms of an actor, by name. A member's metric names are in
+ * `metric-names.ts`; the simulator uses its own.
  */
 
 import { toLatin } from './bytes.ts'
@@ -21,7 +21,7 @@ export class Counters<Name extends string = MetricName> {
     return this.#counts.get(name) ?? 0
   }
 
-  /** Sets a gauge whose value is known at certain events only. All others are given to `report`. */
+  /** Sets a gauge that changes only on certain events. Other gauges are passed to `report`. */
   set(name: Name, value: number): void {
     this.#gauges.set(name, value)
   }
@@ -43,7 +43,7 @@ export class Counters<Name extends string = MetricName> {
     return Object.fromEntries(this.#counts)
   }
 
-  /** All metrics, with the current value of further gauges. */
+  /** All metrics, plus the given gauges. */
   report(gauges: { readonly [Gauge in Name]?: number }): Report {
     const histograms: Record<string, HistogramState> = {}
     for (const [name, samples] of this.#samples) histograms[name] = samples.state()
@@ -62,7 +62,7 @@ export interface Report {
   histograms: Record<string, HistogramState>
 }
 
-/** Joins two reports that have no name in common. */
+/** Merges two reports with disjoint names. */
 export function joinReports(one: Report, other: Report): Report {
   return {
     counters: { ...one.counters, ...other.counters },
@@ -71,10 +71,7 @@ export function joinReports(one: Report, other: Report): Report {
   }
 }
 
-/**
- * A report as numbers by name, for `stats()`. A histogram is shown by its count, median,
- * p99 and maximum.
- */
+/** Flattens a report for `stats()`. A histogram becomes its count, median, p99 and maximum. */
 export function flatten({ counters, gauges, histograms }: Report): Record<string, number> {
   const flat = { ...counters, ...gauges }
   for (const [name, state] of Object.entries(histograms)) {
@@ -86,19 +83,18 @@ export function flatten({ counters, gauges, histograms }: Report): Record<string
   return flat
 }
 
-/** Names that have a counter of their own. */
 export const MAX_COUNTED_NAMES = 100
 const MAX_NAME_BYTES = 64
 
 /**
- * Counts user events or queries by name. The first hundred names have a counter each, and all
- * others share one. Without this limit, a member could make up any number of names.
+ * Counts user events or queries by name. The first 100 names get a counter each and the rest share
+ * one, because a peer can invent any number of names.
  */
 export class CappedNames {
   readonly #counters: Counters
   readonly #prefix: BareMetricName
   readonly #keys = new Map<string, MetricName>()
-  /** The name that was counted last, and its key. The key is undefined at first. */
+  /** The most recently counted name, and its key (initially undefined). */
   #last = new Uint8Array(0)
   #lastKey: MetricName | undefined
 
@@ -111,7 +107,7 @@ export class CappedNames {
   /** Counts the name in `bytes`. */
   count(bytes: Uint8Array, start: number, end: number): void {
     const until = Math.min(end, start + MAX_NAME_BYTES)
-    // Most events of a flood have the same name. Then no text is created.
+    // Most events of a flood have the same name, so this avoids creating a string.
     if (this.#lastKey === undefined || !this.#isLast(bytes, start, until)) {
       this.#last = bytes.slice(start, until)
       this.#lastKey = this.#key(toLatin(this.#last))
@@ -137,8 +133,8 @@ export class CappedNames {
 }
 
 /**
- * Replaces all characters but letters, digits and `_.:/-` by underscores. There is no regular
- * expression here, since the detector's thread loads this file.
+ * Replaces everything except letters, digits and `_.:/-` with underscores. Uses no regular
+ * expression, because the detector's thread loads this file.
  */
 function printable(name: string): string {
   let text = ''

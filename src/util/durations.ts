@@ -1,6 +1,6 @@
 /**
- * Durations as Go's `time.ParseDuration` reads them: `1m30s`, `1.5s`, `-250ms`, `0`. They are
- * exact, in nanoseconds.
+ * Parses durations like Go's `time.ParseDuration`: `1m30s`, `1.5s`, `-250ms`, `0`. Results are
+ * exact nanoseconds.
  */
 
 const UNITS: Readonly<Record<string, bigint>> = {
@@ -14,7 +14,7 @@ const UNITS: Readonly<Record<string, bigint>> = {
   h: 3_600_000_000_000n,
 }
 
-/** Returns nanoseconds. Throws SyntaxError for an invalid text, and RangeError beyond 64 bits. */
+/** Returns nanoseconds. Throws SyntaxError for invalid input, and RangeError beyond 64 bits. */
 export function parseDuration(text: string): bigint {
   const sign = text.startsWith('-') ? -1n : 1n
   let rest = text.startsWith('-') || text.startsWith('+') ? text.slice(1) : text

@@ -1,10 +1,7 @@
-/**
- * A queue. Unlike `shift` of an array, taking the oldest item does not get slower with the
- * length of the queue.
- */
+/** A FIFO queue with an O(1) `shift`, unlike an array. */
 export class Fifo<Item> {
   #items: Item[] = []
-  /** Index of the oldest item. The items before it were taken, and are removed many at a time. */
+  /** The index of the oldest item. Consumed items before it are removed in batches. */
   #start = 0
 
   get length(): number {
@@ -37,7 +34,7 @@ export class Fifo<Item> {
     return item
   }
 
-  /** Removes all items that do not pass. */
+  /** Keeps only the items for which `passes` returns true. */
   keep(passes: (item: Item) => boolean): void {
     this.#items = [...this].filter(passes)
     this.#start = 0

@@ -1,8 +1,7 @@
 /**
- * A histogram of fixed size. Count, sum, minimum and maximum are exact, and quantiles are at most a
- * fifth too high. Each bucket is wider than the previous one by the fourth root of 2, so four
- * buckets double the value. This covers milliseconds from 1 µs to a quarter of an hour, and bytes
- * up to 1 MiB. Recording allocates no memory.
+ * A fixed-size histogram. Count, sum, minimum and maximum are exact; quantiles are at most 20% too
+ * high. Bucket bounds grow by the fourth root of 2, which covers durations from 1 µs to 15 minutes
+ * and sizes up to 1 MiB. Recording does not allocate.
  *
  *     bucket   0           1 ...                    120          121
  *     holds    <= 2^-10    <= 2^((bucket - 40)/4)   <= 2^20      the rest
@@ -14,7 +13,7 @@ const MAX_OCTAVE = 20
 const OFFSET = -MIN_OCTAVE * BUCKETS_PER_OCTAVE
 const OVERFLOW_BUCKET = (MAX_OCTAVE - MIN_OCTAVE) * BUCKETS_PER_OCTAVE + 1
 
-/** The state of a histogram at one time. Survives structured clone. */
+/** A snapshot of a histogram. Survives structured clone. */
 export interface HistogramState {
   count: number
   sum: number
@@ -25,7 +24,7 @@ export interface HistogramState {
   counts: Uint32Array
 }
 
-/** The largest value of a bucket. The last bucket has no limit. */
+/** The upper bound of a bucket. The last bucket is unbounded. */
 export function bucketBound(bucket: number): number {
   return bucket >= OVERFLOW_BUCKET ? Number.POSITIVE_INFINITY : 2 ** ((bucket - OFFSET) / BUCKETS_PER_OCTAVE)
 }
@@ -68,10 +67,7 @@ export class Histogram {
   }
 }
 
-/**
- * The value below which the share `q` (0 to 1) of all values lies. It is never too low, and at most
- * a fifth too high. 0 if there are no values.
- */
+/** The quantile `q` (0 to 1). Never too low, and at most 20% too high. 0 if there are no values. */
 export function quantile(state: HistogramState, q: number): number {
   const rank = Math.max(1, Math.ceil(q * state.count))
   let seen = 0
@@ -82,7 +78,7 @@ export function quantile(state: HistogramState, q: number): number {
   return 0
 }
 
-/** The state of one histogram with the values of both. */
+/** Merges two histograms. */
 export function merged(one: HistogramState, other: HistogramState): HistogramState {
   if (one.count === 0) return other
   if (other.count === 0) return one

@@ -1,17 +1,17 @@
 /**
- * Reads text and JSON files as people save them: UTF-8 or UTF-16, with or without a byte order
- * mark, with LF or CRLF. Configuration, tags and keyring files are read with this.
+ * Reads configuration, tags and keyring files as editors save them: UTF-8 or UTF-16, with or
+ * without a byte order mark, with LF or CRLF.
  *
- * Both functions throw an Error that names the position and the reason. It does not contain parts
- * of the text, which can have keys and tokens.
+ * Both functions throw an Error with the position and the reason. It never quotes the input, which
+ * may contain keys and tokens.
  */
 
 const REPLACEMENT = '\ufffd'
 const REPLACEMENT_BYTES = [0xef, 0xbf, 0xbd]
 
 /**
- * The text of a file. Other encodings than UTF-8 and UTF-16 are refused, since a wrong guess would
- * change names without notice.
+ * Decodes a file. Encodings other than UTF-8 and UTF-16 are rejected, because a wrong guess would
+ * silently change names.
  */
 export function decodeText(file: Uint8Array): string {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.length)
@@ -20,10 +20,7 @@ export function decodeText(file: Uint8Array): string {
   return text.startsWith('\ufeff') ? text.slice(1) : text
 }
 
-/**
- * UTF-16 has a mark, or a zero byte beside its first character, since JSON begins with an
- * ASCII character.
- */
+/** UTF-16 has a byte order mark or, since JSON starts with ASCII, a zero in its first two bytes. */
 function utf16OrderOf([first, second]: Uint8Array): 'little' | 'big' | undefined {
   if (first === undefined || second === undefined) return undefined
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'little'
@@ -54,7 +51,7 @@ function fromUtf16(bytes: Buffer, order: 'little' | 'big'): string {
   return text
 }
 
-/** `before` is the text before the first wrong byte. */
+/** `before` is the text before the first invalid byte. */
 function notEncoded(before: string, encoding: 'UTF-8' | 'UTF-16'): Error {
   const line = before.slice(before.lastIndexOf('\n') + 1)
   const byte = 1 + Buffer.byteLength(line, encoding === 'UTF-8' ? 'utf8' : 'utf16le')
@@ -69,7 +66,7 @@ export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    // The message of `JSON.parse` contains a part of the text.
+    // The message of `JSON.parse` would quote the input.
     const { at, why: reason } = new FaultFinder(text).find()
     const before = text.slice(0, at)
     throw new Error(`line ${lineOf(before)}, column ${at - before.lastIndexOf('\n')}: ${reason}`)
@@ -142,7 +139,7 @@ class FaultFinder {
     return undefined
   }
 
-  /** A text, number, `true`, `false` or `null`. */
+  /** A string, number, `true`, `false` or `null`. */
   #scalar(letter: string): Fault | undefined {
     const at = this.#at
     const isName = this.#expected === 'first-name' || this.#expected === 'name'
@@ -167,14 +164,14 @@ class FaultFinder {
   }
 }
 
-/** The error if something is missing before a value or name. Empty if one may begin here. */
+/** The error if something is missing before a value or name; otherwise empty. */
 function missingBefore(expected: Expected): string {
   if (expected === 'end') return 'something follows the end of the JSON value'
   if (expected === 'comma') return 'a comma is missing before this'
   return expected === 'colon' ? 'a colon is missing before this' : ''
 }
 
-/** The error about a bracket, comma or colon. Empty if it is correct. */
+/** The error for a misplaced bracket, comma or colon; otherwise empty. */
 function structureFault(letter: string, expected: Expected, open: '{' | '[' | undefined): string {
   const isAfterComma = expected === 'item' || expected === 'name'
   switch (letter) {
@@ -202,7 +199,7 @@ function unexpected(expected: Expected): string {
   )
 }
 
-/** The error about a character outside of texts. Empty if it may be correct. */
+/** The error for an invalid character outside a string; otherwise empty. */
 function describeCharacter(letter: string): string {
   if (letter === '/' || letter === '#') return 'a comment, which JSON does not have'
   if (OTHER_QUOTES.includes(letter)) return 'a quotation mark that JSON does not know: use "'
@@ -218,7 +215,7 @@ function wordFault(word: string): string {
     : 'a text without quotation marks'
 }
 
-/** The end of a text in quotation marks, or the error in it. */
+/** The end of a quoted string, or the error in it. */
 function textEnd(text: string, start: number): number | Fault {
   for (let at = start + 1; at < text.length; at++) {
     const letter = text[at]

@@ -1,25 +1,22 @@
 /**
- * Serf's `LamportClock`. Serf follows any time, so a single malicious packet could bring the clock
- * to 2^64 - 1, after which it starts again at 0. This clock refuses times above a limit. Its times
- * are exact in a double, although messages have 64 bits for them.
+ * Serf's `LamportClock`. Serf accepts any time, so one malicious packet could push its clock to
+ * 2^64 - 1, after which it wraps to 0. This clock rejects times above a limit, which also keeps
+ * them exact in a double although the wire format has 64 bits.
  */
 
-/**
- * Times above this are refused. A clock at the limit can still be incremented 2^20 times
- * without losing exactness.
- */
+/** Later times are rejected. A clock at the limit stays exact for another 2^20 increments. */
 export const LAMPORT_LIMIT = Number.MAX_SAFE_INTEGER - 2 ** 20
 
 /**
- * A time that is further ahead of the clock is refused. Even at a thousand messages a second, a
- * cluster needs thirty years to count this far.
+ * Times further ahead of the clock are rejected. At 1,000 messages a second, a cluster needs 30
+ * years to count this far.
  */
 const MAX_JUMP = 2 ** 40
 
 export class LamportClock {
   #time: number
 
-  /** Starts at 1, since the time 0 stands for "never". */
+  /** Starts at 1, since 0 means "never". */
   constructor(time = 1) {
     this.#time = time
   }

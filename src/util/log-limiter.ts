@@ -1,14 +1,14 @@
 /**
- * Limits warnings that could repeat without end: one in ten minutes for each subject, and twenty in
- * ten minutes together. Withheld warnings are counted.
+ * Rate-limits warnings that could repeat forever: one per subject and 20 in total every 10 minutes.
+ * Suppressed warnings are counted.
  *
- * At most 1,024 subjects are remembered. Warnings about further ones are withheld until
- * old ones expire.
+ * At most 1,024 subjects are tracked. Warnings about further ones are suppressed until old ones
+ * expire.
  */
 import type { Counters } from './counters.ts'
 import { Throttle } from './rate-limits.ts'
 
-/** Milliseconds between two warnings about one subject. */
+/** The minimum time between two warnings about one subject. */
 export const WARN_INTERVAL_MS = 600_000
 const MAX_LINES = 20
 const MAX_SUBJECTS = 1_024
@@ -47,16 +47,16 @@ export class LimitedLog {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** Writes a message for the operator. It returns at once. It is not called for each packet. */
+/** Logs a message for the operator without blocking. Never called per packet. */
 export type Log = (level: LogLevel, message: string) => void
 
 const MAX_NAMED_PEERS = 256
 const NAMED_PEERS_TTL_MS = 3_600_000
 
 /**
- * Warnings about messages with another label, or encrypted with another key. Usually the
- * configuration is wrong, but anybody can send such packets, so the number of warnings is limited:
- * one an hour for each peer about its label, for 256 peers, and one in ten minutes about keys. All
+ * Warnings about messages with a different label or an unknown key. The usual cause is
+ * misconfiguration, but anyone can send such packets, so warnings are rate-limited: one label
+ * warning per peer and hour, for up to 256 peers, and one key warning every 10 minutes. All
  * messages are counted.
  */
 export class FramingWarnings {
@@ -75,7 +75,7 @@ export class FramingWarnings {
     this.#label = labelText(label)
   }
 
-  /** A message from `peer` has another label. The label is undefined if it is not known. */
+  /** A message from `peer` has a different label. `label` is undefined if it is unknown. */
   onOtherLabel(what: 'packets' | 'streams', peer: string, label: Uint8Array | undefined, now: number): void {
     if (now - this.#namedSince > NAMED_PEERS_TTL_MS) {
       this.#named.clear()
@@ -87,7 +87,7 @@ export class FramingWarnings {
     this.#log('warn', `${what} from ${peer} come with ${theirs} and are dropped: ours is ${this.#label}`)
   }
 
-  /** A message from `peer` is not encrypted, or with none of the keys of this node. */
+  /** A message from `peer` is unencrypted, or no installed key decrypts it. */
   onUnreadable(what: 'packet' | 'stream', peer: string, now: number): void {
     if (!this.#keyWarnings.allows('keys', now)) return
     this.#log(
@@ -97,7 +97,7 @@ export class FramingWarnings {
   }
 }
 
-/** Advice for a member that was stopped while the keys were changed. */
+/** A hint for a member that was down during a key rotation. */
 export function staleKeyring(keyringFile: string): string {
   return `Our keys are those of ${keyringFile}: if this member missed a rotation, write the new key there`
 }

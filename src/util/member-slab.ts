@@ -1,15 +1,14 @@
 /**
- * Names, addresses and metadata of members as bytes in one buffer. A record is identified by a
- * number: its offset, divided by the unit. With this, a hundred thousand members need no
- * strings and no objects.
+ * Stores the names, addresses and metadata of members in one buffer, so that 100,000 members need
+ * no strings and no objects. A record's ID is its offset divided by the unit.
  *
  *     record  | name length u16 | address length u8 | meta length u16 | address | name | meta |
  *
- * Address, name and metadata are in the order of an event record, so that one copy brings
- * them there.
+ * Address, name and metadata have the same order as in an event record, so one copy transfers all
+ * three.
  *
- * Removed records stay as garbage. Once half of the buffer is garbage, `compact` moves the
- * others to a new one.
+ * Removed records become garbage. Once half of the buffer is garbage, `compact` moves the live
+ * records to a new buffer.
  */
 
 import { copy, hashOf, isEqualRange } from './bytes.ts'
@@ -22,8 +21,8 @@ const HEADER_BYTES = 5
 const MIN_GARBAGE_BYTES = 1024
 
 /**
- * Where address, name and metadata of a record lie in `bytes`, one after the other. Valid
- * until a record is added.
+ * The offsets of a record's contiguous address, name and metadata in `bytes`. Valid until a record
+ * is added.
  */
 export interface RecordOffsets {
   readonly bytes: Uint8Array
@@ -34,10 +33,7 @@ export interface RecordOffsets {
 }
 
 export class MemberSlab {
-  /**
-   * Records begin at multiples of this. A larger unit gives smaller numbers, and leaves more unused
-   * bytes between records.
-   */
+  /** The alignment of records. A larger unit gives smaller IDs, at the cost of more padding. */
   readonly #unit: number
   #slab = new Uint8Array(INITIAL_SLAB_BYTES)
   #used = 0
@@ -52,15 +48,12 @@ export class MemberSlab {
     return this.#slab.length
   }
 
-  /**
-   * Makes room for this many further members, whose names, addresses and metadata have
-   * this many bytes.
-   */
+  /** Reserves space for `members` more records with `bytes` of names, addresses and metadata. */
   reserve(members: number, bytes: number): void {
     this.#room(members * (HEADER_BYTES + this.#unit - 1) + bytes)
   }
 
-  /** Adds a record and returns its number, which is valid until `compact` changes it. */
+  /** Adds a record and returns its ID, which is valid until `compact` changes it. */
   add(
     name: Uint8Array,
     nameStart: number,
@@ -90,20 +83,20 @@ export class MemberSlab {
     return this.kept(at / this.#unit, length)
   }
 
-  /** Adds a record with the name of another one. */
+  /** Adds a record with the same name as record `id`. */
   replace(id: number, address: Uint8Array, meta: Uint8Array): number {
     const name = this.name(id)
     return this.add(name, 0, name.length, address, 0, address.length, meta, 0, meta.length)
   }
 
-  /** Makes the record garbage. */
+  /** Marks the record as garbage. */
   drop(id: number): void {
     this.#garbage += this.length(id)
   }
 
   /**
-   * Frees the garbage, if there is enough of it. `records` has the numbers of all records, at the
-   * indexes where `isUsed` is not 0. Numbers change.
+   * Frees the garbage if there is enough of it. `records` holds the IDs of all live records, at the
+   * indexes where `isUsed` is not 0, and is updated with their new IDs.
    */
   compact(records: NumberColumn, isUsed: Uint8Array, count: number): void {
     if (this.#garbage <= MIN_GARBAGE_BYTES || this.#garbage * 2 <= this.#used) return
@@ -140,7 +133,7 @@ export class MemberSlab {
     return this.#slab.subarray(end - this.metaLength(id), end)
   }
 
-  /** The same three without views. */
+  /** Locates name, address and metadata without creating views. */
   offsets(id: number): RecordOffsets {
     const address = id * this.#unit + HEADER_BYTES
     const name = address + this.addressLength(id)
@@ -198,15 +191,15 @@ export class MemberSlab {
   }
 
   /**
-   * Called with each new record at the end of the buffer. A subclass can return the number of an
-   * equal older record instead.
+   * Called for each appended record. A subclass may return the ID of an identical older record
+   * instead.
    */
   protected kept(id: number, length: number): number {
     this.#used = this.#behind(id * this.#unit + length)
     return id
   }
 
-  /** The start of the next record after one that ends here. */
+  /** The aligned start of the record that follows `end`. */
   #behind(end: number): number {
     return Math.ceil(end / this.#unit) * this.#unit
   }

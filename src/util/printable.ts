@@ -1,21 +1,15 @@
 /**
- * Makes text from the network safe to print. Control characters could change the terminal, and line
- * ends could add false lines.
+ * Makes text from the network safe to print. Control characters could manipulate the terminal, and
+ * line breaks could forge log lines.
  */
 
-/**
- * Control characters, line separators, marks that change the direction of text, and
- * single surrogates.
- */
+/** Control characters, line separators, bidirectional marks and lone surrogates. */
 export const UNPRINTABLE =
   /[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]|\p{Surrogate}/gu
 
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
-/**
- * Replaces control characters by escapes such as `\x1b`, `\n` and `\u202e`. Characters in
- * `kept` stay.
- */
+/** Escapes control characters as `\x1b`, `\n` or `\u202e`, except for those in `kept`. */
 export function printable(text: string, kept = ''): string {
   return text.replace(UNPRINTABLE, (character) => (kept.includes(character) ? character : escaped(character)))
 }

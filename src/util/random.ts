@@ -1,24 +1,18 @@
-/**
- * Fills bytes from a generator. The bytes can be predicted, so this is for simulations
- * and tests only.
- */
+/** Fills bytes from a generator. They are predictable: use this only in simulations and tests. */
 export function fillFrom(random: Random): (bytes: Uint8Array) => void {
   return (bytes) => {
     for (let i = 0; i < bytes.length; i++) bytes[i] = random.below(256)
   }
 }
 
-/**
- * The generator sfc32. The same seed gives the same numbers, so a simulation can be
- * repeated from its seed.
- */
+/** The sfc32 generator. It is deterministic, so a simulation can be replayed from its seed. */
 export class SeededRandom implements Random {
   #a = 0
   #b = 0
   #c = 0
   #counter = 1
 
-  /** The seed is a whole number. Its lowest 53 bits count. */
+  /** `seed` is an integer, of which the low 53 bits are used. */
   constructor(seed: number) {
     this.#a = seed | 0
     this.#b = Math.floor(seed / 2 ** 32) | 0
@@ -35,7 +29,7 @@ export class SeededRandom implements Random {
     return Math.floor(this.next() * limit)
   }
 
-  /** A generator of its own for one part, so that its draws do not change those of other parts. */
+  /** An independent generator for one part, so that its draws do not affect other parts. */
   fork(): SeededRandom {
     return new SeededRandom((this.#next() >>> 0) + (this.#next() >>> 11) * 2 ** 32)
   }
@@ -54,6 +48,6 @@ export class SeededRandom implements Random {
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number
-  /** A uniform whole number in [0, limit); 0 if the limit is 0. */
+  /** A uniform integer in [0, limit); 0 if the limit is 0. */
   below(limit: number): number
 }

@@ -1,6 +1,6 @@
-/** Limits by rate and by number. The caller passes the time. */
+/** Rate limiters and a bounded map. The caller passes the current time. */
 
-/** Allows `burst` tokens at once, and `perSecond` tokens in a second after that. */
+/** Allows a burst of `burst` tokens, and refills `perSecond` tokens per second. */
 export class TokenBucket {
   readonly #burst: number
   readonly #perSecond: number
@@ -32,7 +32,7 @@ export class TokenBucket {
   }
 }
 
-/** Allows one event for each key and period. */
+/** Allows one event per key and period. */
 export class Throttle<Key> {
   readonly #period: number
   readonly #maxKeys: number
@@ -40,15 +40,15 @@ export class Throttle<Key> {
   readonly #lastAt = new Map<Key, number>()
 
   /**
-   * `period` is in milliseconds. Beyond `maxKeys`, the oldest key is forgotten, and is
-   * allowed again at once.
+   * `period` is in milliseconds. Beyond `maxKeys`, the oldest key is evicted and no longer
+   * throttled.
    */
   constructor(period: number, maxKeys: number) {
     this.#period = period
     this.#maxKeys = maxKeys
   }
 
-  /** Whether the period of this key is over. If so, the next one starts now. */
+  /** Whether the key's period has elapsed. If so, a new period starts. */
   allows(key: Key, now: number): boolean {
     const last = this.#lastAt.get(key)
     if (last !== undefined && now - last < this.#period) return false
@@ -62,10 +62,7 @@ export class Throttle<Key> {
   }
 }
 
-/**
- * A map with a limited number of entries. Beyond it, the oldest is removed. An entry that is set
- * again is the newest.
- */
+/** A map that evicts its oldest entry when it is full. Setting a key makes it the newest. */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #max: number
 

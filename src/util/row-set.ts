@@ -1,6 +1,6 @@
 /**
- * A set of row numbers, with one byte for each row. In a cluster of a hundred thousand members, a
- * `Set` would leave megabytes of garbage while it grows.
+ * A set of rows with one byte per row. With 100,000 members, a `Set` would produce megabytes of
+ * garbage as it grows.
  */
 
 const INITIAL_ROWS = 16
@@ -8,7 +8,7 @@ const INITIAL_ROWS = 16
 export class RowSet {
   #isIn = new Uint8Array(INITIAL_ROWS)
   #size = 0
-  /** All rows of the set are below this. */
+  /** The exclusive upper bound of the rows in the set. */
   #end = 0
 
   get size(): number {
@@ -39,7 +39,7 @@ export class RowSet {
     return true
   }
 
-  /** The first row of the set from `from` on; -1 if there is none. */
+  /** The first row in the set at or after `from`, or -1. */
   next(from: number): number {
     return this.#size === 0 ? -1 : this.#isIn.indexOf(1, from)
   }

@@ -1,9 +1,9 @@
-/** `AbortSignal`s that end many calls, as a server ends all of its own when it shuts down. */
+/** Support for an `AbortSignal` that is shared by many calls, as in a server's shutdown. */
 import { defaultMaxListeners, getMaxListeners, setMaxListeners } from 'node:events'
 
 const MAX_LISTENERS = 65_536
 
-/** Before version 24, Node takes eleven calls that end with one signal for a leak. */
+/** Before version 24, Node warns of a leak when a signal has more than ten listeners. */
 export function allowManyCalls(signal: AbortSignal | undefined): void {
   if (signal instanceof AbortSignal && getMaxListeners(signal) === defaultMaxListeners)
     setMaxListeners(MAX_LISTENERS, signal)

@@ -1,22 +1,22 @@
 /**
- * Runs an actor in a real thread: it hands over mail with the time of the turn, and sets one timer
- * for the actor's next deadline.
+ * Runs an actor in a real thread. It delivers mail with the current time, and keeps one timer for
+ * the actor's next deadline.
  *
- * A timer may fire up to 1.5 ms early, so the loop looks at the clock again. It may also fire late,
- * while the answer that meets the deadline waits in a socket. So a deadline that has passed is
- * served by `setImmediate`, after sockets and mailboxes were read once.
+ * A timer may fire up to 1.5 ms early, so the loop checks the clock again. It may also fire late,
+ * while the response that would meet the deadline is waiting in a socket. An expired deadline is
+ * therefore handled in `setImmediate`, after sockets and mailboxes have been read once.
  */
 import type { Actor } from '../../src/actors/actor.ts'
 import type { Cause, LoopMetrics } from './loop-metrics.ts'
 import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from './timers.ts'
 
 /**
- * A timer is replaced by a later one if it would ring so many milliseconds early, and not before so
- * many from now. To wake a thread for nothing costs more than a new timer. In a flood of messages,
- * whose deadlines are near, each turn would need a new timer.
+ * A timer is rescheduled only if it would fire at least this much too early, and at least this far
+ * in the future. A needless wake-up costs more than a new timer, but in a flood of messages with
+ * near deadlines every turn would need one.
  */
 const TIMER_SLACK_MS = 50
-/** Longest delay of a timer in Node, in milliseconds. */
+/** The longest delay that Node's timers support. */
 const MAX_TIMER_MS = 0x7fff_ffff
 
 export class ActorLoop<Mail extends Cause> {
@@ -40,7 +40,7 @@ export class ActorLoop<Mail extends Cause> {
     return this.#isStopped
   }
 
-  /** Runs one turn for one mail. Not to be called inside a turn. */
+  /** Runs one turn for one mail. Must not be called inside a turn. */
   receive(mail: Mail): void {
     if (this.#isStopped) return
     const startedAt = performance.now()
@@ -83,7 +83,7 @@ export class ActorLoop<Mail extends Cause> {
     const { wakeAt } = this.#actor
     if (this.#immediate !== undefined) return
     const now = performance.now()
-    // A timer that fires early does no harm, since the loop looks again.
+    // An early timer is harmless, since the loop checks again.
     if (
       wakeAt >= this.#timerAt &&
       !(wakeAt > this.#timerAt + TIMER_SLACK_MS && this.#timerAt > now + TIMER_SLACK_MS)

@@ -1,7 +1,4 @@
-/**
- * The common part of the three runtimes: the loop, metrics, commands with their replies,
- * and random numbers.
- */
+/** The base of the three runtimes: the loop, metrics, commands and replies, and random numbers. */
 
 import { randomFillSync } from 'node:crypto'
 import type { Actor, Reply } from '../../src/actors/actor.ts'
@@ -15,26 +12,23 @@ import { SeededRandom } from '../../src/util/random.ts'
 import { ActorLoop } from './actor-loop.ts'
 import { type Cause, LoopMetrics } from './loop-metrics.ts'
 
-/** The thread of an actor, as far as the actor uses it. */
+/** What an actor needs from its thread. */
 export interface ThreadContext {
   /**
-   * Sends mail to the main thread, most of it for the facade. A `facade` above 0 is that
-   * of another process.
+   * Sends mail to the main thread, mostly for the facade. A `facade` above 0 belongs to another
+   * process.
    */
   sendToFacade(mail: ToMainThread, facade?: number): void
   log: Log
-  /** Mail that waits for the actor, by sender. */
+  /** The amount of queued mail, by sender. */
   mailboxes(): Record<string, number>
   /** The counter that a timer on the main thread increments. */
   heartbeats(): number
   /** Called when the actor has thrown an error. No turn follows. */
   crashed(error: unknown): void
-  /** Memory that outlives a crash. */
+  /** Memory that survives a crash. */
   memory?: CrashMemory
-  /**
-   * The application's own transport; undefined for UDP and TCP. Rejects with the code
-   * BAD_TRANSPORT.
-   */
+  /** The custom transport; undefined for UDP and TCP. Rejects with the code BAD_TRANSPORT. */
   transport?(): Promise<Transport | undefined>
 }
 
@@ -44,10 +38,7 @@ interface CommandTo<Command> {
   command: Command
 }
 
-/**
- * Runs one actor. The runtime of each actor adds what only this actor has, such as
- * sockets or files.
- */
+/** Runs one actor. Subclasses add what is specific to their actor, such as sockets or files. */
 export class ActorRuntime<Mail extends Cause, Command extends { type: string }> {
   protected readonly loopMetrics: LoopMetrics
   readonly #actorLoop: ActorLoop<Mail | CommandTo<Command>>
@@ -72,7 +63,7 @@ export class ActorRuntime<Mail extends Cause, Command extends { type: string }> 
     this.#actorLoop.receive(mail)
   }
 
-  /** Resolves with the reply of the actor, which answers each command once. */
+  /** Resolves with the actor's reply. Every command gets exactly one. */
   async command(command: Command): Promise<Reply<unknown>> {
     this.#lastId += 1
     const id = this.#lastId
@@ -94,7 +85,7 @@ export class ActorRuntime<Mail extends Cause, Command extends { type: string }> 
   }
 }
 
-/** Whether a socket could be bound. An error of the system comes as its text and code. */
+/** The result of binding a socket. A system error is passed as its message and code. */
 export type Bound = { ok: true; port: number } | { ok: false; code: string; message: string }
 
 export async function bound(bind: () => Promise<number>): Promise<Bound> {
@@ -117,8 +108,8 @@ export function newRandom(): SeededRandom {
 }
 
 /**
- * Fills the bytes from the system's generator. The call is synchronous, since an asynchronous one
- * would wait for libuv's thread pool.
+ * Fills the bytes from the system's CSPRNG. Synchronous, because the asynchronous call would wait
+ * for libuv's thread pool.
  */
 export function fillSecureRandom(bytes: Uint8Array): void {
   randomFillSync(bytes)

@@ -1,19 +1,20 @@
 /**
- * Carries out the file operations of dispatch. Operations on one path run one after the other, and
- * each outcome goes back as mail. A file that is appended to stays open. It is closed before it is
- * replaced, since Windows cannot rename over an open file.
+ * Performs the file operations of dispatch. Operations on one path run in order, and each result is
+ * sent back as mail. A file that is appended to stays open. It is closed before it is replaced,
+ * because Windows cannot rename over an open file.
  *
- * A file is replaced by a rename, which happens completely or not at all:
+ * A file is replaced by an atomic rename:
  *
  *     write FILE.new -> sync -> rename it to FILE
  *
- * A file that Docker mounts by itself cannot be replaced by a rename, so its bytes are overwritten.
- * A complete copy lies beside it meanwhile. After a crash, the next read first writes the bytes of
- * the copy into the file:
+ * A file that Docker bind-mounts cannot be replaced by a rename, so it is overwritten in place
+ * while a complete copy exists next to it. After a crash, the next read first restores the file
+ * from that copy:
  *
- *     write FILE.new -> sync -> rename it to FILE.folkmoot-unfinished -> overwrite FILE -> sync -> remove the copy
+ *     write FILE.new -> sync -> rename it to FILE.folkmoot-unfinished
+ *                    -> overwrite FILE -> sync -> remove the copy
  *
- * If the process may not create files in the folder, the file is overwritten without a copy.
+ * If the process may not create files in the directory, the file is overwritten without a copy.
  */
 import { access, type FileHandle, open, readFile, realpath, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -21,18 +22,15 @@ import type { FileOperation, FileOutcome } from '../../src/actors/mail.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 import { sleep } from './timers.ts'
 
-/** Longer files were not written by a member, and are not read. */
+/** A member never writes a larger file, so a larger one is not read. */
 const MAX_FILE_BYTES = 256 * 1024 * 1024
-/**
- * Waits before another attempt to rename, in milliseconds. On Windows a virus scanner or an indexer
- * may hold the file for a moment.
- */
+/** On Windows, a virus scanner or an indexer may briefly lock the file. */
 const RENAME_RETRY_DELAYS_MS = [10, 50, 200, 500]
 const FILE_LOCKED_CODES = ['EPERM', 'EACCES', 'EBUSY']
 const EMPTY = new Uint8Array(0)
-/** The file is a mount point, or belongs to another file system than its folder. */
+/** The file is a mount point, or is on a different file system than its directory. */
 const CANNOT_REPLACE_CODES = ['EBUSY', 'EXDEV']
-/** The process may not create files in the folder. */
+/** The process may not create files in the directory. */
 const CANNOT_CREATE_CODES = ['EACCES', 'EPERM', 'EROFS']
 const LINE_FEED = 10
 
@@ -85,7 +83,7 @@ export class DiskFiles {
   }
 
   async #replace({ path, bytes, mode }: Extract<FileOperation, { type: 'replace' }>): Promise<Uint8Array> {
-    // The path may be a link. The file that it points to is replaced, not the link.
+    // If the path is a symbolic link, replace its target and not the link.
     const target = await realpath(path).catch(() => path)
     const temporary = `${target}.new`
     await unlink(temporary).catch(() => undefined)
@@ -115,8 +113,8 @@ export class DiskFiles {
 }
 
 /**
- * Opens a file for reading. A missing file may be created later. A missing folder is an error of
- * the configuration, and is reported as such.
+ * Opens a file for reading. A missing file may be created later, but a missing directory is
+ * reported as a configuration error.
  */
 async function openToRead(path: string): Promise<FileHandle> {
   try {
@@ -135,7 +133,7 @@ function isThere(path: string): Promise<boolean> {
   )
 }
 
-/** Reads a file of a member. A change that a crash has interrupted is finished first. */
+/** Reads one of a member's files, after completing any change that a crash interrupted. */
 export async function readKept(path: string): Promise<Uint8Array> {
   await finishChange(await realpath(path).catch(() => path))
   const handle = await openToRead(path)
@@ -155,7 +153,7 @@ export async function readKept(path: string): Promise<Uint8Array> {
   }
 }
 
-/** Creates a file. It fails if the file exists, which another program may have put there. */
+/** Creates a file. Fails if it exists, since another program may have created it. */
 async function writeNew(path: string, bytes: Uint8Array, mode: number): Promise<void> {
   const handle = await open(path, 'wx', mode)
   try {
@@ -166,17 +164,14 @@ async function writeNew(path: string, bytes: Uint8Array, mode: number): Promise<
   }
 }
 
-/**
- * The path of the copy. Its name is unusual, since the next read writes any such file
- * into the original.
- */
+/** The path of the copy. The name is distinctive because the next read restores any such file. */
 function copyOf(target: string): string {
   return `${target}.folkmoot-unfinished`
 }
 
 /**
- * Overwrites a file that cannot be replaced. `written` is a complete new file beside it. After an
- * error the file has its old bytes.
+ * Overwrites a file that cannot be replaced. `written` is the complete new file next to it. On
+ * error, the old content is restored.
  */
 async function changeInPlace(target: string, written: string, bytes: Uint8Array): Promise<void> {
   const copy = copyOf(target)
@@ -186,7 +181,7 @@ async function changeInPlace(target: string, written: string, bytes: Uint8Array)
   try {
     await writeInPlace(target, bytes)
   } catch (error) {
-    // If this fails too, the copy stays, as the only complete file.
+    // If this fails too, the copy remains as the only complete file.
     await writeInPlace(target, before)
     await unlink(copy)
     throw error
@@ -203,9 +198,9 @@ async function finishChange(target: string): Promise<void> {
 }
 
 /**
- * Overwrites the bytes of a file. If the old file was longer, the same write covers its end with
- * line feeds, which all files of a member may have at the end. So no old bytes remain if the
- * process is killed before the file is shortened.
+ * Overwrites a file. If the old content was longer, the same write pads it with line feeds, which
+ * all of a member's formats allow. No old bytes remain if the process is killed before the file is
+ * truncated.
  */
 async function writeInPlace(path: string, bytes: Uint8Array): Promise<void> {
   const handle = await open(path, 'r+')
@@ -235,8 +230,8 @@ async function renameWithRetries(from: string, to: string): Promise<void> {
 }
 
 /**
- * Writes the new name to the disk, so that it survives a power failure. Not every system supports
- * it, and errors are ignored.
+ * Flushes the directory entry so that a rename survives a power failure. Not every system supports
+ * this, so errors are ignored.
  */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r').catch(() => undefined)

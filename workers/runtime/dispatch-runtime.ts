@@ -8,10 +8,7 @@ import { ActorRuntime, newRandom, type ThreadContext } from './actor-runtime.ts'
 import { DiskFiles } from './disk-files.ts'
 import { sleep } from './timers.ts'
 
-/**
- * Time for dispatch to write its files when it ends, in milliseconds. After it the thread
- * ends in any case.
- */
+/** How long dispatch may flush its files at shutdown. The thread then exits regardless. */
 const FLUSH_TIMEOUT_MS = 800
 
 export class DispatchRuntime extends ActorRuntime<ToDispatch, DispatchCommand> {

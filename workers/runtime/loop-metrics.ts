@@ -1,9 +1,10 @@
 /**
- * Metrics of an actor's loop. Each turn costs one look at the clock and one sample of a histogram.
+ * Metrics of an actor's loop. Each turn costs one clock read and one histogram sample.
  *
- *     loop.lag-ms    lateness of timers: a histogram since the start, and p50, p99 and maximum of the last one to two minutes as gauges
- *     turn.ms        length of each turn; `turn.slow` counts those of 50 ms or more
- *     mailbox.X      mail from X that waits for the actor
+ *     loop.lag-ms    timer lag: a histogram since startup, and gauges with p50, p99 and
+ *                    maximum of the last one to two minutes
+ *     turn.ms        duration of each turn; `turn.slow` counts those of 50 ms or more
+ *     mailbox.X      queued mail from X
  */
 import type { Reply } from '../../src/actors/actor.ts'
 import { answerTo } from '../../src/cluster/actor-client.ts'
@@ -15,16 +16,16 @@ import { LimitedLog } from '../../src/util/log-limiter.ts'
 import { clearInterval, performance, setInterval } from './timers.ts'
 
 /**
- * Interval of a timer that measures lateness in an idle thread. It is long, since each wake-up
- * costs a tenth of a millisecond or more.
+ * A timer measures the lag of an idle thread. It is slow because each wake-up costs at least 0.1
+ * ms.
  */
 const TIMER_INTERVAL_MS = 5_000
 /** Length of each of the two periods that the gauges cover. */
 const PERIOD_MS = 60_000
-/** A turn of this length delays acks. It causes a warning. */
+/** A turn this long delays acks, and is logged as a warning. */
 export const SLOW_TURN_MS = 50
 
-/** The mail that a turn was for. */
+/** The mail that triggered a turn. */
 export interface Cause {
   type: string
   bytes?: Uint8Array
@@ -43,7 +44,7 @@ export class LoopMetrics {
   #periodAt = performance.now()
   #timerAt = this.#periodAt
 
-  /** `mailboxes` gives the mail that waits, by sender. `gauges` gives further gauges. */
+  /** `mailboxes` returns the queued mail by sender, and `gauges` any further gauges. */
   constructor(
     mailboxes: () => Record<string, number>,
     log: Log,
@@ -66,7 +67,7 @@ export class LoopMetrics {
     this.#limitedLog.warn(`turn ${cause.type}`, text, endedAt)
   }
 
-  /** A timer has fired this many milliseconds after its time. The number may be below 0. */
+  /** Records how late a timer fired, in milliseconds. May be negative. */
   timerFired(late: number): void {
     this.#lag.record(late)
     this.#counters.observe('loop.lag-ms', late)
@@ -95,7 +96,7 @@ export class LoopMetrics {
     })
   }
 
-  /** Adds these metrics to the reply to the command `metrics`. Other replies stay as they are. */
+  /** Adds these metrics to the reply to `metrics`. Other replies pass through unchanged. */
   join(reply: Reply<unknown>, command: string): Reply<unknown> {
     if (command !== 'metrics' || !reply.ok) return reply
     return { ...reply, value: joinReports(answerTo(command, reply), this.report()) }

@@ -1,7 +1,4 @@
-/**
- * Runs all three actors in one thread, with queues between them. Used for the placements
- * `one` and `none`.
- */
+/** Runs all three actors in one thread, connected by queues, for `threads: 'one'` and `'none'`. */
 import type { ToDetector, ToDispatch, ToGossip } from '../../src/actors/mail.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import type { Settings } from '../../src/options/options.ts'
@@ -47,10 +44,7 @@ export class SingleThread {
     this.#toDispatch.deliverTo((mail) => this.dispatch.receive(mail))
   }
 
-  /**
-   * Ends the actors in the order in which mail passes them, so that dispatch still gets
-   * the last events.
-   */
+  /** Stops the actors in the order of the mail flow, so that dispatch receives the last events. */
   async close(): Promise<void> {
     this.#toDetector.close()
     await this.detector.close()
@@ -62,7 +56,7 @@ export class SingleThread {
   }
 }
 
-/** Mail that waits in each queue, by its sender. */
+/** The backlog of each queue, by sender. */
 function backlogs(queues: Record<string, Queue>): Record<string, number> {
   const waiting = Object.entries(queues).map(([sender, queue]) => [
     sender,

@@ -1,16 +1,13 @@
 /**
- * The real timers and clocks. Test runners replace those of the process by fakes, also in the
- * modules of Node. A member whose time stands still would fail for the others, so its parts take
- * the functions from here, which were kept when the library was loaded.
+ * The real timers and clocks, captured when the library loads. Test runners replace the global ones
+ * with fakes, even inside Node's modules, and a member whose time stands still would be declared
+ * failed by its peers.
  */
 import { performance as shared } from 'node:perf_hooks'
 import timers from 'node:timers'
 import { scheduler } from 'node:timers/promises'
 
-/**
- * Sinon, and Vitest with it, keep each real function on its fake. It is needed if the
- * fakes came first.
- */
+/** If the fakes were installed first, Sinon and Vitest expose the real function on each fake. */
 function real<Value>(name: string, found: Value & { clock?: Record<string, Value> }): Value {
   return found.clock?.[`_${name}`] ?? found
 }
@@ -23,13 +20,13 @@ export const clearInterval = real('clearInterval', timers.clearInterval)
 export const clearImmediate = real('clearImmediate', timers.clearImmediate)
 export const queueMicrotask = real('queueMicrotask', globalThis.queueMicrotask)
 
-/** Like `setTimeout` of `node:timers/promises`, which calls the fakes. */
+/** Replaces `setTimeout` of `node:timers/promises`, which would call the fakes. */
 export const sleep: (
   milliseconds: number,
   options?: { ref?: boolean; signal?: AbortSignal },
 ) => Promise<void> = scheduler.wait.bind(scheduler)
 
-// Fakes stand on the object itself, and Node has the real function behind it. Bun has no other.
+// Fakes are set on the object itself. Node has the real function on the prototype; Bun does not.
 const { now = shared.now }: Partial<typeof shared> = Object.getPrototypeOf(shared)
 export const performance = { now: now.bind(shared) }
 

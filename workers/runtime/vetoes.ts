@@ -1,13 +1,13 @@
-/** Loads the application's module that judges members before they get in (option `admit`). */
+/** Loads the application's admission module (option `admit`). */
 import type { Vetoes } from '../../src/gossip/environment.ts'
 import type { AdmitRules } from '../../src/options/admission.ts'
 
-/** Code of a `Bound` if the module could not be loaded, and nothing was bound. */
+/** The code of a `Bound` if the module could not be loaded and nothing was bound. */
 export const BAD_MODULE = 'BAD_MODULE'
 
 /**
- * The functions of the module; undefined if the rules name none. Rejects if the module cannot be
- * loaded, or has no such functions.
+ * Returns the module's functions; undefined if no module is configured. Rejects if the module
+ * cannot be loaded or does not export them.
  */
 export async function loadVetoes({ module }: AdmitRules): Promise<Vetoes | undefined> {
   if (module === undefined) return undefined
