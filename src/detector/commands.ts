@@ -1,4 +1,4 @@
-/** Answers the commands of the facade: metrics, coordinates, round trips, paths and pings. */
+/** Handles the facade's commands: metrics, coordinates, round trips, paths and pings. */
 
 import type { Reply } from '../actors/actor.ts'
 import type { Answer, CommandType, DetectorCommand, PingReply } from '../actors/commands.ts'
@@ -17,7 +17,7 @@ import type { IndirectPings } from './probe/indirect-pings.ts'
 import type { PathStats } from './probe/path-stats.ts'
 
 const UTF8 = new TextEncoder()
-/** Pings of `cluster.ping()` that wait for an ack. More are refused. */
+/** In-flight pings of `cluster.ping()`. Further ones are rejected. */
 const MAX_PENDING_PINGS = 256
 
 export interface CommandParts {
@@ -33,7 +33,7 @@ export interface CommandParts {
 export class DetectorCommands {
   readonly #context: DetectorContext
   readonly #parts: CommandParts
-  /** Pings of `cluster.ping()` that wait for an ack. */
+  /** In-flight pings of `cluster.ping()`. */
   #pings = 0
 
   constructor(context: DetectorContext, parts: CommandParts) {
@@ -86,8 +86,7 @@ export class DetectorCommands {
   }
 
   /**
-   * Pings a member once, for `cluster.ping()`. No helper is asked, and the result changes
-   * nothing else.
+   * Pings a member once for `cluster.ping()`: directly, and without affecting failure detection.
    */
   #ping(id: number, { name, ip, port }: { name: string; ip: string; port: number }): void {
     const { pings, clock, settings, environment, self } = this.#context
@@ -136,7 +135,7 @@ function noResponse(name: string, reason: string): Reply<never> {
   return { ok: false, error: serializeError(new NoResponse(name, reason)) }
 }
 
-/** A name with one character for each byte, as the tables of the detector have it. */
+/** The key of a name in the detector's tables: one character per byte. */
 function keyOf(name: string): string {
   return toLatin(UTF8.encode(name))
 }

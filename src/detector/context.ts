@@ -1,6 +1,5 @@
 /**
- * The services that all parts of the detector share. Nothing in here decides whether a
- * peer is alive.
+ * The services shared by all parts of the detector. None of them decides whether a peer is alive.
  */
 import type { Clock } from '../actors/actor.ts'
 import { LocalNode } from '../actors/local-node.ts'
@@ -20,9 +19,9 @@ export interface DetectorContext {
   readonly self: LocalNode
   readonly framing: Required<Framing>
   readonly packetSender: PacketSender
-  /** Pings that wait for an ack. */
+  /** In-flight pings. */
   readonly pings: Pings
-  /** The peers, in the order in which they are probed. */
+  /** The peers, in probe order. */
   readonly probeList: ProbeList
   readonly counters: Counters
 }

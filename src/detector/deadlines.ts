@@ -1,11 +1,11 @@
 /**
- * Deadlines of equal length, so the first to start is the first to end.
+ * A FIFO queue of timeouts of equal length.
  *
- * A timer rings late if the thread was busy, and then the ack may already wait in the socket. So a
- * deadline ends at the second wake after its time. The socket is read between the two.
+ * A timer fires late if the thread was busy, and the ack may then already be in the socket. A
+ * deadline therefore expires at the second wake after its time, and the socket is read in between.
  *
- *     time over --> wake --> socket is read --> ack: cancelled
- *                                           '-> wake: ended
+ *     time is up --> wake --> socket is read --> ack: cancelled
+ *                                            '-> wake: expired
  */
 import type { Clock, TimedPart } from '../actors/actor.ts'
 
@@ -13,7 +13,7 @@ export class DeadlineQueue implements TimedPart {
   readonly #clock: Clock
   readonly #length: number
   readonly #running = new Map<number, { endsAt: number; onEnd: () => void }>()
-  /** The time of the last wake. What was over then has been noticed once. */
+  /** The time of the last wake. Deadlines before it have been seen once. */
   #noticedUntil = Number.NEGATIVE_INFINITY
 
   /** `length` in milliseconds. */

@@ -1,7 +1,4 @@
-/**
- * The way of the detector to the outside: sockets and ports in a worker thread, a virtual
- * network in the simulator.
- */
+/** The detector's I/O: sockets and ports in a worker thread, a virtual network in the simulator. */
 
 import type { Mailbox } from '../actors/actor.ts'
 import type { SendReply } from '../actors/commands.ts'
@@ -16,26 +13,25 @@ export interface DetectorEnvironment {
   fillRandom(bytes: Uint8Array): void
   gossip: Mailbox<ToGossip>
   /**
-   * Sends a packet to an IP address. If the operating system refuses it, `unsent` follows as mail,
+   * Sends a packet to an IP address. If the operating system rejects it, an `unsent` mail follows,
    * unless `seqNo` is 0.
    */
   send(packet: Uint8Array, ip: string, port: number, seqNo: number): void
   /**
-   * Dials an IP address over TCP and writes `request`. `ping-stream-data` follows as mail
-   * with all bytes of the answer so far, at most 64 KiB, and `ping-stream-failed` if the
-   * connection breaks or ends.
+   * Connects over TCP and writes `request`. Each `ping-stream-data` mail has the whole response so
+   * far, up to 64 KiB. `ping-stream-failed` follows if the connection breaks or closes.
    */
   dialPing(seqNo: number, ip: string, port: number, request: Uint8Array): void
-  /** Drops the connection of `dialPing`. No mail follows. Unknown numbers are ignored. */
+  /** Closes the connection of `dialPing`. No mail follows. Unknown numbers are ignored. */
   closePing(seqNo: number): void
   /** The application's main thread. */
   mainThread: {
     /** A counter that a timer on the main thread increments. */
     heartbeats(): number
-    /** The main thread was found stalled, or runs again, after this many milliseconds. */
+    /** Reports that the main thread has stalled or recovered, after `stalledFor` milliseconds. */
     changed(state: 'stalled' | 'recovered', stalledFor: number): void
   }
-  /** Answers a command of the facade. */
+  /** Replies to a command of the facade. */
   reply: SendReply
   log: Log
 

@@ -1,22 +1,22 @@
 /**
- * Messages for gossip: all that come in packets and are not about probing. The first packet of a
- * burst is sent at once. What follows within 5 ms is gathered and sent in one buffer, since one
- * mail per message takes twice the processor time.
+ * Hands the messages that are not about probing over to gossip. The first packet of a burst is
+ * forwarded immediately. Packets within the next 5 ms are batched, because one mail per message
+ * takes twice the CPU time.
  *
  *     packets    a    b c  d      e                        f
  *     sent       a         b c d       e                   f
  *     ms         0         5           10                  30
  *
- * A long burst is gathered for 20 ms. If there is much of it, the short time stays. Up to 10,000
- * events a second, most of the time goes into waking the three threads. A longer time would delay
- * each event at every member that passes it on.
+ * A long burst is batched for 20 ms: up to 10,000 events a second, most CPU time goes into waking
+ * the three threads. A longer delay would add latency at every hop, and a heavy burst keeps the
+ * short delay.
  *
- * Duplicates of a broadcast wake nobody. They go with the next news, or after a quarter of a second.
+ * Duplicates of a broadcast do not wake gossip. They go with the next new message, or after 250 ms.
  *
- * As in memberlist, the queue has two lanes, and each may hold `handoffQueueDepth` messages, with
- * those that gossip has not taken yet. Beyond it messages are dropped and counted. Gossip gets them
- * again from another peer or in a push/pull. A message counts once more for each 2 KiB, so that the
- * depth also limits memory.
+ * As in memberlist, there are two lanes. Each holds up to `handoffQueueDepth` messages, including
+ * those that gossip has not processed yet. Further messages are dropped and counted; gossip
+ * receives them again from another peer or in a push/pull. A message counts once more for every 2
+ * KiB, so the depth also bounds memory.
  */
 import type { Clock, Lane, TimedPart } from '../actors/actor.ts'
 import { addMessage, addSource } from '../actors/message-batches.ts'
@@ -25,28 +25,25 @@ import type { Counters } from '../util/counters.ts'
 import type { DetectorEnvironment } from './environment.ts'
 import { RecentBroadcasts } from './recent-broadcasts.ts'
 
-/**
- * Milliseconds for which messages are gathered: enough for hundreds of them, and little beside a
- * gossip interval of 100 ms or more.
- */
+/** Long enough for hundreds of messages, and short next to a gossip interval of 100 ms or more. */
 export const BATCH_DELAY_MS = 5
 export const BURST_BATCH_DELAY_MS = 20
 export const DUPLICATE_BATCH_DELAY_MS = 250
-/** A burst is long after so many buffers without a pause between them. */
+/** A burst counts as long after this many batches without a gap. */
 export const LONG_BURST_BATCHES = 8
-/** A pause is longer than so many times the time of a long burst. Timers ring late. */
+/** A gap is this many times the burst's batch delay. The margin allows for late timers. */
 const BURST_GAP_FACTOR = 2
 /**
- * With so much weight a buffer is sent after the short time even in a long burst. At 100,000
- * messages a second that much comes in 5 ms.
+ * A batch of this weight keeps the short delay even in a long burst. That is 5 ms of traffic at
+ * 100,000 messages a second.
  */
 const FLUSH_WEIGHT = 512
 /**
- * From this weight on all messages count as news. So a flood is not hashed, and duplicates cannot
- * fill the shortest queue.
+ * From this weight on, all messages count as new. A flood is then not hashed, and duplicates cannot
+ * fill even the shortest queue.
  */
 const MAX_DEDUP_WEIGHT = 12
-/** Messages count once more for each 2 KiB. */
+/** A message counts once more for every 2 KiB. */
 const WEIGHT_SHIFT = 11
 
 interface MessageBatch {
@@ -64,7 +61,7 @@ export interface HandoffServices {
 }
 
 export class HandoffQueue implements TimedPart {
-  /** Whether the packet that is being read counts as a fan-out that has reached every member. */
+  /** Whether the current packet counts as a fan-out that reached every member. */
   cameByFanOut = false
   readonly #services: HandoffServices
   readonly #lanes: Record<Lane, MessageBatch> = {
@@ -72,12 +69,12 @@ export class HandoffQueue implements TimedPart {
     others: { lane: 'others', byteBuffer: new ByteBuffer(), weight: 0, dropped: 'drop.handoff-others' },
   }
   readonly #recent = new RecentBroadcasts()
-  /** Whether a message waits that is no duplicate. */
+  /** Whether any queued message is not a duplicate. */
   #hasNewMessages = false
-  /** When the first of the waiting messages came. */
+  /** When the oldest queued message arrived. */
   #firstAt = 0
   #sentAt = Number.NEGATIVE_INFINITY
-  /** Buffers of this burst. */
+  /** The number of batches in the current burst. */
   #burst = 0
   /** Weight of both lanes. */
   #weight = 0
@@ -94,9 +91,8 @@ export class HandoffQueue implements TimedPart {
   }
 
   /**
-   * Copies a message, whose type byte is at `start`. After the last message of a packet `wake`
-   * must be called. `ip` is the source of an alive message: gossip limits how many new names
-   * come from one address.
+   * Copies a message whose type byte is at `start`. Call `wake` after the last message of a packet.
+   * `ip` is the source of an alive message, because gossip limits new names per address.
    */
   add(lane: Lane, bytes: Uint8Array, start: number, end: number, ip = ''): void {
     const { settings, environment, counters, clock } = this.#services
@@ -117,11 +113,10 @@ export class HandoffQueue implements TimedPart {
     this.#weight += weight
   }
 
-  /** Sends what was gathered, if it is due. */
+  /** Sends the batch if it is due. */
   wake(): void {
     const { now } = this.#services.clock
-    // Compared in the form in which `wakeAt` is computed: a difference might be rounded to less
-    // than the time for gathering.
+    // Compared with `wakeAt` itself: a difference of times might round to less than the delay.
     if (now < this.wakeAt) return
     this.#send(this.#lanes.alive)
     this.#send(this.#lanes.others)

@@ -1,7 +1,7 @@
 /**
- * Watches the application's main thread. A timer there increments a counter, and the detector looks
- * whether it changes. The threads of the actors keep running when the main thread hangs, so without
- * this the other members would not notice. The option `hostStall` says what happens then.
+ * Detects stalls of the application's main thread. A timer there increments a counter, and the
+ * detector checks that it changes. The actors' threads keep running when the main thread hangs, so
+ * other members would not notice otherwise. The option `hostStall` selects the reaction.
  *
  *     running ---------------- no heartbeat for `after` ----------------> stalled
  *        ^                                                                   |
@@ -12,31 +12,27 @@ import type { DetectorContext } from './context.ts'
 import type { IndirectPings } from './probe/indirect-pings.ts'
 import type { Prober } from './probe/prober.ts'
 
-/** Whether the detector runs in a thread beside the main thread, or in the main thread itself. */
+/** Whether the detector runs in a worker thread or in the main thread itself. */
 export type WatchdogPlacement = 'beside' | 'inside'
 
 export type MainThreadState = 'stalled' | 'recovered'
 
 /**
- * Looks within the time after which a stall is reported, so a report is at most a fifth late. Each
- * look and each heartbeat wakes a thread. With 20 looks the heartbeats alone took a third of the
- * processor time of an idle member.
+ * Checks per stall threshold, so a report is at most 20% late. Each check and each heartbeat wakes
+ * a thread: with 20 checks, heartbeats alone took a third of an idle member's CPU time.
  */
 const CHECKS_PER_STALL = 5
 const MIN_CHECK_INTERVAL_MS = 10
 const MAX_CHECK_INTERVAL_MS = 1_000
 /**
- * A look is taken early if the thread is awake anyway, and so much of the time between two looks
- * has passed. Otherwise it would be woken for it soon.
+ * If the thread is awake anyway and this fraction of the interval has passed, the check runs early,
+ * which saves a wake-up.
  */
 const EARLY_CHECK_FRACTION = 0.1
-/** A main thread has recovered when its heartbeats have come for so long. */
+/** The main thread has recovered after this long with steady heartbeats. */
 const RECOVERY_MS = 500
 
-/**
- * Milliseconds between two looks at the counter, for stalls of this length. Heartbeats
- * come twice as often.
- */
+/** The check interval in milliseconds for a stall threshold. Heartbeats come twice as often. */
 export function heartbeatInterval(after: number): number {
   return Math.min(
     MAX_CHECK_INTERVAL_MS,
@@ -45,11 +41,11 @@ export function heartbeatInterval(after: number): number {
 }
 
 /**
- * Finds stalls in the numbers of heartbeats.
+ * Detects stalls from the heartbeat counter.
  *
- * A look that comes late shows that the whole process was stopped, or that the machine had no time
- * for either thread. That time does not count. Where the detector runs in the main thread, a late
- * look is the stall itself, which is noticed when it is over.
+ * A late check means that the whole process was suspended, or that the machine starved both
+ * threads, so that time does not count. If the detector runs in the main thread, a late check is
+ * itself the stall, which is reported once it is over.
  */
 export class MainThreadWatchdog {
   readonly #after: number
@@ -61,7 +57,7 @@ export class MainThreadWatchdog {
   /** When the counter was last seen to have changed. */
   #changedAt = 0
   #stalledAt: number | undefined
-  /** Since when a stalled main thread has heartbeats again. */
+  /** When the heartbeats of a stalled main thread resumed. */
   #steadySince: number | undefined
 
   /** `after`: milliseconds without a heartbeat until the main thread counts as stalled. */
@@ -92,15 +88,15 @@ export class MainThreadWatchdog {
   }
 
   /**
-   * Looks at the counter if it is time for that, and returns what has changed. To be called at each
-   * turn. After `recovered`, `reset` must be called.
+   * Checks the counter if that is due, and returns any state change. Call it in every turn, and
+   * call `reset` after `recovered`.
    */
   check(now: number, heartbeats: number): MainThreadState | undefined {
     if (now < this.#checkAt && now < this.#checkedAt + EARLY_CHECK_FRACTION * this.#interval) return undefined
     const late = Math.max(0, now - this.#checkAt)
     const sinceLastCheck = now - this.#checkedAt
     this.#checkedAt = now
-    // The looks come more often during a stall, to notice its end sooner.
+    // Check more often during a stall, to detect its end sooner.
     this.#checkAt = now + (this.isStalled ? this.#interval / 4 : this.#interval)
     if (this.#placement === 'inside' && late >= this.#after && !this.isStalled)
       return this.#stall(now - late, now)
@@ -110,7 +106,7 @@ export class MainThreadWatchdog {
     return this.#onHeartbeat(now)
   }
 
-  /** To be called after `recovered`. The next stall is a new one. */
+  /** Call this after `recovered`, so that the next stall counts as a new one. */
   reset(): void {
     this.#stalledAt = undefined
     this.#steadySince = undefined
@@ -122,7 +118,7 @@ export class MainThreadWatchdog {
     if (this.isStalled) return undefined
     const stallsAt = this.#changedAt + this.#after
     if (now >= stallsAt) return this.#stall(this.#changedAt, now)
-    // An early look moves the later ones, which must not delay the report.
+    // An early check shifts the later ones, which must not delay the report.
     this.#checkAt = Math.min(this.#checkAt, stallsAt)
     return undefined
   }
@@ -143,17 +139,17 @@ export class MainThreadWatchdog {
 }
 
 /**
- * Acts on a stall: reports it to the application and to gossip. With the action `fail` the detector
- * also falls silent until the main thread has recovered. It sends no acks, no pings for others and
- * no probes. Gossip does the same for its streams and refutations.
+ * Reports a stall to the application and to gossip. With the action `fail`, the detector also goes
+ * silent until the main thread recovers: it sends no acks, indirect pings or probes. Gossip does
+ * the same for its streams and refutations.
  */
 export class MainThreadPolicy implements TimedPart {
   readonly #context: DetectorContext
   readonly #prober: Prober
   readonly #indirectPings: IndirectPings
-  /** Undefined if the option switches it off. */
+  /** Undefined if stall detection is disabled. */
   readonly #watchdog: MainThreadWatchdog | undefined
-  /** Whether this node must look dead. */
+  /** Whether this node must appear dead. */
   #isMuted = false
 
   constructor(context: DetectorContext, prober: Prober, indirectPings: IndirectPings) {

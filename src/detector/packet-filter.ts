@@ -1,6 +1,6 @@
 /**
- * Decides which packets count and which nodes get an answer, by the options `cidrsAllowed` and
- * `requireNodeNames`. It also limits acks to addresses that the ping did not come from.
+ * Applies the options `cidrsAllowed` and `requireNodeNames` to packets. It also rate-limits acks to
+ * addresses other than the source of the ping.
  */
 
 import type { Clock } from '../actors/actor.ts'
@@ -9,8 +9,8 @@ import { parseIp } from '../wire/address.ts'
 import { Networks } from '../wire/networks.ts'
 
 /**
- * Acks to other addresses, at once and per second. Each member pings this node about once per probe
- * interval, however large the cluster is.
+ * The burst and the per-second rate of acks to other addresses. A node is pinged about once per
+ * probe interval, whatever the size of the cluster.
  */
 export const MAX_REDIRECTED_ACKS = 256
 
@@ -19,7 +19,7 @@ export class PacketFilter {
   readonly #networks: Networks | undefined
   readonly #requiresNames: boolean
   readonly #acksElsewhere = new TokenBucket(MAX_REDIRECTED_ACKS, MAX_REDIRECTED_ACKS)
-  /** The last answer of `acceptsAliveFrom`. The packets of a burst come from few addresses. */
+  /** Caches the last result of `acceptsAliveFrom`. A burst comes from few addresses. */
   #ip = ''
   #isAllowed = false
 
@@ -29,7 +29,7 @@ export class PacketFilter {
     this.#requiresNames = settings.requireNodeNames
   }
 
-  /** Whether alive messages in packets from this address count. */
+  /** Whether alive messages from this address are accepted. */
   acceptsAliveFrom(ip: string): boolean {
     if (this.#networks === undefined) return true
     if (ip !== this.#ip) {
@@ -40,15 +40,15 @@ export class PacketFilter {
     return this.#isAllowed
   }
 
-  /** Whether packets may go to a node that gives this name. */
+  /** Whether packets may be sent to a node with this name. */
   maySendTo(name: Uint8Array): boolean {
     return name.length > 0 || !this.#requiresNames
   }
 
   /**
-   * Whether one more ack may go to an address that the ping names but did not come from. Members
-   * behind a NAT need this. A forged ping can name any address, so the limit protects other
-   * machines from the acks of this node.
+   * Whether an ack may go to an address that the ping names but did not come from. Members behind a
+   * NAT need this. A forged ping can name any address, so the rate limit protects other hosts from
+   * reflected acks.
    */
   mayAckElsewhere(): boolean {
     return this.#acksElsewhere.take(this.#clock.now)

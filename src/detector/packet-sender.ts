@@ -1,6 +1,6 @@
 /**
- * Sends all packets of this node. Each is encrypted and counted here. Pings and acks also carry
- * broadcasts, as in memberlist.
+ * Encrypts, counts and sends all packets of this node. As in memberlist, broadcasts are piggybacked
+ * on pings and acks.
  */
 
 import type { Clock } from '../actors/actor.ts'
@@ -13,9 +13,9 @@ import type { DetectorEnvironment } from './environment.ts'
 import { Piggyback } from './piggyback.ts'
 
 /**
- * Packets of this length pass nearly everywhere: IPv6 needs an MTU of 1,280 bytes, and two tunnels
- * inside each other take 200 of them at most. Broadcasts that ride on a ping stay within it, so
- * that they are no reason for the loss of the ping.
+ * Packets of this size pass almost any network: IPv6 requires an MTU of 1,280 bytes, and two nested
+ * tunnels take at most 200 of them. Piggybacked broadcasts stay within it, so that they never cause
+ * the loss of a ping.
  */
 export const SAFE_PACKET_BYTES = 1_000
 
@@ -31,7 +31,7 @@ export class PacketSender {
   readonly #environment: Pick<DetectorEnvironment, 'send'>
   readonly #framing: Framing
   readonly #counters: Counters
-  /** Most bytes of a packet. */
+  /** The maximum packet size in bytes. */
   readonly #limit: number
   readonly piggyback: Piggyback
 
@@ -43,15 +43,15 @@ export class PacketSender {
     this.piggyback = new Piggyback(clock)
   }
 
-  /** Most bytes of a message that is sent by itself. It changes with the keys. */
+  /** The maximum size of a message that is sent alone. It changes with the keys. */
   get maxMessageBytes(): number {
     return maxMessageBytes(this.#limit, this.#framing)
   }
 
   /**
-   * Sends a ping, ack or nack together with broadcasts. It has no checksum, as in memberlist, which
-   * does not look up the version of the receiver here. `seqNo` is the ping inside, if its sender
-   * must know whether the operating system refuses the packet.
+   * Sends a ping, ack or nack with piggybacked broadcasts. It has no checksum, like memberlist,
+   * which does not look up the receiver's version here. Pass the ping's `seqNo` to be notified if
+   * the operating system rejects the packet.
    */
   sendWithBroadcasts(message: Uint8Array, ip: string, port: number, seqNo = 0): void {
     const packet = this.piggyback.addTo(
@@ -61,14 +61,14 @@ export class PacketSender {
     this.send(packet, ip, port, 'plain', seqNo)
   }
 
-  /** Sends a message by itself. */
+  /** Sends a message alone. */
   send(message: Uint8Array, ip: string, port: number, checksum: Checksum, seqNo = 0): void {
     this.sendPacket(writePacket(message, checksum, this.#framing), ip, port, seqNo)
   }
 
   /**
-   * Sends a message with its framing. If its address is not unicast, or it is too long, it is
-   * dropped and counted.
+   * Frames and sends a message. It is dropped and counted if it is too large, or if the address is
+   * not unicast.
    */
   sendPacket(packet: Uint8Array, ip: string, port: number, seqNo = 0): void {
     if (port === 0 || !isUnicast(ip)) return this.#counters.add('drop.destination')

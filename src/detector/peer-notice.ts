@@ -1,19 +1,18 @@
 /**
- * A message about this node that goes directly to each peer: its leave intent, or its tags before a
- * drain. Gossip broadcasts the message as well, but does not know which members have it. In a large
- * cluster gossip also takes longer than a process that ends soon after its leave. Members that miss
- * the leave would report a failure.
+ * Sends a message about this node directly to each peer: its leave intent, or its tags before a
+ * drain. Gossip also broadcasts the message, but cannot tell who received it, and in a large
+ * cluster it may take longer than the leaving process lives. Members that miss the leave would
+ * report a failure.
  *
  *     peer     [ping 17 | leave] -->            --> ack 17: the peer has it
  *     peer     [ping 18 | leave] --> lost       after 400 ms: [ping 25 | leave] ...
  *
- * The message goes in one packet with a ping, so the ack proves that it has arrived. For Serf this
- * is an ordinary ping that carries a broadcast.
+ * The message shares a packet with a ping, so the ack proves delivery. To Serf this is an ordinary
+ * ping with a piggybacked broadcast.
  *
- * At most 1,024 alive peers get it directly, chosen at random, with up to three packets each.
- * Gossip gets the number of peers that have acknowledged it, and of those that may still do so.
- * It ends the membership only when none is awaited: a Serf agent that gets the death before the
- * leave reports a failure.
+ * Up to 1,024 random live peers are notified, with up to three attempts each. Gossip is told how
+ * many peers have acknowledged and how many are still pending. It declares this node dead only when
+ * none is pending, because a Serf agent that receives the death before the leave reports a failure.
  */
 import type { TimedPart } from '../actors/actor.ts'
 import { checksumFor } from '../wire/framing/framing.ts'
@@ -31,31 +30,29 @@ interface Receiver {
   readonly peer: Peer
   tries: number
   hasAcked: boolean
-  /** When the next packet is due. After the last packet: when the peer is given up. */
+  /** When the next attempt is due or, after the last one, when the peer times out. */
   dueAt: number
 }
 
 export class PeerNotice implements TimedPart {
   readonly #context: DetectorContext
-  /** The name of its counters. */
+  /** The prefix of its counters. */
   readonly #name: 'farewell' | 'tags-notice'
   readonly #onProgress: (acked: number, awaited: number) => void
   #message: Uint8Array = new Uint8Array(0)
   #receivers: Receiver[] = []
-  /**
-   * Receivers that were not given up, with those that have acknowledged the message since
-   * the last tick.
-   */
+  /** Receivers that have not timed out, including those that acknowledged since the last tick. */
   #waiting: Receiver[] = []
-  /** Sequence numbers of its pings. The last notice keeps them, since late acks still count. */
+  /**
+   * The sequence numbers of its pings. They are kept after the last attempt, since late acks count.
+   */
   #seqNos: number[] = []
   /** The last report. */
   #reported: { acked: number; awaited: number } | undefined
   wakeAt = Number.POSITIVE_INFINITY
 
   /**
-   * `onProgress` gets the number of peers that have acknowledged the message, and of those
-   * that may still do so.
+   * `onProgress` receives the number of peers that have acknowledged, and the number still pending.
    */
   constructor(
     context: DetectorContext,
@@ -67,7 +64,7 @@ export class PeerNotice implements TimedPart {
     this.#onProgress = onProgress
   }
 
-  /** Sends a message to the peers. It replaces the one before. */
+  /** Sends a message to the peers, replacing the previous one. */
   start(message: Uint8Array): void {
     const { probeList, clock, pings } = this.#context
     for (const seqNo of this.#seqNos) pings.forget(seqNo)
@@ -107,7 +104,7 @@ export class PeerNotice implements TimedPart {
     packetSender.send(packet, ip, port, checksumFor(protocolMax))
   }
 
-  /** Each peer counts once. The last ack is reported at once, those before it at the next tick. */
+  /** Each peer counts once. The last ack is reported immediately, earlier ones at the next tick. */
   #onAck(receiver: Receiver): void {
     if (!receiver.hasAcked) this.#context.counters.add(`${this.#name}.acked`)
     receiver.hasAcked = true

@@ -1,7 +1,7 @@
 /**
- * The pings of this node that wait for an ack. An ack names nothing but its sequence number, so
- * there is one table for all of them: probes, indirect pings, `cluster.ping()`, notices to the
- * peers, and pings of gossip. memberlist has the same in `setAckHandler` and `invokeAckHandler`.
+ * All in-flight pings of this node. An ack carries only a sequence number, so one table serves
+ * probes, indirect pings, `cluster.ping()`, peer notices and gossip's pings. It corresponds to
+ * memberlist's `setAckHandler` and `invokeAckHandler`.
  */
 import type { Clock, TimedPart } from '../actors/actor.ts'
 import type { LocalNode } from '../actors/local-node.ts'
@@ -11,18 +11,15 @@ import type { Ack } from '../wire/messages/pings.ts'
 import { DeadlineQueue } from './deadlines.ts'
 import type { PacketSender } from './packet-sender.ts'
 
-/** Functions for the events that can follow a ping. */
+/** Callbacks for the outcomes of a ping. */
 export interface PingHandlers {
-  /** The ack has come from this address. Called once. */
+  /** The ack arrived from this address. Called once. */
   onAck(ack: Ack, ip: string, port: number): void
-  /** A helper reports that it got no ack from the target. */
+  /** A relay reports that the target did not respond. */
   onNack?(ip: string, port: number): void
-  /** The operating system has refused the packet. */
+  /** The operating system rejected the packet. */
   onUnsent?(): void
-  /**
-   * No ack has come within `probeTimeout`. A ping without this function waits until it is
-   * forgotten.
-   */
+  /** No ack arrived within `probeTimeout`. Without this callback, the ping waits until `forget`. */
   onTimeout?(): void
 }
 
@@ -49,7 +46,7 @@ export class Pings implements TimedPart {
   readonly #sequenceNumbers: SequenceNumbers
   readonly #deadlines: DeadlineQueue
   readonly #waiting = new Map<number, PingHandlers>()
-  /** The newest user events, as `ping` takes them. */
+  /** The newest sequence numbers of user events, encoded for `ping`. */
   newestEvents: Uint8Array = new Uint8Array(0)
 
   constructor({ settings, environment, clock, self, packetSender, counters }: PingServices) {
@@ -60,7 +57,7 @@ export class Pings implements TimedPart {
     this.#deadlines = new DeadlineQueue(clock, settings.probeTimeout)
   }
 
-  /** Sends a ping that carries broadcasts. Returns its sequence number. */
+  /** Sends a ping with piggybacked broadcasts. Returns its sequence number. */
   send({ name, ip, port }: PingTarget, handlers: PingHandlers): number {
     const seqNo = this.expectAck(handlers)
     const reported = handlers.onUnsent === undefined ? 0 : seqNo
@@ -81,7 +78,7 @@ export class Pings implements TimedPart {
     return seqNo
   }
 
-  /** No handler of this ping is called any more. */
+  /** Cancels the callbacks of this ping. */
   forget(seqNo: number): void {
     this.#waiting.delete(seqNo)
     this.#deadlines.cancel(seqNo)
@@ -116,8 +113,8 @@ export class Pings implements TimedPart {
 const SEQ_RANGE = 2 ** 32
 
 /**
- * Sequence numbers of pings, from 1 to 2^32 - 1. They start at a random number: an ack is matched
- * by its number alone, and numbers that start at 1 could be guessed.
+ * Sequence numbers of pings, from 1 to 2^32 - 1. The start is random, because an ack is matched by
+ * its number alone and numbers that start at 1 could be guessed.
  */
 export class SequenceNumbers {
   #last: number

@@ -1,4 +1,4 @@
-/** The services that all parts of dispatch share. */
+/** The services shared by all parts of dispatch. */
 import type { Clock } from '../actors/actor.ts'
 import type { Settings } from '../options/options.ts'
 import { Counters } from '../util/counters.ts'

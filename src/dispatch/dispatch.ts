@@ -1,7 +1,7 @@
 /**
- * The dispatch actor: brings events to the application, and does for this member what must not
- * delay gossip. It answers and asks queries, keeps the files, and decides whether this node has
- * lost its name. It has its own view of the members, so it need not ask gossip.
+ * The dispatch actor delivers events to the application, and does the work that must not delay
+ * gossip: it sends and answers queries, maintains the files, and resolves name conflicts. It has
+ * its own view of the members, so it never has to ask gossip.
  */
 import { type Actor, firstWake, type TimedPart } from '../actors/actor.ts'
 import type { Answer, CommandType, DispatchCommand } from '../actors/commands.ts'
@@ -156,8 +156,8 @@ export class Dispatch implements Actor<ToDispatch> {
   }
 
   /**
-   * Another member has the name of this node, and calls a vote about it. The own query of a running
-   * vote comes here too.
+   * Another member has this node's name and started a vote on it. This node's own vote query
+   * arrives here too.
    */
   #onRival(other: NoticePlace): void {
     const { members, ownName, settings } = this.#context
@@ -206,7 +206,7 @@ export class Dispatch implements Actor<ToDispatch> {
 
   // Simulator
 
-  /** The members as the application knows them from its events. */
+  /** The member states according to the delivered events. */
   get known(): DeliveredStates {
     return this.#facades.own.delivery.known
   }

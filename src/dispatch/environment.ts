@@ -1,7 +1,4 @@
-/**
- * The way of dispatch to the outside: ports and files in a worker thread, a virtual disk
- * in the simulator.
- */
+/** Dispatch's I/O: ports and files in a worker thread, a virtual disk in the simulator. */
 
 import type { Mailbox } from '../actors/actor.ts'
 import type { QueryProgress, SendReply } from '../actors/commands.ts'
@@ -14,18 +11,18 @@ export interface DispatchEnvironment {
   random: Random
   gossip: Mailbox<ToGossip>
   /**
-   * Sends events or changes of the mirror to a facade: 0 is that of this process, others are of
-   * processes that share the member.
+   * Sends events or mirror updates to a facade: 0 is the local one, others belong to attached
+   * processes.
    */
   deliver(mail: EventDelivery | MirrorUpdate, facade: number): void
-  /** Sends answers to a query of the application, or its end, to the facade. */
+  /** Sends the responses to an application's query, or its end, to the facade. */
   query(mail: QueryProgress): void
   /**
-   * Starts an operation on a file. `file` follows as mail with its outcome. Operations on one path
-   * are carried out in order.
+   * Starts a file operation. A `file` mail follows with the result. Operations on one path run in
+   * order.
    */
   file(operation: FileOperation): void
-  /** Answers a command of the facade. */
+  /** Replies to a command of the facade. */
   reply: SendReply
   log: Log
 

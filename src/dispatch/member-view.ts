@@ -1,7 +1,6 @@
 /**
- * The members as dispatch knows them: the newest record of each. With it dispatch knows which
- * members should answer a query and which can relay an answer, and it answers internal queries
- * without asking gossip.
+ * Dispatch's copy of the member list: the newest record of each member. It determines who should
+ * respond to a query and who can relay a response, and answers internal queries without gossip.
  */
 
 import { EVENT, EventReader, STATUS } from '../actors/event-records.ts'
@@ -10,7 +9,7 @@ import { isEqual } from '../util/bytes.ts'
 import type { Random } from '../util/random.ts'
 import { decodeTags } from '../wire/tags.ts'
 
-/** With up to so many rows all members are looked at when some are chosen. */
+/** Up to this many rows, `choose` scans all members instead of sampling. */
 const MAX_SCAN_ROWS = 256
 
 export class MemberView {
@@ -25,15 +24,15 @@ export class MemberView {
   }
 
   /**
-   * Takes the members out of packed events. Records that are not in shared memory are copied, since
-   * the buffer goes on to the application.
+   * Updates the members from packed events. Records outside shared memory are copied, because the
+   * buffer is transferred to the application.
    */
   apply(events: Uint8Array): void {
     for (const reader = new EventReader(events); !reader.atEnd; reader.next()) this.#applyRecord(reader)
     this.#records.compact()
   }
 
-  /** Number of changes so far. What was computed from the members is valid until it grows. */
+  /** A change counter, for invalidating values derived from the members. */
   get changes(): number {
     return this.#changes
   }
@@ -54,7 +53,7 @@ export class MemberView {
     return this.#records.size
   }
 
-  /** The member of this name, in any status. It looks at all members. */
+  /** Finds a member in any status by name, with a linear scan. */
   find(name: Uint8Array): EventReader | undefined {
     let found: EventReader | undefined
     this.each((record) => {
@@ -82,8 +81,8 @@ export class MemberView {
   }
 
   /**
-   * Chooses up to `count` different members at random for which `isEligible` is true. With few
-   * members none is missed. With many, the number of draws is limited, and nearly always enough.
+   * Picks up to `count` distinct eligible members at random. A small cluster is scanned completely.
+   * In a large one the number of draws is limited, and almost always sufficient.
    */
   choose(count: number, random: Random, isEligible: (record: EventReader) => boolean): EventReader[] {
     const { rows } = this.#records

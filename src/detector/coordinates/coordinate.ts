@@ -1,43 +1,38 @@
 /**
- * The mathematics of network coordinates (Dabek et al., "Vivaldi", 2004, with the heights of its
- * section 5.4). A coordinate is a point in seconds: the distance of two points estimates the round
- * trip between their members.
+ * The math of network coordinates (Dabek et al., "Vivaldi", 2004, with the heights of section 5.4).
+ * A coordinate is a point measured in seconds, and the distance between two points estimates the
+ * round-trip time between their members.
  *
- * No function changes its arguments. The operations are in the order of `coordinate.go` in Serf,
- * since the results must be the same to the last bit.
+ * No function mutates its arguments. Operations follow the order of Serf's `coordinate.go`, so that
+ * the results are bit-identical.
  */
 
-/** The position of a member. All numbers but `error` are seconds. */
+/** The position of a member. All fields except `error` are in seconds. */
 export interface Coordinate {
   readonly vector: readonly number[]
-  /** How uncertain the position is: from 0, certain, to 1.5, unknown. */
+  /** The uncertainty of the position, from 0 (certain) to 1.5 (unknown). */
   readonly error: number
-  /**
-   * The mean difference between measured and estimated round trips, which no position can explain.
-   */
+  /** The mean difference between measured and estimated round trips that no position explains. */
   readonly adjustment: number
-  /** The time that each packet of this member takes in addition, such as on its access link. */
+  /** The latency added to every packet of this member, for example by its access link. */
   readonly height: number
 }
 
-/** The constants of Serf. */
+/** Serf's constants. */
 export const VIVALDI = {
   dimensions: 8,
-  /** The largest error, and that of a new coordinate. */
+  /** The maximum error, and the initial error of a new coordinate. */
   maxError: 1.5,
   /** How fast the error follows the measurements. */
   errorGain: 0.25,
   /** How far a measurement moves the position. */
   positionGain: 0.25,
-  /** Number of measurements in the mean of the adjustment. 0 for no adjustment. */
+  /** The number of samples averaged for the adjustment; 0 disables it. */
   adjustmentWindow: 20,
   minHeight: 1e-5,
-  /** The median of so many round trips of a peer counts. */
+  /** The number of recent round trips per peer whose median is used. */
   latencyFilter: 3,
-  /**
-   * Pulls all positions to the origin, so that the cluster does not drift away. A larger
-   * number pulls less.
-   */
+  /** Pulls all positions towards the origin to prevent drift. A larger value pulls less. */
   gravity: 150,
   /** The longest round trip that is accepted, in nanoseconds. */
   longestRoundTrip: 10_000_000_000,
@@ -55,7 +50,7 @@ export class DimensionMismatch extends Error {
   }
 }
 
-/** The first coordinate of every member. Throws RangeError for less than one dimension. */
+/** The initial coordinate of every member. Throws RangeError for fewer than one dimension. */
 export function originOf(rules: VivaldiRules): Coordinate {
   if (!(rules.dimensions >= 1)) throw new RangeError('the dimensionality of coordinates must be 1 or more')
   return {
@@ -66,7 +61,7 @@ export function originOf(rules: VivaldiRules): Coordinate {
   }
 }
 
-/** Whether all its numbers are finite. */
+/** Whether all components are finite. */
 export function isValid({ vector, error, adjustment, height }: Coordinate): boolean {
   return [...vector, error, adjustment, height].every(Number.isFinite)
 }
@@ -76,14 +71,14 @@ export function areCompatible(one: Coordinate, other: Coordinate): boolean {
 }
 
 /**
- * Converts whole nanoseconds to seconds in two parts, as Go does. A single division would
- * round differently.
+ * Converts integer nanoseconds to seconds in two parts, like Go. A single division would round
+ * differently.
  */
 export function secondsOf(nanoseconds: number): number {
   return Math.trunc(nanoseconds / NS_PER_SECOND) + (nanoseconds % NS_PER_SECOND) / NS_PER_SECOND
 }
 
-/** The distance without adjustments, in seconds. Throws Incompatible. */
+/** The distance without adjustments, in seconds. Throws DimensionMismatch. */
 export function rawDistance(one: Coordinate, other: Coordinate): number {
   if (!areCompatible(one, other)) throw new DimensionMismatch()
   let squares = 0
@@ -95,8 +90,8 @@ export function rawDistance(one: Coordinate, other: Coordinate): number {
 }
 
 /**
- * The estimated round trip in whole nanoseconds. The adjustments are left out if they would make it
- * negative. Throws Incompatible.
+ * The estimated round trip in integer nanoseconds. Adjustments are omitted if they would make it
+ * negative. Throws DimensionMismatch.
  */
 export function distance(one: Coordinate, other: Coordinate): number {
   const raw = rawDistance(one, other)
@@ -106,7 +101,7 @@ export function distance(one: Coordinate, other: Coordinate): number {
 
 /**
  * Moves a coordinate away from `from` by `force` seconds, or towards it if `force` is negative.
- * Throws Incompatible.
+ * Throws DimensionMismatch.
  */
 export function applyForce(
   coordinate: Coordinate,
@@ -125,8 +120,8 @@ export function applyForce(
 }
 
 /**
- * The direction from `b` to `a` as a vector of length 1, and their distance. For two equal points
- * the direction is random and the distance 0. `random` gives uniform numbers in [0, 1).
+ * The unit vector from `b` to `a`, and their distance. For equal points the direction is random and
+ * the distance is 0. `random` returns uniform numbers in [0, 1).
  */
 export function unitVectorAt(
   a: readonly number[],

@@ -1,13 +1,12 @@
 /**
- * The coordinates of this node and of its peers. Each ack of this node carries its own coordinate,
- * and the acks of peers bring theirs. Two coordinates give an estimate of the round trip between
- * two members, without a packet.
+ * The coordinates of this node and its peers. Every ack carries its sender's coordinate, and two
+ * coordinates estimate the round trip between their members without sending a packet.
  *
- *     ack of a probe, in time and from the peer itself
- *      '--> payload --> refused and counted
- *                  '--> vivaldi.ts moves the coordinate of this node; that of the peer is kept
+ *     timely, direct ack of a probe
+ *      '--> payload --> invalid: rejected and counted
+ *                  '--> vivaldi.ts updates this node's coordinate; the peer's is stored
  *
- * One coordinate per row of the member table. It is dropped with the member.
+ * There is one coordinate per row of the member table. It is removed with the member.
  */
 import type { Counters } from '../../util/counters.ts'
 import type { Random } from '../../util/random.ts'
@@ -21,7 +20,7 @@ const NS_PER_MS = 1_000_000
 export interface CoordinateSource {
   row: number
   instance: number
-  /** With one character for each byte. */
+  /** One character per byte. */
   name: string
 }
 
@@ -44,7 +43,7 @@ export class PeerCoordinates {
     this.#payload = writeCoordinate(this.#vivaldi.own)
   }
 
-  /** The coordinate of this node as its acks carry it. */
+  /** This node's coordinate, encoded for acks. */
   get payload(): Uint8Array {
     return this.#payload
   }
@@ -53,7 +52,7 @@ export class PeerCoordinates {
     return this.#vivaldi.own
   }
 
-  /** How often the coordinate of this node was set to the origin. */
+  /** How often this node's coordinate was reset to the origin. */
   get resets(): number {
     return this.#vivaldi.resets
   }
@@ -64,8 +63,8 @@ export class PeerCoordinates {
   }
 
   /**
-   * The peer has acknowledged a probe after so many milliseconds. Its payload is empty if
-   * it has no coordinate.
+   * Records the round trip of an acknowledged probe. The payload is empty if the peer has no
+   * coordinate.
    */
   observe(peer: CoordinateSource, payload: Uint8Array, roundTrip: number): void {
     if (payload.length === 0) return
@@ -82,32 +81,32 @@ export class PeerCoordinates {
     this.#payload = writeCoordinate(this.#vivaldi.own)
   }
 
-  /** Drops the coordinate of a row, unless it is that of this instance. */
+  /** Drops the coordinate of a row unless it belongs to this instance. */
   keepOnly(row: number, instance: number | undefined): void {
     const entry = this.#entries.get(row)
     if (entry === undefined || entry.instance === instance) return
     this.#entries.delete(row)
-    // The member may have another row by now.
+    // The member may have moved to another row.
     if (this.#rows.get(entry.name) === row) {
       this.#rows.delete(entry.name)
       this.#vivaldi.forget(entry.name)
     }
   }
 
-  /** `name` has one character for each byte. Undefined until the peer has sent its coordinate. */
+  /** `name` has one character per byte. Undefined until the peer has sent its coordinate. */
   of(name: string): Coordinate | undefined {
     const row = this.#rows.get(name)
     return row === undefined ? undefined : this.#entries.get(row)?.coordinate
   }
 
-  /** Also counts payloads that cannot be read. Serf only logs them. */
+  /** Also counts unreadable payloads, which Serf only logs. */
   #reject(reason: string): void {
     this.#counters.add('serf.coordinate.rejected')
     this.#counters.add(`drop.coordinate-${reason}`)
   }
 }
 
-/** The estimated round trip in milliseconds; undefined if one of the coordinates is not known. */
+/** The estimated round trip in milliseconds; undefined if either coordinate is unknown. */
 export function roundTripBetween(
   one: Coordinate | undefined,
   other: Coordinate | undefined,

@@ -1,8 +1,9 @@
 /**
- * The coordinate of this node, as `coordinate.Client` in Serf. Each measured round trip moves it a
- * little towards the position that would explain all of them.
+ * This node's coordinate, like Serf's `coordinate.Client`. Each measured round trip nudges it
+ * towards the position that best explains all measurements.
  *
- *     round trip --> median of the last three with this peer --> position and error --> adjustment --> gravity
+ *     round trip --> median of the peer's last three --> position and error
+ *                --> adjustment --> gravity
  */
 import { isInRange } from '../../wire/messages/coordinate.ts'
 import {
@@ -18,10 +19,10 @@ import {
   type VivaldiRules,
 } from './coordinate.ts'
 
-/** The shortest round trip and the smallest error in a division. */
+/** The lower bound of round trips and errors, to avoid dividing by zero. */
 const EPSILON = 1e-6
 
-/** Why an observation or a coordinate was refused. Then nothing has changed. */
+/** Why an observation or a coordinate was rejected. A rejection changes nothing. */
 export type Refusal = 'dimensions' | 'invalid' | 'round-trip'
 
 export class Vivaldi {
@@ -29,7 +30,7 @@ export class Vivaldi {
   readonly #random: () => number
   readonly #origin: Coordinate
   #own: Coordinate
-  /** The last round trips of each peer in seconds, the oldest first. */
+  /** The recent round trips of each peer in seconds, oldest first. */
   readonly #latencies = new Map<string, number[]>()
   readonly #adjustments: number[]
   #nextAdjustment = 0
@@ -37,8 +38,8 @@ export class Vivaldi {
   #zeroRoundTrips = 0
 
   /**
-   * `random` gives uniform numbers in [0, 1). It is called only if two members have the same
-   * position. Throws RangeError for less than one dimension.
+   * `random` returns uniform numbers in [0, 1), and is called only if two members have the same
+   * position. Throws RangeError for fewer than one dimension.
    */
   constructor(random: () => number, rules: VivaldiRules = VIVALDI) {
     this.#random = random
@@ -53,7 +54,7 @@ export class Vivaldi {
     return this.#own
   }
 
-  /** How often the coordinate became unusable and was set to the origin. */
+  /** How often the coordinate became invalid and was reset to the origin. */
   get resets(): number {
     return this.#resets
   }
@@ -73,7 +74,7 @@ export class Vivaldi {
     return refusal
   }
 
-  /** A round trip to `peer`, whose coordinate is `other`, in whole nanoseconds. */
+  /** Records a round trip in integer nanoseconds to `peer`, whose coordinate is `other`. */
   observe(peer: string, other: Coordinate, roundTrip: number): Refusal | undefined {
     const refusal = this.#refusal(other)
     if (refusal !== undefined) return refusal
@@ -83,8 +84,8 @@ export class Vivaldi {
     this.#updateVivaldi(other, seconds)
     this.#updateAdjustment(other, seconds)
     this.#updateGravity()
-    // A peer at almost the same position can make the height grow without limit. The samples are
-    // dropped too: one that is not finite would spoil all later adjustments.
+    // A peer at almost the same position can make the height diverge. The samples are dropped too,
+    // because a non-finite one would corrupt all later adjustments.
     if (!isInRange(this.#own)) {
       this.#resets += 1
       this.#own = this.#origin
@@ -94,21 +95,20 @@ export class Vivaldi {
   }
 
   /**
-   * The estimated round trip to a member with this coordinate, in whole nanoseconds.
-   * Throws Incompatible.
+   * The estimated round trip to a member at this coordinate, in integer nanoseconds. Throws
+   * DimensionMismatch.
    */
   distanceTo(other: Coordinate): number {
     return distance(this.#own, other)
   }
 
   /**
-   * Adds a round trip in seconds, and returns the median of the last ones. Of two it is
-   * the longer one.
+   * Adds a round trip in seconds and returns the recent median. Of two samples, that is the longer.
    */
   latencyFilter(peer: string, seconds: number): number {
     const latencies = this.#latencies.get(peer)
     if (latencies === undefined) {
-      // A new array has no spare room. In a large cluster few peers are measured a second time.
+      // An array literal has no spare capacity. In a large cluster few peers are measured twice.
       this.#latencies.set(peer, [seconds])
       return seconds
     }
@@ -117,7 +117,7 @@ export class Vivaldi {
     return latencies.toSorted((a, b) => a - b)[Math.floor(latencies.length / 2)]
   }
 
-  /** The peer is not a member any more. A new member of its name may be far from it. */
+  /** Removes a former member's samples. A new member with its name may be somewhere else. */
   forget(peer: string): void {
     this.#latencies.delete(peer)
   }

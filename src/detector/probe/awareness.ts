@@ -1,12 +1,11 @@
 /**
- * The health score of this node, from the Lifeguard paper. It is never sent. 0 is healthy.
- * With each point a probe waits one more interval for its answer, so that a slow node
- * suspects others later.
+ * This node's health score, from the Lifeguard paper. It is never sent. 0 is healthy. Each point
+ * makes a probe wait one more interval, so that a slow node is slower to suspect others.
  *
  *     +1  this node had to refute a suspicion, or woke far too late
- *     +1  a probe has failed, and no helper could send a nack
- *     +n  a probe has failed, and n nacks of helpers did not come: the fault may be here
- *     -1  a probe was answered
+ *     +1  a probe failed, and no relay was able to send a nack
+ *     +n  a probe failed, and n expected nacks did not arrive: the fault may be local
+ *     -1  a probe succeeded
  */
 export class Awareness {
   readonly #worst: number

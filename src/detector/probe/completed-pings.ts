@@ -1,12 +1,12 @@
 /**
- * Pings of probes that were acknowledged in time, for `cluster.pings()`. In memberlist this is
- * `PingDelegate.NotifyPingComplete`. Nothing is kept while nothing reads them.
+ * Buffers successful probes for `cluster.pings()`, like memberlist's
+ * `PingDelegate.NotifyPingComplete`. Nothing is stored while there is no reader.
  *
- *     next --> pings after the last one that the reader has: answered at once
- *          '-> none yet: answered with the next ping
+ *     next --> pings that the reader has not seen: returned immediately
+ *          '-> none yet: returned with the next ping
  *
- * A reader ends with `end`, or when it has not asked for a minute. At most 64 can read at a time.
- * The last 256 pings are kept, and a slower reader gets the number of those that it has missed.
+ * A reader is removed by `end`, or after a minute without a request. There are at most 64 readers.
+ * The last 256 pings are kept, and a slower reader is told how many it missed.
  */
 import type { CompletedPing } from '../../actors/commands.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
@@ -18,9 +18,9 @@ const MAX_PINGS = 256
 const READER_TIMEOUT_MS = 60_000
 
 interface PingReader {
-  /** Number of the last ping that it has. */
+  /** The number of the last ping that it received. */
   last: number
-  /** The command that waits for an answer. */
+  /** The pending command. */
   command: number | undefined
   askedAt: number
 }
@@ -36,10 +36,7 @@ export class CompletedPings {
     this.#context = context
   }
 
-  /**
-   * Answers the command with the pings that this reader has not had. A new reader gets
-   * those from now on.
-   */
+  /** Replies with the pings that this reader has not seen. A new reader starts at the present. */
   next(command: number, id: number): void {
     const known = this.#readers.get(id)
     if (known === undefined && this.#readers.size >= MAX_READERS) {
@@ -48,14 +45,14 @@ export class CompletedPings {
     }
     const reader = known ?? { last: this.#newest, command: undefined, askedAt: 0 }
     this.#readers.set(id, reader)
-    // Each command is answered once, so an earlier one that still waits gets an empty answer.
+    // Every command gets exactly one reply, so an earlier pending one gets an empty batch.
     this.#answer(reader)
     reader.command = command
     reader.askedAt = this.#context.clock.now
     if (reader.last < this.#newest) this.#answer(reader)
   }
 
-  /** Forgets this reader. The command that waits gets an empty answer. */
+  /** Removes this reader. Its pending command gets an empty batch. */
   end(id: number): void {
     const reader = this.#readers.get(id)
     if (reader === undefined) return
@@ -64,7 +61,7 @@ export class CompletedPings {
     if (this.#readers.size === 0) this.#pings = []
   }
 
-  /** A ping was acknowledged. Name and payload are copied. */
+  /** Records an acknowledged ping. Name and payload are copied. */
   add(name: Uint8Array, rtt: number, payload: Uint8Array | null): void {
     if (this.#readers.size === 0) return
     this.#newest += 1

@@ -1,16 +1,16 @@
 /**
- * Pings for other members, as `memberlist.handleIndirectPing`. A peer whose ping was not answered
- * asks this node to try. The ack of the target goes back under the number of that peer and without
- * its payload. If no ack comes in time, and the peer wants to know, a nack goes back. It shows that
- * at least this node can be reached.
+ * Relays pings for other members, like `memberlist.handleIndirectPing`. A peer whose own ping timed
+ * out asks this node to try. The target's ack is forwarded with the peer's sequence number and
+ * without its payload. If no ack arrives in time, a nack is sent on request, which shows the peer
+ * that at least this node is reachable.
  *
  *     peer --- indirect ping 7 ---> this node --- ping 4711 ---> target
  *     peer <-------- ack 7 -------- this node <--- ack 4711 ---- target
  *     peer <------- nack 7 -------- this node                    no ack within `probeTimeout`
  *
- * In memberlist the nack comes when the probe of the peer is over already, with its default
- * timings. With the option `nackAt` below 1 it goes after that part of `probeTimeout`. An ack that
- * comes later still goes back.
+ * With memberlist's default timings, the nack arrives after the peer's probe has ended. With the
+ * option `nackAt` below 1, it is sent after that fraction of `probeTimeout`. A later ack is still
+ * forwarded.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import { isUnicast } from '../../wire/address.ts'
@@ -19,14 +19,14 @@ import type { DetectorContext } from '../context.ts'
 import { DeadlineQueue } from '../deadlines.ts'
 
 /**
- * Pings for others that wait for an ack. Beyond it requests are dropped and counted: the peer has
- * other helpers. This also limits what strangers can cause.
+ * Beyond this many in-flight pings, requests are dropped and counted: the peer has other relays.
+ * This also bounds the work that unknown senders can cause.
  */
 export const MAX_INDIRECT_PINGS = 1_024
 
 export class IndirectPings implements TimedPart {
   readonly #context: DetectorContext
-  /** By sequence number, as `#nacks`. */
+  /** By sequence number, like `#nacks`. */
   readonly #waiting = new Set<number>()
   readonly #nacks: DeadlineQueue
 
@@ -36,15 +36,12 @@ export class IndirectPings implements TimedPart {
     this.#nacks = new DeadlineQueue(clock, settings.probeTimeout * settings.nackAt)
   }
 
-  /** Pings that wait for an ack. */
+  /** The number of in-flight pings. */
   get size(): number {
     return this.#waiting.size
   }
 
-  /**
-   * Pings the target. The answer goes to the address that the request names, or else to
-   * where it came from.
-   */
+  /** Pings the target. The response goes to the address in the request, or else to its source. */
   ping(request: IndirectPing, ip: string, port: number): void {
     const { pings, packetSender, self, counters } = this.#context
     const { seqNo: number, node: name, targetIp, sourceIp, sourcePort } = request
@@ -79,10 +76,7 @@ export class IndirectPings implements TimedPart {
     this.#nacks.wake()
   }
 
-  /**
-   * Forgets all pings. After this node was stopped, a nack would say something wrong
-   * about the target.
-   */
+  /** Cancels all pings. After this node was suspended, a nack would wrongly blame the target. */
   abandon(): void {
     const { pings, counters } = this.#context
     counters.add('relay.abandoned', this.#waiting.size)

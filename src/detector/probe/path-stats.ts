@@ -1,18 +1,18 @@
 /**
- * Statistics of the answers of each peer to its probes: over UDP by the peer itself, through a
- * helper, only over TCP, or not at all. If UDP is blocked between some members, the cluster looks
- * healthy, since the other ways still work. These numbers show the fault.
+ * Counts how each peer responds to probes: directly over UDP, through a relay, only over TCP, or
+ * not at all. If UDP is blocked between some members, the fallbacks keep the cluster looking
+ * healthy; these counts reveal the fault.
  *
- * One record per row of the member table. It is dropped with the member.
+ * There is one record per row of the member table. It is removed with the member.
  */
 import type { Clock } from '../../actors/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
 import type { Peer } from './probe-list.ts'
 
-/** The way of the last answer; `none` if no answer came. */
+/** The path of the last response; `none` if there was none. */
 export type ProbePath = 'direct' | 'indirect' | 'tcp' | 'none'
 
-/** Finished probes of one peer, by their result. */
+/** The completed probes of one peer, by result. */
 export interface Path {
   direct: number
   indirect: number
@@ -21,26 +21,23 @@ export interface Path {
   last: ProbePath
 }
 
-/** The same for the application. */
+/** A path as reported to the application. */
 export interface ReportedPath extends Path {
-  /**
-   * Whether a packet of the peer has come lately, although it did not answer the last
-   * probe directly.
-   */
+  /** Whether a packet from the peer arrived recently, although the last direct probe failed. */
   heard: 'heard' | 'unheard'
 }
 
 interface PeerPath extends Path {
   name: string
   instance: number
-  /** The address that was probed, if the peer did not answer directly; empty otherwise. */
+  /** The probed address if the peer did not respond directly; otherwise empty. */
   address: string
-  /** When the last packet came from that address. */
+  /** When the last packet arrived from that address. */
   heardAt: number
 }
 
 /**
- * For so long a packet proves that the way is open. In a cluster of 100 idle members each member
+ * How long a packet proves that the inbound path works. In an idle cluster of 100, each member
  * pings this node about once in that time.
  */
 const INBOUND_TTL_MS = 120_000
@@ -50,8 +47,8 @@ export class PathStats {
   readonly #entries = new Map<number, PeerPath>()
   readonly #rows = new Map<string, number>()
   /**
-   * Peers that did not answer the last probe directly, by address. In a healthy cluster there are
-   * none, and a packet costs nothing here.
+   * Peers whose last direct probe failed, by address. It is empty in a healthy cluster, so the
+   * check per packet is free.
    */
   readonly #impaired = new Map<string, PeerPath>()
 
@@ -63,30 +60,27 @@ export class PathStats {
     return this.#entries.size
   }
 
-  /** Peers that answered the last probe, but not directly. */
+  /** The number of peers that responded to the last probe, but not directly. */
   get impaired(): number {
     let count = 0
     for (const { last } of this.#entries.values()) if (last === 'indirect' || last === 'tcp') count += 1
     return count
   }
 
-  /** Whether there is such a peer. Then datagrams were lost lately. */
+  /** Whether there is such a peer, which indicates recent packet loss. */
   get hasLoss(): boolean {
     for (const { last } of this.#impaired.values()) if (last !== 'none') return true
     return false
   }
 
-  /**
-   * Peers whose packets come, although they did not answer directly. Packets of this node
-   * do not reach them.
-   */
+  /** The number of peers whose packets arrive although direct probes fail: a one-way path. */
   get oneWay(): number {
     let count = 0
     for (const entry of this.#impaired.values()) if (this.#isHeard(entry)) count += 1
     return count
   }
 
-  /** A probe has ended. */
+  /** Records the result of a probe. */
   add({ row, instance, name, ip, port }: Peer, path: ProbePath): void {
     let entry = this.#entries.get(row)
     if (entry === undefined || entry.instance !== instance) {
@@ -102,14 +96,14 @@ export class PathStats {
     this.#setAddress(entry, path === 'direct' ? '' : addressKey(ip, port))
   }
 
-  /** A packet has come from this address. */
+  /** Records a packet from this address. */
   onPacket(ip: string, port: number): void {
     if (this.#impaired.size === 0) return
     const entry = this.#impaired.get(addressKey(ip, port))
     if (entry !== undefined) entry.heardAt = this.#clock.now
   }
 
-  /** Drops the record of a row, unless it is about this instance. */
+  /** Drops the record of a row unless it belongs to this instance. */
   keepOnly(row: number, instance: number | undefined): void {
     const entry = this.#entries.get(row)
     if (entry === undefined || entry.instance === instance) return
@@ -118,7 +112,7 @@ export class PathStats {
     if (this.#rows.get(entry.name) === row) this.#rows.delete(entry.name)
   }
 
-  /** `name` has one character for each byte. Undefined until a probe of the peer has ended. */
+  /** `name` has one character per byte. Undefined until a probe of the peer has completed. */
   of(name: string): ReportedPath | undefined {
     const row = this.#rows.get(name)
     const entry = row === undefined ? undefined : this.#entries.get(row)
@@ -127,7 +121,7 @@ export class PathStats {
     return { direct, indirect, tcp, none, last, heard: this.#isHeard(entry) ? 'heard' : 'unheard' }
   }
 
-  /** Lists the peer as impaired at this address, or with an empty one not at all. */
+  /** Lists the peer as impaired at this address. An empty address removes it from the list. */
   #setAddress(entry: PeerPath, address: string): void {
     if (entry.address === address) return
     if (this.#impaired.get(entry.address) === entry) this.#impaired.delete(entry.address)

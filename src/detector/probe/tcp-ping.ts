@@ -1,8 +1,7 @@
 /**
- * The ping over TCP that a probe sends beside the indirect pings, as
- * `memberlist.sendPingAndWaitForAck`. UDP may be blocked where TCP is not. A connection alone
- * proves nothing, since a proxy accepts connections to dead members too. Only an ack with the
- * right number counts.
+ * The TCP ping that accompanies the indirect pings, like `memberlist.sendPingAndWaitForAck`. UDP
+ * may be blocked where TCP is not. A connection alone proves nothing, because a proxy also accepts
+ * connections for dead members: only an ack with the right sequence number counts.
  */
 import type { Settings } from '../../options/options.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -16,8 +15,8 @@ import type { PingTarget } from '../pings.ts'
 import type { Peer } from './probe-list.ts'
 
 /**
- * Slices of decompression that an answer may take in one turn. An ack needs one. A malicious answer
- * that expands without end must not delay the acks of this node.
+ * The decompression slices that a response may use in one turn. An ack needs one. A decompression
+ * bomb must not delay this node's acks.
  */
 const MAX_SLICES = 4
 
@@ -25,12 +24,12 @@ const MIN_TCP_PING_PROTOCOL = 3
 
 type TcpPingSettings = Pick<Settings, 'tcpFallbackPings' | 'tcpFallbackExcept'>
 
-/** Whether a peer may get pings over TCP. */
+/** Whether TCP pings to a peer are allowed. */
 export type MayPingOverTcp = (peer: Peer) => boolean
 
 export function tcpPingRule({ tcpFallbackPings, tcpFallbackExcept }: TcpPingSettings): MayPingOverTcp {
   const encoder = new TextEncoder()
-  // With one character for each byte.
+  // One character per byte.
   const except = new Set(tcpFallbackExcept.map((name) => toLatin(encoder.encode(name))))
   return ({ name, ip, protocolMax }) =>
     tcpFallbackPings && protocolMax >= MIN_TCP_PING_PROTOCOL && isUnicast(ip) && !except.has(toLatin(name))
@@ -41,10 +40,10 @@ export class TcpPing {
   readonly #seqNo: number
   readonly #streamReader: StreamReader
   #state: 'open' | 'answered' | 'failed' = 'open'
-  /** The peer has answered that it has itself watched. */
+  /** The peer's response says that it maintains watch connections. */
   isWatched = false
 
-  /** Sends a ping with this number. */
+  /** Sends a ping with this sequence number. */
   constructor(context: DetectorContext, seqNo: number, { name, ip, port }: PingTarget) {
     const { self, framing, counters, environment } = context
     this.#context = context
@@ -63,7 +62,7 @@ export class TcpPing {
     return this.#state === 'failed'
   }
 
-  /** All bytes of the answer so far. */
+  /** Handles the whole response so far. */
   onData(bytes: Uint8Array): void {
     if (this.#state !== 'open') return
     this.#streamReader.push(bytes.subarray(this.#streamReader.received))

@@ -1,18 +1,18 @@
 /**
- * Coalescing, in front of the delivery, as the coalescers of Serf (`coalesce.go`). Events are held
- * back for a while, so that the application gets few events for many changes in a short time.
+ * Coalesces events before delivery, like Serf's `coalesce.go`, so that many changes in a short time
+ * produce few events.
  *
  *     events ---> member events --> WaitingMembers --+
  *            '--> user events ----> UserCoalescer ---+--> delivery
  *            '--> all others ------------------------+
  *
- * Each coalescer is on if both its periods are above 0. What it holds goes on when no more has come
- * for the quiescent period, or the coalesce period after the first of them. Member events also wait
- * for a slow application.
+ * A coalescer is enabled if both of its periods are above 0. It flushes after the quiescent period
+ * without a new event, or the coalesce period after its first event. Member events also wait for a
+ * slow application.
  *
- * The mirror is never delayed, only the events. Serf keeps the latest event of each member and
- * repeats an update whenever it flushes. Here each event comes once, and the events of a member are
- * always a possible sequence.
+ * Only events are delayed, never the mirror. Serf keeps the latest event of each member and repeats
+ * an update at every flush. Here each event is delivered once, and the events of a member always
+ * form a valid sequence.
  */
 
 import type { Clock, TimedPart } from '../../actors/actor.ts'
@@ -25,7 +25,7 @@ import { isEqual, toLatin } from '../../util/bytes.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import { Delivery, type EventHold, keyOf } from './delivery.ts'
 
-/** Milliseconds; 0 switches a coalescer off. */
+/** In milliseconds; 0 disables a coalescer. */
 export interface CoalesceRules {
   coalescePeriod: number
   quiescentPeriod: number
@@ -49,8 +49,8 @@ export class Coalescing implements EventHold, TimedPart {
   }
 
   /**
-   * Packed events of gossip. The buffer belongs to the delivery from now on. `through` is the
-   * number of the last event.
+   * Adds packed events from gossip, and takes ownership of the buffer. `through` is the number of
+   * the last event.
    */
   add(bytes: Uint8Array, through: number): void {
     // Events that are due are older than these.
@@ -65,7 +65,7 @@ export class Coalescing implements EventHold, TimedPart {
     this.wake()
   }
 
-  /** Sends all events now, whether or not the application has handled the earlier ones. */
+  /** Sends all events now, even if the application has not handled earlier ones. */
   flush(): void {
     this.#flushUsers()
     this.delivery.acknowledge(Number.POSITIVE_INFINITY)
@@ -121,7 +121,7 @@ export class Coalescing implements EventHold, TimedPart {
   }
 }
 
-/** The time for which a coalescer holds events. It begins with the first event. */
+/** The period for which a coalescer holds events. It starts with the first event. */
 class Window {
   readonly #period: number
   readonly #quiescent: number
@@ -142,7 +142,7 @@ class Window {
     return Math.min(this.#periodEndsAt, this.#quietAt)
   }
 
-  /** One more event has come. */
+  /** Records another event. */
   extend(now: number): void {
     if (this.#periodEndsAt === Number.POSITIVE_INFINITY) this.#periodEndsAt = now + this.#period
     this.#quietAt = now + this.#quiescent
@@ -154,13 +154,13 @@ class Window {
   }
 }
 
-/** The events that a coalescer has held: packed records and their number. */
+/** The result of a flush: packed records and their count. */
 interface Flushed {
   bytes: Uint8Array
   count: number
 }
 
-/** The order of events in a flush. A member with two events gets them in a possible order. */
+/** The order of events in a flush, which is valid for a member that has two. */
 const FLUSH_ORDER = [
   EVENT.memberJoin,
   EVENT.memberUpdate,
@@ -170,8 +170,8 @@ const FLUSH_ORDER = [
 ]
 
 /**
- * One event of each type, with all its members. If a row has had several members, the events of the
- * present one come last.
+ * One event per type, with all its members. If a row was reused, the events of its current member
+ * come last.
  */
 function grouped(members: readonly WaitingMember<Uint8Array>[]): Flushed {
   const present = new Map(members.map((member) => [new EventReader(member.newest).row, member]))
@@ -205,16 +205,16 @@ interface HeldName {
   records: Uint8Array[]
 }
 
-/** User events that are held, and their bytes. At the limit they go on early. */
+/** Limits on held user events. Reaching one causes an early flush. */
 const MAX_EVENTS = 16_384
 const MAX_EVENT_BYTES = 4 * 1024 * 1024
 
-/** Holds user events: for each name those with the highest Lamport time. Older ones are dropped. */
+/** Holds the user events with the highest Lamport time for each name, and drops older ones. */
 class UserCoalescer {
   readonly #byName = new Map<string, HeldName>()
   #count = 0
   #bytes = 0
-  /** Number of events that were dropped for newer ones of their name. */
+  /** The number of events that were superseded by newer ones with the same name. */
   merged = 0
 
   get size(): number {
@@ -225,7 +225,7 @@ class UserCoalescer {
     return this.#count >= MAX_EVENTS || this.#bytes >= MAX_EVENT_BYTES
   }
 
-  /** Takes a user event whose sender allows coalescing. */
+  /** Holds a user event whose sender allows coalescing. */
   hold(reader: EventReader): void {
     const { eventName, lamportTime } = reader
     const name = toLatin(eventName, 0, eventName.length)
@@ -237,7 +237,7 @@ class UserCoalescer {
     if (held === undefined || lamportTime > held.lamportTime) {
       this.#drop(held)
       held = { lamportTime, records: [] }
-      // The name goes to the end, so the events come in the order of their last change.
+      // Move the name to the end, so that events are ordered by their last change.
       this.#byName.delete(name)
       this.#byName.set(name, held)
     }

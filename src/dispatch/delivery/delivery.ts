@@ -1,15 +1,14 @@
 /**
- * Sends events to the application as fast as it handles them. Each delivery is a mail to the
- * facade, which confirms it when listeners have handled its events. Only a few may be
- * unconfirmed; this is the credit.
+ * Sends events to the application with credit-based flow control. Each delivery is one mail to the
+ * facade, which confirms it once the listeners have run. Only a few deliveries may be unconfirmed.
  *
- *     with credit       events go on in the buffer of gossip, as they are
- *     without credit    member records go to the mirror at once (`mirror-updates.ts`)
- *                       member events wait, folded by member
- *                       user events wait, and beyond a limit the oldest are dropped and counted
+ *     with credit       gossip's buffer is forwarded unchanged
+ *     without credit    member records go to the mirror immediately (`mirror-updates.ts`)
+ *                       member events are queued, folded by member
+ *                       user events are queued; beyond a limit the oldest are dropped and counted
  *
- * While an iterator reads without loss, member events wait like user events, one by one. They are
- * folded when they reach the limit.
+ * While a lossless iterator is open, member events are queued individually, like user events, and
+ * are folded only when they reach the limit.
  */
 
 import type { DeliveredState } from '../../actors/event-folding.ts'
@@ -25,25 +24,25 @@ import { MirrorUpdates } from './mirror-updates.ts'
 /** Deliveries that the application has not handled yet. */
 const MAX_IN_FLIGHT = 8
 /**
- * The same for deliveries in shared memory, which take no memory of their own. A state of 100,000
- * members comes in so many.
+ * The limit for deliveries in shared memory, which need no extra memory. A state of 100,000 members
+ * takes this many.
  */
 const MAX_SHARED_IN_FLIGHT = 64
-/** Records that wait one by one, and their bytes. */
+/** Limits on individually queued records. */
 const MAX_EVENTS = 65_536
 const MAX_EVENT_BYTES = 16 * 1024 * 1024
 
-/** A record that waits for itself. */
+/** An individually queued record. */
 interface WaitingEvent {
   record: Uint8Array
-  /** For a member event: the member before it. */
+  /** For a member event: the state before it. */
   known: DeliveredState
   order: number
 }
 
-/** Holds events back before they are delivered, and brings them later with `addHeld`. */
+/** Holds events back, and delivers them later with `addHeld`. */
 export interface EventHold {
-  /** Takes the record if it is to be held back. `known` is the member before it. */
+  /** Takes the record if it should be held back. `known` is the state before it. */
   takes(record: EventReader, known: DeliveredState): boolean
   /** Number of members whose events are held back. */
   readonly heldMembers: number
@@ -52,8 +51,8 @@ export interface EventHold {
 const NOTHING_HELD: EventHold = { takes: () => false, heldMembers: 0 }
 
 /**
- * Tells apart the members that a row has had. No row gets a million members while events wait. The
- * first one has the number of its row, since maps find small numbers faster.
+ * Distinguishes the members that have used a row. No row is reused a million times while events are
+ * queued. The first member's key is its row, since maps are faster with small integers.
  */
 export function keyOf({ row, instance }: EventReader): number {
   const earlier = (instance - 1) % 2 ** 20
@@ -65,14 +64,14 @@ export class Delivery {
   readonly #eventHold: EventHold
   readonly #mirrorUpdates: MirrorUpdates
   /**
-   * The members after all events so far. The application knows them so as soon as it has the events
-   * that wait, since folding never changes where they lead.
+   * The member states after all events so far. The application reaches them once it has received
+   * the queued events, because folding never changes the final state.
    */
   readonly known = new DeliveredStates()
   readonly #members = new WaitingMembers<number, Uint8Array>('first event')
   readonly #events = new Fifo<WaitingEvent>()
   #eventBytes = 0
-  /** User events dropped and member events folded since the last delivery. */
+  /** User events dropped, and member events folded, since the last delivery. */
   #lagged = 0
   #folded = 0
   #mayFold = true
@@ -89,7 +88,7 @@ export class Delivery {
     this.#mirrorUpdates = new MirrorUpdates(deliver)
   }
 
-  /** Whether events can be sent at once. */
+  /** Whether events can be sent immediately. */
   get hasCredit(): boolean {
     return this.inFlight < MAX_IN_FLIGHT && this.waiting === 0
   }
@@ -99,18 +98,18 @@ export class Delivery {
     return this.#sent - this.#handled
   }
 
-  /** Number of members and records that wait. */
+  /** The number of queued members and records. */
   get waiting(): number {
     return this.#members.size + this.#events.length
   }
 
   /**
-   * Packed events of gossip. The buffer belongs to the delivery from now on. `through` is the
-   * number of the last event.
+   * Adds packed events from gossip, and takes ownership of the buffer. `through` is the number of
+   * the last event.
    */
   add(bytes: Uint8Array, through: number): void {
     this.#through = through
-    // Records that wait for the mirror are older than these, and must not come after them.
+    // Records queued for the mirror are older, and must not be overtaken.
     const isNext = this.waiting === 0 && this.#mirrorUpdates.isEmpty
     if (isNext && this.inFlight < maxInFlight(bytes)) return this.#passOn(bytes)
     this.#hold(bytes)
@@ -119,8 +118,8 @@ export class Delivery {
   }
 
   /**
-   * Events that were held back. The mirror has their members already. Member events may
-   * come only with credit.
+   * Adds events that were held back, and that the mirror already reflects. Member events may be
+   * added only with credit.
    */
   addHeld(bytes: Uint8Array, count: number): void {
     if (this.hasCredit) return this.#send([this.#mirrorUpdates.takeAll(), bytes], [1, 0, count])
@@ -128,10 +127,7 @@ export class Delivery {
       this.#holdEvent(reader.record, 'nothing')
   }
 
-  /**
-   * A notice for the application. It goes with the next delivery, which is made now if
-   * there is credit.
-   */
+  /** Queues a notice for the next delivery, which happens now if there is credit. */
   notice(notice: Notice): void {
     this.#notices.add(notice)
     if (this.hasCredit) this.#release()
@@ -142,10 +138,7 @@ export class Delivery {
     this.#mirrorUpdates.acknowledge(number)
   }
 
-  /**
-   * Whether member events may be folded. They may not while an iterator reads without loss, until
-   * they reach the limit.
-   */
+  /** Folding is disallowed while a lossless iterator is open, until the queue reaches its limit. */
   allowFolding(isAllowed: boolean): void {
     this.#mayFold = isAllowed
     if (isAllowed) this.#foldHeld()
@@ -177,7 +170,7 @@ export class Delivery {
     this.#send([bytes], runs)
   }
 
-  /** Returns the member before this record, and goes on to the state after it. */
+  /** Advances the member's state past this record, and returns the state before it. */
   #advance(reader: EventReader): DeliveredState {
     if (!reader.isMember) return 'nothing'
     const { kind, row } = reader
@@ -194,7 +187,7 @@ export class Delivery {
   #isEvent(reader: EventReader, known: DeliveredState): boolean {
     const { kind } = reader
     if (kind === EVENT.skipped) return false
-    // A member that the application does not know can only join.
+    // For a member that the application has not seen, the only valid event is a join.
     const isUnknown = known === 'nothing' && kind !== EVENT.memberJoin && reader.isMember
     return !isUnknown && !this.#eventHold.takes(reader, known) && kind !== EVENT.memberState
   }
@@ -226,7 +219,7 @@ export class Delivery {
     }
   }
 
-  /** Folds the member events that wait one by one. */
+  /** Folds the individually queued member events. */
   #foldHeld(): void {
     this.#events.keep((waiting) => {
       const reader = new EventReader(waiting.record)
@@ -242,8 +235,8 @@ export class Delivery {
   }
 
   /**
-   * Sends all that waits in one delivery: first the records that the mirror does not have yet, then
-   * the events in their order.
+   * Sends everything in one delivery: first the records that the mirror lacks, then the events in
+   * order.
    */
   #release(): void {
     const events = new ByteBuffer()
@@ -262,7 +255,7 @@ export class Delivery {
     this.#send([this.#mirrorUpdates.takeAll(), events.take()], count > 0 ? [1, 0, count] : [])
   }
 
-  /** The first buffer has the changes of the mirror. */
+  /** The first buffer has the mirror updates. */
   #send(buffers: Uint8Array[], runs: number[]): void {
     this.#sent += 1
     const [lagged, folded, notices] = [this.#lagged, this.#folded, this.#notices.take()]
@@ -281,9 +274,9 @@ function maxInFlight({ buffer }: Uint8Array): number {
 const MAX_NOTICES = 256
 
 /**
- * Notices that wait for a slow application. Beyond 256 the oldest are dropped; the parts that make
- * notices limit them too. Changes of the connection are folded into one, which is never dropped, so
- * that the application knows the present state.
+ * Notices queued for a slow application. Beyond 256 the oldest are dropped; their producers are
+ * rate-limited too. Connection changes are folded into one, which is never dropped, so that the
+ * application always learns the current state.
  */
 export class WaitingNotices {
   #waiting: Notice[] = []
@@ -305,7 +298,7 @@ export class WaitingNotices {
     return taken
   }
 
-  /** Two changes become one. A change and its opposite become none. */
+  /** Two changes merge into one. A change and its reverse cancel out. */
   #addChange(change: ConnectionChange): void {
     const earlier = this.#waiting.find((notice) => notice.type === 'connection')
     if (earlier === undefined) {

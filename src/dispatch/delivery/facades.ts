@@ -1,7 +1,6 @@
 /**
- * The deliveries to all facades of this member: the one of this process, and those of other
- * processes that share the member. Each has its own speed and its own bounds, so a slow process
- * delays no other and loses only its own events.
+ * Delivers to every facade of this member: the local one, and those of attached processes. Each has
+ * its own flow control and limits, so a slow process delays no other and loses only its own events.
  */
 import { type Clock, firstWake, type TimedPart } from '../../actors/actor.ts'
 import { appendRecord, EVENT, EventReader, STATUS, withEvent } from '../../actors/event-records.ts'
@@ -14,25 +13,23 @@ import type { MemberView } from '../member-view.ts'
 import { type CoalesceRules, Coalescing } from './coalescing.ts'
 import { RecentEvents } from './recent-events.ts'
 
-/** Milliseconds in which a process that continues a member may still fetch events from before. */
+/** How long a process that took over the member may still receive earlier events. */
 const CATCH_UP_MS = 15_000
-/** The number of the facade in this process. */
+/** The ID of the facade in this process. */
 export const OWN_FACADE = 0
 
 export class Facades implements TimedPart {
   readonly #rules: CoalesceRules
   readonly #clock: Clock
   readonly #members: Pick<MemberView, 'each' | 'size'>
-  /**
-   * Copies or sends the mail before it returns: buffers for this process are transferred after it.
-   */
+  /** Must copy or send the mail synchronously: local buffers are transferred afterwards. */
   readonly #deliver: (mail: EventDelivery | MirrorUpdate, facade: number) => void
   readonly own: Coalescing
   readonly #attached = new Map<number, Coalescing>()
   #all: readonly Coalescing[]
-  /** Undefined for a member that no other process shares. */
+  /** Undefined unless the member is shared. */
   readonly #recent: RecentEvents | undefined
-  /** Facades that came back a moment ago, with the user events that they have had. */
+  /** Facades that reattached recently, with the user events that they have already received. */
   readonly #returned = new Map<number, { heard: SummedEvents; until: number }>()
   #through = 0
   #isFlushing = false
@@ -62,14 +59,14 @@ export class Facades implements TimedPart {
   }
 
   /**
-   * Packed events of gossip. The buffer belongs to the deliveries from now on. `through` is the
-   * number of the last event.
+   * Adds packed events from gossip, and takes ownership of the buffer. `through` is the number of
+   * the last event.
    */
   add(bytes: Uint8Array, through: number): void {
     this.#through = through
     if (this.#recent !== undefined) this.#keep(bytes)
     if (this.#attached.size > 0) {
-      // Shared memory does not reach another process.
+      // Shared memory cannot be sent to another process.
       const own = bytes.buffer instanceof SharedArrayBuffer ? bytes.slice() : bytes
       for (const [facade, one] of this.#attached) one.add(this.#unheard(facade, own), through)
     }
@@ -89,7 +86,7 @@ export class Facades implements TimedPart {
     for (const one of this.#attached.values()) one.flush()
   }
 
-  /** Keeps user events for facades that come back. */
+  /** Keeps user events for facades that reattach. */
   #keep(bytes: Uint8Array): void {
     // Shared memory has only member events.
     if (bytes.buffer instanceof SharedArrayBuffer) return
@@ -111,9 +108,9 @@ export class Facades implements TimedPart {
   }
 
   /**
-   * Begins to deliver to the facade of another process. It gets all members first, with join events
-   * for the living ones. A facade that knew this member before gets no join events, but the user
-   * events that it has missed, and `lagged` for those that are no longer kept.
+   * Starts delivering to an attached process. It first receives all members, with join events for
+   * the live ones. A process that reattaches gets no join events. It gets the user events that it
+   * missed instead, and `lagged` for those that are no longer kept.
    */
   attach({ facade, received }: Extract<ToDispatch, { type: 'attach' }>): void {
     const records = this.#known(received === undefined)
@@ -137,7 +134,7 @@ export class Facades implements TimedPart {
     if (this.#connection !== undefined)
       coalescing.delivery.notice({ ...this.#connection, previous: 'isolated' })
     const bytes = records.take()
-    // Without members, gossip has not begun, and all events are still to come.
+    // Without members, gossip has not started, and all events are still to come.
     if (bytes.length > 0) coalescing.add(bytes, this.#through)
   }
 
@@ -148,8 +145,8 @@ export class Facades implements TimedPart {
   }
 
   /**
-   * A process that continues a member fetches events which the others have had from the process
-   * before it.
+   * After a takeover, the member refetches events that the other processes already received from
+   * the previous host process.
    */
   #unheard(facade: number, bytes: Uint8Array): Uint8Array {
     const returned = this.#returned.get(facade)

@@ -1,8 +1,8 @@
 /**
- * Updates of the facade's mirror while listeners are slow. Member records go on without waiting for
- * the events that they belong to, so `members()` stays right. The facade confirms each update as
- * soon as it has applied it, and only a few may be unconfirmed. While the main thread is blocked,
- * the newest record of each member waits here.
+ * Keeps the facade's mirror current while listeners are slow. Member records bypass the queued
+ * events, so `members()` stays accurate. The facade confirms each update once it is applied, and
+ * only a few may be unconfirmed. While the main thread is blocked, the newest record of each member
+ * is queued here.
  */
 
 import { appendRecord, EventReader } from '../../actors/event-records.ts'
@@ -15,7 +15,7 @@ const MAX_IN_FLIGHT = 8
 
 export class MirrorUpdates {
   readonly #deliver: (update: MirrorUpdate) => void
-  /** The newest record of each member that waits, by row. */
+  /** The newest queued record of each member, by row. */
   readonly #waiting = new Map<number, Uint8Array>()
   /** Number of the last event that was added, and of the last one that was sent. */
   #through = 0
@@ -28,12 +28,15 @@ export class MirrorUpdates {
     this.#deliver = deliver
   }
 
-  /** Whether the facade has all records, or they are on their way. */
+  /** Whether all records have been sent. */
   get isEmpty(): boolean {
     return this.#waiting.size === 0
   }
 
-  /** Packed events that wait for the application. `through` is the number of the last one. */
+  /**
+   * Adds packed events that are queued for the application. `through` is the number of the last
+   * one.
+   */
   add(bytes: Uint8Array, through: number): void {
     this.#through = through
     const hasCredit = this.#hasCredit
@@ -54,7 +57,7 @@ export class MirrorUpdates {
     if (this.#hasCredit && this.#through > this.#sentThrough) this.#send(this.takeAll())
   }
 
-  /** Takes the records that wait, to send them together with events. */
+  /** Takes the queued records, to send them together with events. */
   takeAll(): Uint8Array {
     const byteBuffer = new ByteBuffer()
     for (const record of this.#waiting.values()) appendRecord(byteBuffer, record)

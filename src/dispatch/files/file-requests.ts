@@ -1,17 +1,17 @@
 /**
- * File operations of dispatch. Their outcomes come as mail, so each one waits here with
- * its callback.
+ * The in-flight file operations of dispatch. Results arrive as mail, so the callbacks are kept
+ * here.
  */
 import type { FileOperation, FileOutcome } from '../../actors/mail.ts'
 
-/** The outcome of an operation that has failed. */
+/** The result of a failed operation. */
 export type FileError = Extract<FileOutcome, { ok: false }>
 
 type OnOutcome = (outcome: FileOutcome) => void
 
 /**
- * Operations at one time, for all files. More are refused with EBUSY. Each part of dispatch has one
- * at a time, so only an application that sets tags or keys without waiting reaches this.
+ * Concurrent operations on all files. Further ones fail with EBUSY. Each part of dispatch runs one
+ * at a time, so only an application that sets tags or keys without awaiting them reaches this.
  */
 const MAX_OPERATIONS = 64
 
@@ -20,12 +20,11 @@ export class FileRequests {
   readonly #waiting = new Map<number, OnOutcome>()
   #last = 0
 
-  /** `start` carries out an operation, whose outcome then comes to `finished`. */
+  /** `start` performs an operation, whose result is then passed to `finished`. */
   constructor(start: (operation: FileOperation) => void) {
     this.#start = start
   }
 
-  /** Number of operations without an outcome. */
   get inFlight(): number {
     return this.#waiting.size
   }
@@ -48,7 +47,7 @@ export class FileRequests {
     this.#run({ type: 'replace', number: this.#next(), path, bytes, mode }, onOutcome)
   }
 
-  /** Mail: the outcome of an operation. */
+  /** Handles the result of an operation. */
   finished(id: number, outcome: FileOutcome): void {
     const onOutcome = this.#waiting.get(id)
     this.#waiting.delete(id)

@@ -1,11 +1,12 @@
 /**
- * The keyring of this node. Dispatch answers the queries of other members about keys, as
- * `handleInstallKey` and its like in Serf, and keeps the keyring file. The detector and
- * gossip use the keys.
+ * This node's keyring. Dispatch answers the key queries of other members, like Serf's
+ * `handleInstallKey` and its siblings, and maintains the keyring file. The detector and gossip use
+ * the keys.
  *
- *     query --> changed in a copy --> written to the file --> sent to gossip and the detector --> both have it --> answered
+ *     query --> change a copy --> write the file --> send to gossip and the detector
+ *           --> both confirm --> respond
  *
- * If the file cannot be written, nothing changes. Changes are made one after the other.
+ * If the file cannot be written, nothing changes. Changes are serialized.
  */
 
 import type { Mailbox } from '../../actors/actor.ts'
@@ -33,7 +34,7 @@ export interface KeyringServices {
     /** Empty without a file. */
     keyringFile: string
     queryResponseSizeLimit: number
-    /** The keys until others are set. */
+    /** The initial keys. */
     encryptionKeys: readonly Uint8Array[]
     verifyIncoming: boolean
     verifyOutgoing: boolean
@@ -42,21 +43,21 @@ export interface KeyringServices {
   counters: Counters
 }
 
-/** Keys of this node alone, and what they are used for. What is left out stays. */
+/** A change of the local keys and their verification flags. Omitted fields are unchanged. */
 export type OwnKeys = { keys?: Uint8Array[] } & Partial<Verification>
 
-/** Whether a change was made. Serf gives no reason for some refusals; then `message` is empty. */
+/** The result of a change. `message` is empty for failures for which Serf gives no reason. */
 export type ChangeResult = { ok: true } | { ok: false; message: string }
 type OnResult = (result: ChangeResult) => void
 
-/** A change that waits for its turn. It calls `next` when it has ended. */
+/** A queued change. It calls `next` when it is done. */
 type QueuedChange = (next: () => void) => void
 
-/** Changes that wait. More are refused. */
+/** Further changes are rejected. */
 const MAX_QUEUED_CHANGES = 64
 /**
- * A list that is too long for an answer is shortened to one key for each 25 bytes of the limit,
- * then key by key. So does Serf.
+ * Like Serf, a list that is too long for a response is first cut to one key per 25 bytes of the
+ * limit, and then key by key.
  */
 const BYTES_PER_KEY = 25
 const DONE: ChangeResult = { ok: true }
@@ -70,9 +71,9 @@ export class LocalKeyring {
   #verification: Verification
   #waiting: QueuedChange[] = []
   #isBusy = false
-  /** Number of the last keys that were sent to gossip. */
+  /** The version of the keys that were last sent to gossip. */
   #number = 0
-  /** Called when gossip and the detector have them. */
+  /** Called when gossip and the detector have installed them. */
   #onSet: (() => void) | undefined
 
   constructor(services: KeyringServices, files: FileRequests) {
@@ -88,7 +89,7 @@ export class LocalKeyring {
     return this.#keyring.keys.map(fingerprint)
   }
 
-  /** Answers the queries about keys from now on. */
+  /** Starts answering key queries. */
   serve(internalQueries: InternalQueries): void {
     for (const kind of ['install', 'use', 'remove'] as const) {
       internalQueries.handle(KEY_QUERIES[kind], (query) => this.#onChangeQuery(kind, query))
@@ -97,18 +98,19 @@ export class LocalKeyring {
   }
 
   /**
-   * Uses the keys of the file at the start. Calls `done` when gossip and the detector have them.
+   * Installs the keys from the file at startup. Calls `done` when gossip and the detector have
+   * them.
    */
   begin(keys: readonly Uint8Array[], done: () => void): void {
     this.#use(keyringOf(keys), done)
   }
 
-  /** Writes a new file with the keys of the options. */
+  /** Writes a new file with the keys from the options. */
   createFile(onResult: OnResult): void {
     this.#save(this.#keyring, onResult)
   }
 
-  /** Mail: gossip and the detector have the keys of this number. */
+  /** Gossip and the detector have installed this version of the keys. */
   onKeysSet(number: number): void {
     if (number !== this.#number) return
     const onSet = this.#onSet
@@ -116,9 +118,9 @@ export class LocalKeyring {
     onSet?.()
   }
 
-  /** Changes the keys of this node alone, for the application. */
+  /** Changes only the local keys, on behalf of the application. */
   change({ keys, ...verification }: OwnKeys, onResult: OnResult): void {
-    // Without keys the file could not be read at the next start.
+    // A file without keys could not be loaded at the next start.
     if (keys?.length === 0 && this.#services.settings.keyringFile !== '')
       return onResult({ ok: false, message: 'it would contain no keys' })
     const isQueued = this.#queue((next) => {
@@ -146,7 +148,7 @@ export class LocalKeyring {
     if (!isQueued) respond(query, TOO_MANY)
   }
 
-  /** Returns false if too many changes wait. */
+  /** Returns false if too many changes are queued. */
   #queue(change: QueuedChange): boolean {
     if (this.#waiting.length >= MAX_QUEUED_CHANGES) {
       this.#services.counters.add('drop.key-change')
@@ -211,7 +213,7 @@ export class LocalKeyring {
       return writeKeyResponse({ isDone: true, message, keys: keys.slice(0, shown), primaryKey: keys[0] })
     }
     if (query.fits(listOf(keys.length))) return query.respond(listOf(keys.length))
-    // An answer without keys would mean that this node has none.
+    // An empty list would mean that this node has no keys.
     const max = Math.min(keys.length, Math.floor(settings.queryResponseSizeLimit / BYTES_PER_KEY))
     for (let shown = max; shown > 0; shown--) {
       if (query.fits(listOf(shown))) return query.respond(listOf(shown))
@@ -234,8 +236,8 @@ function keyringOf(keys: readonly Uint8Array[]): Keyring {
 export const KEYRING_MODE = 0o600
 
 /**
- * Reads a keyring file of Serf: a JSON list of keys in base64, the primary first. Returns the
- * reason if it cannot be read. The reason shows no keys.
+ * Parses a Serf keyring file: a JSON array of base64 keys, the primary first. On failure, returns
+ * the reason, which never contains a key.
  */
 export function readKeyring(file: Uint8Array): Uint8Array[] | string {
   let content: unknown
@@ -257,7 +259,7 @@ export function readKeyring(file: Uint8Array): Uint8Array[] | string {
   return keys
 }
 
-/** Writes the file as Serf does: indented by two blanks, without a line feed at the end. */
+/** Formats the file like Serf: indented by two spaces, without a final line feed. */
 export function writeKeyring(keys: readonly Uint8Array[]): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(keys.map(toBase64), null, 2))
 }

@@ -1,6 +1,6 @@
 /**
- * The files of a member: snapshot, keyring and tags. This file reads them at the start, and hands
- * on what must be written later. Without the options that name them, it does nothing.
+ * A member's files: snapshot, keyring and tags. They are read at startup, and later changes are
+ * routed to their writers. Does nothing unless the options name a file.
  */
 
 import { firstWake, type Reply, type TimedPart } from '../../actors/actor.ts'
@@ -21,7 +21,7 @@ import { SnapshotGate } from './snapshot-gate.ts'
 import { readTags, TAGS_MODE, tagDifferences, writeTags } from './tags-file.ts'
 
 type Mail<Type extends ToDispatch['type']> = Extract<ToDispatch, { type: Type }>
-/** Commands that are answered when a file was read or written. */
+/** Commands whose reply waits for a file to be read or written. */
 export type FileCommand = Extract<DispatchCommand, { type: 'restore' | 'sync' | 'keep-tags' | 'encrypt' }>
 
 const FILE_COMMANDS: ReadonlySet<string> = new Set<FileCommand['type']>([
@@ -45,7 +45,7 @@ export class MemberFiles implements TimedPart {
   readonly #snapshot: Snapshot | undefined
   readonly #snapshotGate: SnapshotGate
   readonly #timed: readonly TimedPart[]
-  /** All tags of this node. With protocol 2 the other members see only the tag `role`. */
+  /** All tags of this node. With protocol 2, other members see only the tag `role`. */
   tags: Readonly<Record<string, string>>
 
   constructor(context: DispatchContext, files: FileRequests, keyring: LocalKeyring, facades: Facades) {
@@ -85,14 +85,14 @@ export class MemberFiles implements TimedPart {
   }
 
   /**
-   * Adds events to the snapshot. Returns its line that must be written before the application gets
-   * them; 0 if there is none.
+   * Adds events to the snapshot. Returns the line that must be written before they are delivered,
+   * or 0.
    */
   addEvents({ bytes }: Mail<'events'>): number {
     return this.#snapshot?.addEvents(bytes) ?? 0
   }
 
-  /** Passes events on to the application, as soon as this line of the snapshot is written. */
+  /** Forwards events to the application once this snapshot line is written. */
   passOn(events: Mail<'events'>, line: number): void {
     this.#snapshotGate.add(events, line)
   }
@@ -132,8 +132,8 @@ export class MemberFiles implements TimedPart {
   }
 
   /**
-   * The tags of the file replace those of the options. A warning says so: a new version of a
-   * program could otherwise announce its old tags unnoticed.
+   * The tags in the file override those in the options. This logs a warning, because a new version
+   * of an application could otherwise silently announce its old tags.
    */
   #restoreTags(tags: Readonly<Record<string, string>>): void {
     const { settings, environment } = this.#context
@@ -145,7 +145,7 @@ export class MemberFiles implements TimedPart {
     environment.log('warn', `${where}: ${differences}. setTags() changes them`)
   }
 
-  /** Answers when the detector and gossip have the keys, since the sockets are bound after it. */
+  /** Replies once the detector and gossip have the keys, since the sockets are bound next. */
   #restoreKeys({ keys, restored }: RestoredFiles, reply: (answer: Reply<RestoredState>) => void): void {
     const { settings, environment } = this.#context
     const { keyringFile, encryptionKeys } = settings
@@ -176,7 +176,7 @@ export class MemberFiles implements TimedPart {
     })
   }
 
-  /** Tags that are too long for the other members do not go into the file. */
+  /** Tags that are too large for other members are not saved. */
   #keepTags(tags: Record<string, string>, reply: (answer: Reply<null>) => void): void {
     const { tagsFile, protocolVersion } = this.#context.settings
     const done = () => {
@@ -197,19 +197,16 @@ function failed(error: Error): Reply<never> {
   return { ok: false, error: serializeError(error) }
 }
 
-/**
- * The content of the files. `keys` is undefined without a keyring file, and while it does
- * not exist.
- */
+/** The content of the files. `keys` is undefined if no keyring file is configured or exists. */
 interface RestoredFiles {
   restored: RestoredState
   keys: Uint8Array[] | undefined
 }
 
 /**
- * Reads the files one after the other, before any socket is bound, so that keys and Lamport times
- * are in use before the first packet. A missing file is no error if the options have its content.
- * If a file cannot be understood, it stays as it is and the member does not start.
+ * Reads the files in sequence before any socket is bound, so that keys and Lamport times apply to
+ * the first packet. A missing file is not an error if the options supply its content. A malformed
+ * file is left untouched, and the member does not start.
  */
 function readFiles(
   settings: Settings,
@@ -263,7 +260,7 @@ function readFiles(
 
 type ReadResult = { ok: true; bytes: Uint8Array | undefined } | Extract<FileOutcome, { ok: false }>
 
-/** Without a path, or without a file, `bytes` is undefined. */
+/** `bytes` is undefined if there is no path or no file. */
 function readIfThere(files: FileRequests, path: string, onRead: (outcome: ReadResult) => void): void {
   if (path === '') return onRead({ ok: true, bytes: undefined })
   files.read(path, (outcome) =>

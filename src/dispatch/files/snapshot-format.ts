@@ -1,15 +1,15 @@
 /**
- * The content of a snapshot and its lines. The format is that of Serf, so each can read
- * the file of the other:
+ * The content and line format of a snapshot. It is Serf's format, so either can read the other's
+ * file:
  *
- *     alive: NAME ADDR        not-alive: NAME        clock: N        event-clock: N        query-clock: N        leave
+ *     alive: NAME ADDR    not-alive: NAME    clock: N    event-clock: N    query-clock: N    leave
  *
- * Lines that only Folkmoot has begin with `#`, which is a comment for Serf. `# failed: NAME ADDR`
- * keeps a failed member, which Serf would forget. `# alive:` and `# not-alive:` are for names with
- * control characters, since a line feed in a name would forge the next line. In these three lines
- * control characters and per cent signs are written as `%XX`.
+ * Folkmoot's own lines start with `#`, which Serf treats as a comment. `# failed: NAME ADDR` keeps
+ * a failed member, which Serf would drop. `# alive:` and `# not-alive:` are for names with control
+ * characters, because a line feed in a name would forge the next line. These three encode control
+ * characters and percent signs as `%XX`.
  *
- * Names need not be UTF-8, so they are texts with one character for each byte.
+ * Names need not be UTF-8, so they are strings with one character per byte.
  */
 import { toLatin } from '../../util/bytes.ts'
 import { LAMPORT_LIMIT } from '../../util/lamport-clock.ts'
@@ -18,7 +18,7 @@ import { parseAddress } from '../../wire/address.ts'
 /** The result of reading a line. */
 export type LineOutcome = 'applied' | 'skipped' | 'damaged'
 
-/** No name makes a line longer. A longer one is damaged. */
+/** No valid name needs a longer line, so a longer one is corrupt. */
 const MAX_LINE_BYTES = 65_536
 const LINE_FEED = 10
 const PERCENT_SIGN = 37
@@ -35,12 +35,12 @@ export class SnapshotContent {
 
   readonly #leaves: 'forget' | 'keep'
 
-  /** `leaves`: whether a `leave` line removes everything before it. */
+  /** `leaves`: whether a `leave` line discards everything before it. */
   constructor(leaves: 'forget' | 'keep') {
     this.#leaves = leaves
   }
 
-  /** Reads a file. Damaged lines are skipped and counted. */
+  /** Parses a file. Corrupt lines are skipped and counted. */
   static read(file: Uint8Array, leaves: 'forget' | 'keep'): { content: SnapshotContent; damaged: number } {
     const content = new SnapshotContent(leaves)
     let damaged = 0
@@ -50,7 +50,7 @@ export class SnapshotContent {
       if (isDamaged || content.apply(toLatin(file, start, end)) === 'damaged') damaged += 1
       start = end + 1
     }
-    // The last line has no line feed, so it was cut off. A number may lack its last digits.
+    // A last line without a line feed was truncated, and a number in it may lack digits.
     if (start < file.length) damaged += 1
     return { content, damaged }
   }
@@ -114,9 +114,7 @@ export class SnapshotContent {
     return this.remove(unescaped(comment.slice(11)))
   }
 
-  /**
-   * The last blank separates name and address, since a name can have blanks and an address cannot.
-   */
+  /** Split at the last space: a name can contain spaces, but an address cannot. */
   #applyMember(text: string, form: 'raw' | 'escaped', status: 'alive' | 'failed'): LineOutcome {
     const blank = text.lastIndexOf(' ')
     const address = text.slice(blank + 1)
@@ -136,7 +134,7 @@ export function goneLine(name: string): string {
   return isPlain(name) ? `not-alive: ${name}\n` : `# not-alive: ${escaped(name)}\n`
 }
 
-/** For Serf the member is gone. Folkmoot keeps its address. */
+/** To Serf the member is gone. Folkmoot keeps its address. */
 export function failedLines(name: string, address: string): string {
   return goneLine(name) + failedLine(name, address)
 }
@@ -154,7 +152,7 @@ function isControl(code: number): boolean {
   return code < 32 || code === DELETE
 }
 
-/** Whether a line can have the name as it is. */
+/** Whether the name can be written without escaping. */
 function isPlain(name: string): boolean {
   for (let i = 0; i < name.length; i++) if (isControl(name.charCodeAt(i))) return false
   return name !== ''

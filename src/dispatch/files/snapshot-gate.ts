@@ -1,10 +1,9 @@
 /**
- * Holds events until the snapshot has their Lamport times. Without this, the application could
- * get an event again after a crash. Writing to the file is enough, since what is written
- * survives the process.
+ * Holds events until the snapshot has their Lamport times, so that the application does not receive
+ * an event again after a crash. A write without fsync is enough, since it survives the process.
  *
- * A slow disk delays events for 250 ms at most. After it, or with more than 8 MiB, they go on
- * without the snapshot and are counted.
+ * A slow disk delays events by at most 250 ms. After that, or beyond 8 MiB, they are released
+ * without the snapshot and counted.
  */
 
 import type { Clock, TimedPart } from '../../actors/actor.ts'
@@ -38,10 +37,7 @@ export class SnapshotGate implements TimedPart {
     this.#pass = pass
   }
 
-  /**
-   * Events go on when this line of the snapshot is written, and all events before them
-   * have gone on.
-   */
+  /** Releases the events once this snapshot line is written and all earlier events are released. */
   add(events: Events, line: number): void {
     if (this.#held.length === 0 && line <= this.#written) return this.#pass(events)
     this.#held.push({ events, line, until: this.#clock.now + MAX_WAIT_MS })
@@ -49,7 +45,7 @@ export class SnapshotGate implements TimedPart {
     if (this.#bytes > MAX_BYTES) this.#giveUp(this.#held.length)
   }
 
-  /** The snapshot has written all lines up to this one, or has given them up. */
+  /** The snapshot has written or dropped all lines up to this one. */
   written(line: number): void {
     this.#written = Math.max(this.#written, line)
     this.#release(this.#countWhile(({ line: needed }) => needed <= this.#written))
@@ -64,13 +60,13 @@ export class SnapshotGate implements TimedPart {
     if (now >= this.wakeAt) this.#giveUp(this.#countWhile(({ until }) => until <= now))
   }
 
-  /** Number of events at the start of the queue that fulfil the condition. */
+  /** The number of leading queued events that satisfy the condition. */
   #countWhile(condition: (held: HeldEvents) => boolean): number {
     const end = this.#held.findIndex((held) => !condition(held))
     return end < 0 ? this.#held.length : end
   }
 
-  /** Events go on although the snapshot does not have them. */
+  /** Releases events although the snapshot does not have them. */
   #giveUp(count: number): void {
     this.#counters.add('folkmoot.snapshot.not-awaited', count)
     this.#release(count)

@@ -1,15 +1,15 @@
 /**
- * The snapshot: a file with the members and Lamport times that this node knows, for its next start.
- * It is read and written as Serf's `Snapshotter` does.
+ * The snapshot: a file with the known members and Lamport times, for the next start. It is
+ * compatible with Serf's `Snapshotter`.
  *
- * All events go into it, also those that a slow application does not get. Everything that the file
- * should have is also in memory, so the file can be written anew at any time. If the disk refuses,
- * lines are dropped, and the file is replaced as soon as the disk takes it again.
+ * It records all events, including those that a slow application misses. Its whole content is also
+ * in memory, so the file can be rewritten at any time. After a disk error, lines are dropped, and
+ * the file is replaced once the disk recovers.
  *
- *     a new line                     appended at once, or with all later ones as soon as the running append has ended
- *     the file is long               replaced; if that fails, tried again after 30 s
- *     the file is damaged,           replaced; if that fails, everything is appended behind a `leave`, which makes readers forget the lines
- *     or lines were dropped          before it; if that fails too, tried again after 30 s
+ *     a new line             appended now, or batched until the running append ends
+ *     the file is large      replaced; on failure, retried after 30 s
+ *     the file is corrupt,   replaced; on failure, everything is appended after a `leave`, which
+ *     or lines were dropped  makes readers discard earlier lines; if that fails, retried after 30 s
  */
 
 import type { Clock, TimedPart } from '../../actors/actor.ts'
@@ -22,20 +22,16 @@ import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { FileError, FileRequests } from './file-requests.ts'
 import { aliveLine, failedLines, goneLine, SnapshotContent } from './snapshot-format.ts'
 
-/**
- * A file is long with more bytes than this, and more than the second number per member.
- * Both are those of Serf.
- */
+/** The file is compacted when it exceeds both this size and the size per member, as in Serf. */
 const MIN_COMPACT_BYTES = 131_072
 const COMPACT_BYTES_PER_MEMBER = 256
-/** Milliseconds until the next try after the disk has refused. */
+/** The delay before a retry after a disk error. */
 const RETRY_DELAY_MS = 30_000
 /**
- * Milliseconds after which an append waits for the disk. So much is lost if the power fails; if the
- * process ends, nothing is.
+ * How often an append is synced. A power failure can lose this much; a process crash loses nothing.
  */
 const SYNC_INTERVAL_MS = 5_000
-/** Bytes of lines that wait for the disk. Beyond it they are dropped, and the file is replaced. */
+/** Beyond this, pending lines are dropped and the file is replaced. */
 const MAX_PENDING_BYTES = 1_048_576
 /** All users may read the file, as with Serf. */
 const FILE_MODE = 0o644
@@ -44,10 +40,10 @@ const CLOCK_OF: Partial<Record<number, 'event' | 'query'>> = {
   [EVENT.userEvent]: 'event',
   [EVENT.query]: 'query',
 }
-/** Ends a line that was cut off, so that it is read as neither a time nor a member. */
+/** Terminates a truncated line, so that it parses as neither a time nor a member. */
 const TRUNCATED_MARK = ' (cut off)\n'
 
-/** Errors that show a wrong path or missing rights, not a fault of the disk. */
+/** Errors that indicate a wrong path or missing permissions, not a disk fault. */
 const CONFIGURATION_ERRORS = ['EACCES', 'EPERM', 'EISDIR', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG']
 
 export interface SnapshotServices {
@@ -56,11 +52,11 @@ export interface SnapshotServices {
   counters: Counters
   /** The file could not be read or written. */
   onError(error: FileError): void
-  /** The file has all lines up to this one, or they were given up. */
+  /** All lines up to this one were written or dropped. */
   onWritten(line: number): void
 }
 
-/** Metrics of the time that the disk takes. The names are those of Serf. */
+/** Serf's metrics for disk latency. */
 const TIMER_METRICS = { append: 'serf.snapshot.appendLine', replace: 'serf.snapshot.compact' } as const
 
 export class Snapshot implements TimedPart {
@@ -69,24 +65,24 @@ export class Snapshot implements TimedPart {
   readonly #leaves: 'forget' | 'keep'
   /** The content that the file should have. */
   #content: SnapshotContent
-  /** Lines that wait for the disk. */
+  /** Lines that are not written yet. */
   #pending = ''
   /** Number of lines so far, written or not. */
   #lines = 0
   /** Bytes of the file. */
   #size = 0
   #isBusy = false
-  /** Whether the file and the pending lines together have everything. */
+  /** Whether the file and the pending lines together are complete. */
   #isWhole = true
-  /** Whether the file may end within a line. */
+  /** Whether the file may end in the middle of a line. */
   #isCutOff = false
-  /** From this time on an append waits for the disk, not only for the operating system. */
+  /** The next append after this time is synced to disk. */
   #syncAt = Number.NEGATIVE_INFINITY
-  /** Before this time a long file is not replaced. */
+  /** A large file is not compacted before this time. */
   #replaceAt = Number.NEGATIVE_INFINITY
   #isLeaving = false
   #onSynced: (() => void)[] = []
-  /** When the disk is tried again after it has refused; `Infinity` otherwise. */
+  /** When to retry after a disk error; otherwise `Infinity`. */
   wakeAt = Number.POSITIVE_INFINITY
 
   constructor(path: string, leaves: 'forget' | 'keep', services: SnapshotServices) {
@@ -97,8 +93,8 @@ export class Snapshot implements TimedPart {
   }
 
   /**
-   * Reads the file. To be called once, before all events. It fails only for a wrong path or missing
-   * rights: a damaged or missing file is replaced.
+   * Reads the file. Call it once, before any event. It fails only for a wrong path or missing
+   * permissions: a corrupt or missing file is replaced.
    */
   restore(done: (outcome: { ok: true; content: SnapshotContent } | FileError) => void): void {
     this.#services.files.read(this.#path, (outcome) => {
@@ -114,8 +110,8 @@ export class Snapshot implements TimedPart {
   }
 
   /**
-   * Takes packed events. Returns the last line with a new time of an event or query, or 0. The
-   * application must not get the events before this line is written.
+   * Records packed events. Returns the last line with a new event or query time, or 0. The events
+   * must not be delivered until this line is written.
    */
   addEvents(bytes: Uint8Array): number {
     if (this.#isLeaving) return 0
@@ -135,14 +131,14 @@ export class Snapshot implements TimedPart {
     this.#writeNext()
   }
 
-  /** User events before this time are ignored. They must stay ignored after the next start. */
+  /** User events before this time are ignored, and must stay ignored after a restart. */
   ignoreBefore(time: number): void {
     if (time === 0 || this.#isLeaving) return
     this.#addTime('event', time - 1)
     this.#writeNext()
   }
 
-  /** This node leaves. From now on only the time of the member clock is written. */
+  /** This node is leaving. From now on only the member clock is written. */
   leave(): void {
     if (this.#isLeaving) return
     this.#isLeaving = true
@@ -151,7 +147,7 @@ export class Snapshot implements TimedPart {
     this.sync(() => undefined)
   }
 
-  /** Calls `done` when the disk has everything so far, or has refused it. */
+  /** Calls `done` when everything so far is on disk, or has failed. */
   sync(done: () => void): void {
     this.#onSynced.push(done)
     this.#writeNext()
@@ -224,7 +220,7 @@ export class Snapshot implements TimedPart {
     this.#pending = ''
   }
 
-  /** Starts the next operation, if one is needed and none is running. */
+  /** Starts the next operation if one is needed and none is running. */
   #writeNext(): void {
     if (this.#isBusy) return
     if (this.wakeAt !== Number.POSITIVE_INFINITY) return this.#dropPending()
@@ -255,7 +251,7 @@ export class Snapshot implements TimedPart {
 
   #replace(): void {
     const pending = this.#pending
-    // After a leave the file begins with it, as with Serf: the cluster is not to be rejoined.
+    // After a leave, the file starts with `leave`, as in Serf: the node must not rejoin.
     const bytes = fromLatin(`${this.#isLeaving ? 'leave\n' : ''}${this.#content.lines()}`)
     this.#write('replace', bytes, 'sync', (outcome) => {
       if (outcome.ok) {
@@ -271,7 +267,7 @@ export class Snapshot implements TimedPart {
     })
   }
 
-  /** Appends everything, if the file could not be replaced. */
+  /** The fallback if the file could not be replaced. */
   #appendAll(reason: FileError): void {
     const bytes = fromLatin(`${this.#isCutOff ? TRUNCATED_MARK : ''}leave\n${this.#content.lines()}`)
     this.#write('append', bytes, 'sync', (outcome) => {
@@ -284,7 +280,7 @@ export class Snapshot implements TimedPart {
     })
   }
 
-  /** Writes these bytes, which have all pending lines. If it fails, the lines are dropped. */
+  /** Writes these bytes, which include all pending lines. On failure, the lines are dropped. */
   #write(
     type: 'append' | 'replace',
     bytes: Uint8Array,
@@ -323,7 +319,7 @@ export class Snapshot implements TimedPart {
     this.#services.onError(error)
   }
 
-  /** Nothing waits for a disk that refuses. Everything is in memory, and the next try writes it. */
+  /** Nothing waits for a failing disk. The content is in memory, and the next attempt writes it. */
   #dropPending(): void {
     this.#pending = ''
     this.#services.onWritten(this.#lines)

@@ -1,14 +1,11 @@
-/** The tags file: a JSON object of texts, as that of Serf's agent (`writeTagsFile`). */
+/** The tags file: a JSON object of strings, like that of Serf's agent (`writeTagsFile`). */
 import { decodeText, parseJson } from '../../util/json-text.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 
 /** Only the owner may read the file, as with Serf. */
 export const TAGS_MODE = 0o600
 
-/**
- * Reads a tags file. `fixedTags` replace those of the file. Returns the reason if it
- * cannot be read.
- */
+/** Parses a tags file. `fixedTags` override the file's. On failure, returns the reason. */
 export function readTags(
   file: Uint8Array,
   protocolVersion: number,
@@ -23,7 +20,7 @@ export function readTags(
   if (typeof content !== 'object' || content === null || Array.isArray(content)) return 'it is not an object'
   const entries: [string, string][] = []
   for (const [name, value] of Object.entries(content)) {
-    // Serf reads `null` as an empty text, and so does every program in Go.
+    // Like any Go program, Serf reads `null` as an empty string.
     if (value !== null && typeof value !== 'string') return `the tag ${JSON.stringify(name)} is not a text`
     entries.push([name, value ?? ''])
   }
@@ -51,8 +48,8 @@ export function tagDifferences(
 }
 
 /**
- * Writes the file as Go does: sorted, indented by two blanks, with some characters escaped, and
- * without a line feed at the end.
+ * Formats the file like Go: sorted, indented by two spaces, with some characters escaped, and
+ * without a final line feed.
  */
 export function writeTags(tags: Record<string, string>): Uint8Array {
   const sorted = Object.entries(tags).sort(([a], [b]) => byBytes(a, b))
@@ -64,7 +61,7 @@ export function writeTags(tags: Record<string, string>): Uint8Array {
   return new TextEncoder().encode(escaped)
 }
 
-/** The order of Go, which compares the bytes of UTF-8. It is the order of the code points. */
+/** Go's order, which compares UTF-8 bytes and equals code point order. */
 function byBytes(a: string, b: string): number {
   const one = [...a]
   const other = [...b]

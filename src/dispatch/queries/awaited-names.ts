@@ -1,7 +1,7 @@
 /**
- * The members whose answers a query awaits. Queries to all members share one set of names, and each
- * keeps only the names that it does not await any more. So a hundred queries to 10,000 members do
- * not read and hold a million names.
+ * The members that a query expects responses from. Queries to all members share one set of names,
+ * and each stores only the names that it no longer awaits. So 100 queries to 10,000 members do not
+ * decode and hold a million names.
  */
 import { textOf } from '../../util/bytes.ts'
 import { isLive, type MemberView } from '../member-view.ts'
@@ -34,10 +34,7 @@ export class AwaitedNames {
   }
 }
 
-/**
- * The names of all members that take part in the cluster. They are read again only after
- * a member has changed.
- */
+/** The names of all live members, cached until a member changes. */
 export class LiveNames {
   readonly #members: MemberView
   #names: ReadonlySet<string> | undefined
@@ -59,7 +56,7 @@ export class LiveNames {
     return names
   }
 
-  /** Frees the names, since no query needs them now. */
+  /** Frees the names when no query needs them. */
   release(): void {
     this.#names = undefined
   }

@@ -1,7 +1,7 @@
 /**
- * The queries that members ask each other without their applications, as `serfQueries` in Serf.
- * Their names begin with `_serf_`. Each part of dispatch registers handlers for its own queries,
- * which may answer later.
+ * Queries that members exchange without involving the application, like Serf's `serfQueries`. Their
+ * names start with `_serf_`. Each part of dispatch registers handlers for its own queries, and a
+ * handler may respond asynchronously.
  */
 
 import type { NoticePlace } from '../../actors/notices.ts'
@@ -18,9 +18,9 @@ export const CONFLICT_QUERY = '_serf_conflict'
 export interface InternalQuery {
   readonly name: string
   readonly payload: Uint8Array
-  /** Name of the member that asks. */
+  /** The name of the querying member. */
   readonly source: string
-  /** The address of the member that asks, as it says. */
+  /** The claimed address of the querying member. */
   readonly from: NoticePlace
   /** Whether a response with this payload is within the limit. */
   fits(payload: Uint8Array): boolean
