@@ -2,13 +2,15 @@
  * Supervision: a member stays a member when one of its actors throws or its thread ends,
  * whichever threads it uses.
  */
+
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe, type TestContext, test } from 'node:test'
 import { Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
-import { type Fault, type Faults, plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { type Fault, type Faults, plant } from '../helpers/faults/faults.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
 
 let last = 0
@@ -48,27 +50,14 @@ function membersIn(events: ClusterEvent[]): string[] {
   )
 }
 
-/** Crashes dispatch as soon as it runs. */
-async function crashAtStart(faults: Faults): Promise<void> {
-  const injected = () => {
-    try {
-      faults.inject('dispatch', 'throw')
-      return true
-    } catch {
-      return false
-    }
-  }
-  await eventually('dispatch runs', injected, { every: 1 })
-}
-
-// With one thread for all actors, their start itself rejects.
+// With one thread for all actors, their start itself can reject.
 for (const threads of ['per-actor', 'none'] as const)
   test(`is created although an actor crashes at the start (threads: ${threads})`, async (t) => {
     const nodeName = `start-${threads}`
-    const crashing = crashAtStart(plant(nodeName))
+    plant(nodeName, { crashesAtStart: true })
     const cluster = await Cluster.create({ nodeName, threads, bind: '127.0.0.1:0', ...LOAD_TOLERANT })
     t.after(() => cluster.shutdown())
-    await crashing
+    await once(cluster, 'restarted', { signal: AbortSignal.timeout(60_000) })
     assert.equal(cluster.localMember().name, nodeName)
     assert.equal((await cluster.userEvent('hello')).lamportTime > 0, true)
   })

@@ -7,7 +7,7 @@ import { describe, type TestContext, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { Cluster, type ClusterOptions, type QueryEvent } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
-import { plant } from '../../workers/main-thread/fault-injection.ts'
+import { plant } from '../helpers/faults/faults.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
 
 let last = 0

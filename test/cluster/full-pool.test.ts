@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
-import { plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { FakeDns } from '../helpers/fake-dns.ts'
+import { plant } from '../helpers/faults/faults.ts'
 import { folderOf } from '../helpers/local.ts'
 
 const POOL = Number(process.env.UV_THREADPOOL_SIZE ?? 4)

@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterEvent, type ClusterOptions, SubscriptionOverflow } from 'folkmoot'
-import { plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { plant } from '../helpers/faults/faults.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
 import { THREADS } from '../helpers/scale.ts'
 

@@ -11,8 +11,8 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { ActorExited, type Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../src/errors/errors.ts'
-import { type Fault, type Faults, plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { type Fault, type Faults, plant } from '../helpers/faults/faults.ts'
 import { folderOf } from '../helpers/local.ts'
 import { addressOf, REPEATING, startMember } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
@@ -42,7 +42,7 @@ interface Subject {
 }
 
 async function start(t: TestContext, options: ClusterOptions & { nodeName: string }): Promise<Subject> {
-  const faults = plant(options.nodeName, MEMORY_LIMITS)
+  const faults = plant(options.nodeName, { limits: MEMORY_LIMITS })
   const cluster = await startMember(t, {
     suspicionMult: 100,
     queryTimeoutMult: 100,

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { type Faults, type PlantedFault, plant } from '../../workers/main-thread/fault-injection.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { type Faults, plant } from '../helpers/faults/faults.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
 import { freeAddress, startLocal } from './local-members.ts'
 
@@ -41,27 +41,11 @@ export interface Stage extends Scene {
 
 let lastNumber = 0
 
-/**
- * Faults go to the thread that started last. In a share that can be the unused thread of a process
- * that was preparing to take over.
- */
-function reachAllThreads(faults: Faults): void {
-  const threads: ((planted: PlantedFault) => void)[] = []
-  const register = faults.register.bind(faults)
-  faults.register = (actors, suffer) => {
-    threads.push(suffer)
-    register(actors, (planted) => {
-      for (const thread of threads) thread(planted)
-    })
-  }
-}
-
 async function sceneOf(t: TestContext, kind: Kind, given: ClusterOptions, joins: boolean): Promise<Scene> {
   const subject = `${SUBJECT}-${++lastNumber}`
   const share = kind === 'own member' ? {} : { share: folderOf(t, 'share-') }
   const options = { nodeName: subject, tags: { role: 'web' }, ...NO_RECLAIM, ...share, ...given }
   const faults = plant(subject)
-  if (kind !== 'own member') reachAllThreads(faults)
   const peer = await startLocal(t, { nodeName: 'peer', tags: { role: 'db' }, ...NO_RECLAIM })
   const first = await startLocal(t, options)
   if (joins) await first.join([addressOf(peer)])

@@ -7,13 +7,12 @@ import type { ToDispatch, ToFacade } from '../../src/actors/mail.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { CrashMemory } from '../../src/gossip/crash-memory.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { sufferFaults } from '../main-thread/fault-injection.ts'
 import type { Heartbeats } from '../main-thread/heartbeat.ts'
 import { loadTransport } from '../network/custom-transport.ts'
 import type { ThreadContext } from './actor-runtime.ts'
 import { placementOf, type Runtimes } from './placement.ts'
 import { type CommandMail, Crashed, endpointOf, type ReplyMail, readMail, transfersOf } from './ports.ts'
-import { performance, setImmediate } from './timers.ts'
+import { performance, queueMicrotask, setImmediate } from './timers.ts'
 
 /** One end of the two mailboxes between neighbours in different threads. */
 export interface PortPair {
@@ -30,8 +29,6 @@ export interface ThreadData {
   heartbeats: Heartbeats
   /** Memory that outlives a crash: see `crash-memory.ts`. */
   memory: SharedArrayBuffer
-  /** Only in tests: faults come here. */
-  faults?: MessagePort | undefined
   /** Actors in other threads that the actor of this thread exchanges mail with. */
   neighbours: Partial<Record<ActorName, PortPair>>
 }
@@ -69,9 +66,11 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
       return Object.fromEntries(backlogs)
     },
     heartbeats: () => Atomics.load(data.heartbeats, 0),
-    crashed: (error: unknown) => {
-      throw new Crashed(actor, error)
-    },
+    // The turn of a command runs inside a promise, and a rejection does not end every thread.
+    crashed: (error: unknown) =>
+      queueMicrotask(() => {
+        throw new Crashed(actor, error)
+      }),
     memory: new CrashMemory(data.memory),
     transport: () => loadTransport(data.settings.transport),
   }
@@ -101,5 +100,4 @@ export function serve(data: ThreadData, actors: Runtimes, placement = placementO
   })
   if (actors.dispatch !== undefined) parentPort?.on('message', (mail: ToDispatch) => placement.tell(mail))
   expose({ ...placement, close: end }, endpointOf(commands))
-  sufferFaults(data.faults, actors)
 }

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { Cluster } from 'folkmoot'
-import { plant } from '../../../workers/main-thread/fault-injection.ts'
+import { plant } from '../faults/faults.ts'
 
 const BUSY = 3_000
 
