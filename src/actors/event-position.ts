@@ -2,8 +2,9 @@
  * A process's position in the user events of its member. A process that restarts or takes over the
  * member resumes from this position, so that each event is delivered once.
  */
+
+import { BoundedMap } from '../util/bounded-map.ts'
 import { toLatin } from '../util/bytes.ts'
-import { BoundedMap } from '../util/rate-limits.ts'
 import { EVENT, EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */

@@ -2,8 +2,9 @@
  * A summary of the user events that a shared member has delivered, as seen by one process. When a
  * process reattaches, the difference between two summaries is what it missed.
  */
+
+import { BoundedMap } from '../util/bounded-map.ts'
 import { toLatin } from '../util/bytes.ts'
-import { BoundedMap } from '../util/rate-limits.ts'
 import type { EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */

@@ -2,9 +2,11 @@
  * A cluster as the clients of an agent control it: with its events, its log and a way to end it. An
  * agent is one, and so is the member of a program that serves the protocol of agents.
  */
+
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Lagged, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
 import { LOCAL_PATTERN_LIMITS, Patterns } from '../dispatch/queries/tag-filters.ts'
+import { deferred } from '../util/deferred.ts'
 import { printable } from '../util/printable.ts'
 import { formatIp } from '../wire/address.ts'
 import { CLOCK_QUERY } from './commands/doctor.ts'
@@ -41,18 +43,15 @@ export abstract class ServedCluster {
   /** For the regular expressions of clients. */
   readonly patterns = new Patterns(LOCAL_PATTERN_LIMITS)
   readonly #subscribers = new Set<(event: AgentEvent) => void>()
-  #onOwnLeave: () => void = () => undefined
+  readonly #ownLeave = deferred()
   /** Resolves after the event that this member has left. */
-  protected readonly ownLeave: Promise<void>
+  protected readonly ownLeave = this.#ownLeave.promise
 
   constructor(cluster: Cluster, config: ServedConfig, agentLog: AgentLog, environment: ServedEnvironment) {
     this.cluster = cluster
     this.config = config
     this.environment = environment
     this.agentLog = agentLog
-    this.ownLeave = new Promise((resolve) => {
-      this.#onOwnLeave = resolve
-    })
     for (const kind of MEMBER_KINDS) cluster.on(kind, this.#onMembers)
     cluster.on('user-event', this.#onUserEvent)
     cluster.on('query', this.#onQuery)
@@ -101,7 +100,7 @@ export abstract class ServedCluster {
   protected emitMembers(kind: MemberKind, members: RpcMember[]): void {
     this.#emit({ kind, members }, kind)
     const own = this.cluster.localMember().name
-    if (kind === 'member-leave' && members.some(({ name }) => name === own)) this.#onOwnLeave()
+    if (kind === 'member-leave' && members.some(({ name }) => name === own)) this.#ownLeave.resolve()
   }
 
   /** The log gets member events at once, also if clients get them later. */

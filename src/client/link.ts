@@ -5,6 +5,7 @@
  *
  *     session ends -> lost -> 0.1 s, 0.2 s, 0.4 s ... 5 s, each shortened by chance -> opened
  */
+import { Backoff } from '../util/backoff.ts'
 
 /** Milliseconds between two attempts. */
 const MIN_RETRY_MS = 100
@@ -57,7 +58,7 @@ export class AgentLink<Opened extends CheckedSession> {
   readonly #waiting = new Set<(session: Opened) => void>()
   #session: Opened | undefined
   #openedAt = 0
-  #failures = 0
+  readonly #backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
   /** Aborts when the client is closed, which ends an attempt under way too. */
   readonly #closing = new AbortController()
   /** Cancels the next attempt, or the next check. */
@@ -91,7 +92,7 @@ export class AgentLink<Opened extends CheckedSession> {
           last = error
         }
         await new Promise<void>((resolve) => {
-          const cancelWait = schedule(this.#nextWait(), resolve)
+          const cancelWait = schedule(this.#backoff.next(this.#context.random()), resolve)
           over.signal.addEventListener('abort', () => resolve(cancelWait()), { once: true })
         })
       } while (!over.signal.aborted)
@@ -119,7 +120,7 @@ export class AgentLink<Opened extends CheckedSession> {
     if (this.#session !== session) return
     this.#cancel()
     this.#session = undefined
-    if (this.#context.now() - this.#openedAt >= STABLE_SESSION_MS) this.#failures = 0
+    if (this.#context.now() - this.#openedAt >= STABLE_SESSION_MS) this.#backoff.reset()
     // First, since a listener of the loss may close the client, which cancels the attempt.
     this.#scheduleRetry()
     this.#context.lost(session, error)
@@ -155,19 +156,13 @@ export class AgentLink<Opened extends CheckedSession> {
   }
 
   #scheduleRetry(): void {
-    this.#cancel = this.#context.schedule(this.#nextWait(), () => {
+    this.#cancel = this.#context.schedule(this.#backoff.next(this.#context.random()), () => {
       this.#open(this.#closing.signal).catch((error: unknown) => {
         if (this.#closing.signal.aborted) return
         this.#scheduleRetry()
         this.#context.failed(error)
       })
     })
-  }
-
-  #nextWait(): number {
-    const longest = Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 2 ** this.#failures)
-    this.#failures += 1
-    return longest * (0.5 + this.#context.random() / 2)
   }
 
   #scheduleCheck(session: Opened): void {

@@ -6,6 +6,7 @@
  *
  * Keys never appear in the message of an error, nor in a property that is shown or logged.
  */
+
 import type { QueryAnswer, QueryRequest, Verification } from '../actors/commands.ts'
 import type { Member } from '../actors/member.ts'
 import { KEY_QUERIES, type KeyChange } from '../dispatch/files/keyring.ts'
@@ -14,6 +15,7 @@ import { KeyOperationFailed, type KeyResult, RotationStopped } from '../errors/k
 import { throwIfAborted } from '../options/checks.ts'
 import { checkKeys, toBase64 } from '../options/encryption.ts'
 import { checkKey } from '../options/key.ts'
+import { deferred } from '../util/deferred.ts'
 import { readKeyResponse, writeKeyRequest } from '../wire/messages/internal-queries.ts'
 import type { Ask } from './actor-client.ts'
 import type { MainThread } from './environment.ts'
@@ -168,10 +170,8 @@ export class Keys {
 
   async #exclusive<Value>(run: () => Promise<Value>): Promise<Value> {
     const before = this.#last
-    let end: () => void = () => undefined
-    this.#last = new Promise<void>((resolve) => {
-      end = resolve
-    })
+    const { promise, resolve: end } = deferred()
+    this.#last = promise
     await before
     try {
       return await run()

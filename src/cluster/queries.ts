@@ -13,6 +13,7 @@ import type {
 import { FeatureNotSupported, InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { DropOldestQueue } from '../util/async-queue.ts'
+import { deferred } from '../util/deferred.ts'
 import type { CallSite } from './call-site.ts'
 import { type Payload, withMethods } from './events/payload.ts'
 
@@ -116,17 +117,15 @@ export interface QueryHandle {
 }
 
 class PendingQuery implements QueryHandle {
-  readonly started: Promise<{ lasts: number }>
-  readonly finished: Promise<QueryResult>
+  readonly #started = deferred<{ lasts: number }>()
+  readonly #finished = deferred<QueryResult>()
+  readonly started = this.#started.promise
+  readonly finished = this.#finished.promise
   readonly #answers = new GrowingList<QueryAnswer>()
   readonly #acks = new GrowingList<string>()
   readonly #onEnded: (by: 'actors' | 'application') => void
   readonly #signal: AbortSignal | undefined
   readonly #onAbort = () => this.#abort(this.#signal?.reason)
-  #resolveStarted: (start: { lasts: number }) => void = () => undefined
-  #rejectStarted: (error: unknown) => void = () => undefined
-  #resolve: (result: QueryResult) => void = () => undefined
-  #reject: (error: unknown) => void = () => undefined
   #hasEnded = false
 
   /**
@@ -135,18 +134,6 @@ class PendingQuery implements QueryHandle {
   constructor(signal: AbortSignal | undefined, onEnded: (by: 'actors' | 'application') => void) {
     this.#onEnded = onEnded
     this.#signal = signal
-    this.finished = new Promise((resolve, reject) => {
-      this.#resolve = resolve
-      this.#reject = reject
-    })
-    // Code that only iterates gets the error from the iterator, and must not cause an
-    // unhandled rejection.
-    this.finished.catch(() => undefined)
-    this.started = new Promise((resolve, reject) => {
-      this.#resolveStarted = resolve
-      this.#rejectStarted = reject
-    })
-    this.started.catch(() => undefined)
     signal?.addEventListener('abort', this.#onAbort, { once: true })
   }
 
@@ -161,12 +148,12 @@ class PendingQuery implements QueryHandle {
   close(): void {
     if (this.#hasEnded) return
     this.#end('application')
-    this.#resolve(this.#result('closed', []))
+    this.#finished.resolve(this.#result('closed', []))
   }
 
   /** The query was sent. */
   onStarted(lasts: number): void {
-    this.#resolveStarted({ lasts })
+    this.#started.resolve({ lasts })
   }
 
   receive(mail: QueryProgress): void {
@@ -176,7 +163,7 @@ class PendingQuery implements QueryHandle {
       this.#acks.push(mail.acks)
     } else {
       this.#end('actors')
-      this.#resolve(this.#result(mail.how, mail.silent))
+      this.#finished.resolve(this.#result(mail.how, mail.silent))
     }
   }
 
@@ -184,21 +171,21 @@ class PendingQuery implements QueryHandle {
   fail(error: unknown): void {
     if (this.#hasEnded) return
     this.#end('actors', error)
-    this.#reject(error)
+    this.#finished.reject(error)
   }
 
   #abort(reason: unknown): void {
     if (this.#hasEnded) return
-    this.#rejectStarted(reason)
+    this.#started.reject(reason)
     this.#end('application')
-    this.#reject(reason)
+    this.#finished.reject(reason)
   }
 
   #end(by: 'actors' | 'application', error?: unknown): void {
     this.#hasEnded = true
     // Has no effect if `started` has settled already.
-    if (error === undefined) this.#resolveStarted({ lasts: 0 })
-    else this.#rejectStarted(error)
+    if (error === undefined) this.#started.resolve({ lasts: 0 })
+    else this.#started.reject(error)
     this.#signal?.removeEventListener('abort', this.#onAbort)
     this.#answers.end(error)
     this.#acks.end(error)

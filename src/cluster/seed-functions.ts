@@ -5,8 +5,10 @@
  * clusters of more than eight members each calls less often, so that the number of calls does not
  * grow with the cluster.
  */
+
 import type { SeedOutcome } from '../errors/errors.ts'
 import type { RejoinSettings, Seed, SeedFunction } from '../options/addresses.ts'
+import { Backoff, withJitter } from '../util/backoff.ts'
 import { messageOf } from '../util/error-text.ts'
 import type { MainThread } from './environment.ts'
 
@@ -102,16 +104,17 @@ export class SeedFunctions {
   async #run(): Promise<void> {
     const { minInterval, maxInterval } = this.#settings
     const { mainThread, aliveCount } = this.#context
-    let wait = minInterval
+    const backoff = new Backoff(minInterval, maxInterval)
     await this.firstCall
     while (!this.#isClosed) {
-      const isAlone = aliveCount() <= 1
-      const interval = isAlone ? wait : maxInterval * Math.max(1, aliveCount() / CALLS_PER_INTERVAL)
-      wait = isAlone ? Math.min(2 * wait, maxInterval) : minInterval
       this.#pause = new AbortController()
       // A random byte, so that members that start together do not call together.
       const random = mainThread.randomKey()[0] / 255
-      await mainThread.sleep(interval * (0.5 + random / 2), this.#pause.signal).catch(() => undefined)
+      const isAlone = aliveCount() <= 1
+      if (!isAlone) backoff.reset()
+      const interval = maxInterval * Math.max(1, aliveCount() / CALLS_PER_INTERVAL)
+      const delay = isAlone ? backoff.next(random) : withJitter(interval, random)
+      await mainThread.sleep(delay, this.#pause.signal).catch(() => undefined)
       if (!this.#isClosed) await this.#findSeeds()
     }
   }

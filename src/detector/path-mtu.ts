@@ -14,7 +14,7 @@
  *
  * This is no probe: a lost ping accuses nobody. A single message always goes whole.
  */
-import { BoundedMap } from '../util/rate-limits.ts'
+import { BoundedMap } from '../util/bounded-map.ts'
 import { formatAddress } from '../wire/address.ts'
 import { type Checksum, COMPOUND, CRC_BYTES, maxMessageBytes } from '../wire/framing/framing.ts'
 import { makeCompound, writePacket } from '../wire/framing/packet.ts'

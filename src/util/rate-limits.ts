@@ -1,4 +1,4 @@
-/** Rate limiters and a bounded map. The caller passes the current time. */
+/** Limits by rate. The caller passes the time. */
 
 /** Allows a burst of `burst` tokens, and refills `perSecond` tokens per second. */
 export class TokenBucket {
@@ -59,26 +59,5 @@ export class Throttle<Key> {
       this.#lastAt.delete(oldest)
     }
     return true
-  }
-}
-
-/** A map that evicts its oldest entry when it is full. Setting a key makes it the newest. */
-export class BoundedMap<Key, Value> extends Map<Key, Value> {
-  readonly #max: number
-
-  constructor(max: number) {
-    super()
-    this.#max = max
-  }
-
-  override set(key: Key, value: Value): this {
-    this.delete(key)
-    super.set(key, value)
-    if (this.size <= this.#max) return this
-    for (const oldest of this.keys()) {
-      this.delete(oldest)
-      break
-    }
-    return this
   }
 }

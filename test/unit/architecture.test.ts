@@ -271,6 +271,8 @@ const SHARED = new Set([
   'MEMBER_EVENTS',
   'Writer',
   'DropOldestQueue',
+  'Backoff',
+  'deferred',
   'parseDuration',
   'prometheusText',
   'decodeText',

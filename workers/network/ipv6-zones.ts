@@ -4,6 +4,7 @@
  * those that packets are sent to. It is the zone of the bound address, or else the one with which
  * the address was last seen.
  */
+import { BoundedMap } from '../../src/util/bounded-map.ts'
 
 const LINK_LOCAL = 'fe80:'
 /** Addresses whose zones are kept. Beyond it the oldest is forgotten. */
@@ -11,7 +12,7 @@ const MAX_ADDRESSES = 1_024
 
 export class Ipv6Zones {
   #bound = ''
-  readonly #seen = new Map<string, string>()
+  readonly #seen = new BoundedMap<string, string>(MAX_ADDRESSES)
   /** The last zone, for addresses that were never seen. Most machines have one link only. */
   #last = ''
 
@@ -44,12 +45,7 @@ export class Ipv6Zones {
 
   #remember(bare: string, zone: string): void {
     this.#last = zone
-    this.#seen.delete(bare)
     this.#seen.set(bare, zone)
-    for (const oldest of this.#seen.keys()) {
-      if (this.#seen.size <= MAX_ADDRESSES) break
-      this.#seen.delete(oldest)
-    }
   }
 }
 

@@ -6,6 +6,7 @@
  * keeps its claim. A rival can be ignored only if both would bind the same port, because the kernel
  * then lets only one of them run.
  */
+import { backoffDelay } from '../../src/util/backoff.ts'
 
 /** The advantage of processes that have the member's state, or that the host process has chosen. */
 export const HEAD_START_MS = 500
@@ -40,7 +41,7 @@ export type ElectionStep = 'run' | 'claim' | 'keep' | 'release'
 
 export class Election {
   #notBefore = Number.NEGATIVE_INFINITY
-  #backoff = FIRST_BACKOFF_MS
+  #failures = 0
   /** When the current beat of each rival was first seen. */
   #firstSeen = new Map<string, number>()
 
@@ -51,8 +52,7 @@ export class Election {
 
   /** This process has tried to run the member, and could not. */
   failed(now: number): void {
-    this.yieldUntil(now + this.#backoff)
-    this.#backoff = Math.min(MAX_BACKOFF_MS, 2 * this.#backoff)
+    this.yieldUntil(now + backoffDelay(this.#failures++, FIRST_BACKOFF_MS, MAX_BACKOFF_MS))
   }
 
   next(self: Contender, rivals: readonly Rival[], now: number): ElectionStep {

@@ -1,7 +1,9 @@
 /** The handshake of a process that wants to attach. It lasts as long as the process has to wait. */
+
 import { connect } from 'node:net'
 import type { Self } from '../../src/actors/mail.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
+import { deferred } from '../../src/util/deferred.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 import { Frames } from './frames.ts'
 import type { Hello, HelloResponse, MemberState } from './handshake.ts'
@@ -31,10 +33,8 @@ export class Greeting {
   constructor({ pid, socket: path }: Claimant, events: GreetingEvents) {
     const socket = connect(path)
     const timer = setTimeout(() => socket.destroy(), RESPONSE_TIMEOUT_MS)
-    let settle: (result: boolean | Promise<boolean>) => void = () => undefined
-    this.result = new Promise((resolve) => {
-      settle = resolve
-    })
+    const { promise, resolve, reject } = deferred<boolean>()
+    this.result = promise
     this.#events = events
     this.#frames = new Frames(socket, (message) => {
       clearTimeout(timer)
@@ -42,7 +42,7 @@ export class Greeting {
         if (message.type !== 'begin') return this.#link?.receive(message)
         this.#link = new HostLink(pid, this.#frames, message, events)
         events.attached(this.#link)
-        return settle(true)
+        return resolve(true)
       }
       if (message.state === 'welcome') return
       if (message.state === 'wait') return events.wait(message.reason, message.self)
@@ -51,12 +51,12 @@ export class Greeting {
       if (message.state !== 'refused') return
       // 0.3.0 refuses every other version.
       if (message.protocol === undefined) events.wait(`the host process ${pid} has Folkmoot 0.3.0`)
-      else settle(Promise.reject(new ShareFailed(message.reason)))
+      else reject(new ShareFailed(message.reason))
     })
     this.repeat()
     socket.once('close', () => {
       clearTimeout(timer)
-      settle(false)
+      resolve(false)
     })
   }
 

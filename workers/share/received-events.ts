@@ -9,7 +9,7 @@ import { type EventSummary, SummedEvents } from '../../src/actors/event-summary.
 import type { EventDelivery } from '../../src/actors/mail.ts'
 import { type QueryOrigin, readQueryRecord } from '../../src/actors/query-records.ts'
 import { RecentEvents } from '../../src/dispatch/delivery/recent-events.ts'
-import { BoundedMap } from '../../src/util/rate-limits.ts'
+import { BoundedMap } from '../../src/util/bounded-map.ts'
 import { crashMemoryOf } from './member-state.ts'
 
 /** As in dispatch. Beyond it, the oldest query cannot be answered after a hand-over. */

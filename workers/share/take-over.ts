@@ -1,8 +1,10 @@
 /** Starts the member of a share in this process: a new one, or that of an earlier host process. */
+
 import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
+import { deferred } from '../../src/util/deferred.ts'
 import type { CrashedMember } from '../main-thread/continuation.ts'
 import { startActors } from '../main-thread/start.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
@@ -39,23 +41,18 @@ export class PreparedThread {
   /** Resolves with whether the thread has started. */
   readonly started: Promise<boolean>
   readonly #actors: Promise<Supervisor>
-  #decide: (inherited: Inheritance | undefined) => void = () => undefined
+  readonly #decision = deferred<Inheritance | undefined>()
 
   constructor(settings: SharedMemberSettings, events: ActorEvents, memory: Uint8Array) {
-    const decided = new Promise<Inheritance | undefined>((resolve) => {
-      this.#decide = resolve
-    })
-    let settle: (hasStarted: boolean) => void = () => undefined
-    this.started = new Promise((resolve) => {
-      settle = resolve
-    })
+    const { promise, resolve: settle } = deferred<boolean>()
+    this.started = promise
     this.#actors = startActors(settings, events, undefined, {
       memory,
       before: async (actors) => {
         // The first reply shows that the thread runs.
         await actors.ask({ type: 'metrics', of: 'dispatch' })
         settle(true)
-        const inherited = await decided
+        const inherited = await this.#decision.promise
         if (inherited === undefined) throw new Error('another process takes over')
         return stateOf(settings, inherited)
       },
@@ -64,13 +61,13 @@ export class PreparedThread {
   }
 
   run(inherited: Inheritance): Promise<Supervisor> {
-    this.#decide(inherited)
+    this.#decision.resolve(inherited)
     return this.#actors
   }
 
   /** Resolves when the thread has exited. */
   async cancel(): Promise<void> {
-    this.#decide(undefined)
+    this.#decision.resolve(undefined)
     await this.#actors.catch(() => undefined)
   }
 }

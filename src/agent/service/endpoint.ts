@@ -2,8 +2,10 @@
  * The address of `serveAgent()`. Of the processes of a share, one listens there. Each of the others
  * keeps a connection to it, and tries to listen when that connection closes.
  */
+
 import { lstatSync } from 'node:fs'
 import { sleep } from '../../../workers/runtime/timers.ts'
+import { Backoff } from '../../util/backoff.ts'
 import { type RpcAddress, RpcListener } from '../process/rpc-server.ts'
 import type { ServedCluster } from '../served-cluster.ts'
 import { Holder } from './holder.ts'
@@ -88,7 +90,8 @@ export class Endpoint {
 
   async #keepListening(member: ServedCluster, dialed: RpcAddress): Promise<void> {
     const { signal } = this.#closing
-    for (let retry = MIN_RETRY_MS; ; retry = Math.min(2 * retry, MAX_RETRY_MS)) {
+    const backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
+    for (;;) {
       if (this.#listening !== undefined && this.#file === undefined) return
       // A cleaner of temporary files can remove the socket, and so can a process that found the
       // same stale socket at the same moment.
@@ -100,8 +103,8 @@ export class Endpoint {
       } catch {
         signal.throwIfAborted()
         this.#holder = new Holder(dialed)
-        if (await this.#holder.closed) retry = MIN_RETRY_MS
-        await sleep(retry * (0.5 + Math.random() / 2), { signal })
+        if (await this.#holder.closed) backoff.reset()
+        await sleep(backoff.next(Math.random()), { signal })
       }
     }
   }

@@ -10,6 +10,7 @@ import { types } from 'node:util'
 import type { DispatchCommand } from '../../actors/commands.ts'
 import { QueryAnswered, QueryExpired } from '../../errors/errors.ts'
 import { responseOf } from '../../options/checks.ts'
+import { deferred } from '../../util/deferred.ts'
 import type { MainThread } from '../environment.ts'
 import type { QueryEvent } from '../event-types.ts'
 
@@ -86,10 +87,7 @@ export class OpenQueries {
       const [[oldest, entry]] = this.#entries
       this.#end(oldest, entry)
     }
-    let end: () => void = () => undefined
-    const over = new Promise<void>((resolve) => {
-      end = resolve
-    })
+    const { promise: over, resolve: end } = deferred()
     this.#entries.set(query, { query, state: 'unknown', over, end })
     if (!this.#isForgetting) void this.#forgetExpired()
   }

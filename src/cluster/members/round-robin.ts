@@ -2,7 +2,9 @@
  * `pick()`: members take turns. A list of members stays the same until one of them changes, and its
  * turns are kept. In a new list those come first that were picked longest ago.
  */
+
 import type { Member } from '../../actors/member.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 
 /** Members whose last turn is remembered. Beyond it the oldest turns are forgotten. */
 const MAX_TRACKED_MEMBERS = 4_096
@@ -17,7 +19,7 @@ export class RoundRobin<Of extends Pick<Member, 'name'> = Member> {
   readonly #random: () => number
   readonly #turns = new WeakMap<readonly Of[], Rotation<Of>>()
   /** The numbers of last picks by name, oldest first. */
-  readonly #picked = new Map<string, number>()
+  readonly #picked = new BoundedMap<string, number>(MAX_TRACKED_MEMBERS)
   #picks = 0
 
   constructor(random: () => number) {
@@ -33,7 +35,7 @@ export class RoundRobin<Of extends Pick<Member, 'name'> = Member> {
     }
     const member = turn.order[turn.next]
     turn.next = (turn.next + 1) % turn.order.length
-    this.#remember(member.name)
+    this.#picked.set(member.name, ++this.#picks)
     return member
   }
 
@@ -42,14 +44,5 @@ export class RoundRobin<Of extends Pick<Member, 'name'> = Member> {
     const first = Math.floor((this.#random() / 256) * members.length)
     const lastPick = ({ name }: Of) => this.#picked.get(name) ?? 0
     return [...members.slice(first), ...members.slice(0, first)].sort((a, b) => lastPick(a) - lastPick(b))
-  }
-
-  #remember(name: string): void {
-    this.#picks += 1
-    this.#picked.delete(name)
-    this.#picked.set(name, this.#picks)
-    if (this.#picked.size <= MAX_TRACKED_MEMBERS) return
-    const [oldest] = this.#picked.keys()
-    this.#picked.delete(oldest)
   }
 }

@@ -24,6 +24,7 @@ import {
   ResponseTooLarge,
 } from '../../errors/errors.ts'
 import { maxDirectMessageBytes } from '../../options/encryption.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { textOf } from '../../util/bytes.ts'
 import { LimitedLog } from '../../util/log-limiter.ts'
 import { formatIp } from '../../wire/address.ts'
@@ -57,7 +58,7 @@ export class IncomingQueries implements TimedPart {
   readonly #memberFiles: Pick<MemberFiles, 'tags'>
   readonly #patterns = new Patterns()
   readonly #log: LimitedLog
-  readonly #open = new Map<string, OpenQuery>()
+  readonly #open = new BoundedMap<string, OpenQuery>(MAX_OPEN_QUERIES)
   wakeAt = Number.POSITIVE_INFINITY
 
   constructor(
@@ -176,11 +177,7 @@ export class IncomingQueries implements TimedPart {
   #keep(query: QueryOrigin & { timeout: number }): void {
     const { clock, counters } = this.#context
     const { lamportTime, id, address, port, source, relayFactor, timeout } = query
-    if (this.#open.size >= MAX_OPEN_QUERIES) {
-      const [oldest] = this.#open.keys()
-      this.#open.delete(oldest)
-      counters.add('drop.query-open')
-    }
+    if (this.#open.size >= MAX_OPEN_QUERIES) counters.add('drop.query-open')
     const origin = { lamportTime, id, address, port, source, relayFactor }
     const deadline = clock.now + Math.min(timeout, MAX_TIMEOUT_MS)
     this.#open.set(keyOf(lamportTime, id), { origin, deadline, answeredBy: [] })

@@ -6,7 +6,9 @@
  * makes a short pattern large. So the cost of a pattern is estimated before it is compiled, and a
  * pattern above the limit is refused like an invalid one.
  */
+
 import { RE2JS } from 're2js'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import type { Filter } from '../../wire/messages/query-filters.ts'
 import { TAG_SEPARATOR, tagValues } from '../../wire/tags.ts'
 import { withKnownNames } from './unicode-names.ts'
@@ -37,7 +39,7 @@ const CLASS_STEPS = 16
 const MAX_CACHED_PATTERNS = 64
 
 export class Patterns {
-  readonly #kept = new Map<string, RE2JS | 'invalid'>()
+  readonly #kept = new BoundedMap<string, RE2JS | 'invalid'>(MAX_CACHED_PATTERNS)
   readonly #bounds: PatternBounds
 
   constructor(bounds: PatternBounds = REMOTE_PATTERN_LIMITS) {
@@ -62,12 +64,7 @@ export class Patterns {
   #compiled(pattern: string): RE2JS | 'invalid' {
     const compiled = this.#kept.get(pattern) ?? compile(pattern, this.#bounds)
     // Set again, so that the order of the map is that of the last use.
-    this.#kept.delete(pattern)
     this.#kept.set(pattern, compiled)
-    if (this.#kept.size > MAX_CACHED_PATTERNS) {
-      const [oldest] = this.#kept.keys()
-      this.#kept.delete(oldest)
-    }
     return compiled
   }
 }

@@ -14,6 +14,7 @@
  * Each missing event has its own deadline, counted from when it was detected. One after the other,
  * the gaps of a long partition would take hours.
  */
+import { backoffDelay } from '../../util/backoff.ts'
 import type { SenderStream } from './sender-stream.ts'
 
 /** How long a gap is left to gossip, which closes nearly all of them. */
@@ -205,8 +206,8 @@ export class EventGap {
   }
 
   get #probeAfterMs(): number {
-    const backoff = 2 ** Math.max(0, this.silentProbes - PROBES_BEFORE_BACKOFF)
-    return Math.min(MAX_PROBE_AFTER_MS, PROBE_AFTER_MS * backoff) + this.#link.roundTripMs
+    const failures = Math.max(0, this.silentProbes - PROBES_BEFORE_BACKOFF)
+    return backoffDelay(failures, PROBE_AFTER_MS, MAX_PROBE_AFTER_MS) + this.#link.roundTripMs
   }
 
   get #timeoutMs(): number {

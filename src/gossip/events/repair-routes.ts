@@ -1,6 +1,7 @@
 /** Sends the messages of event repair, and knows which members understand them. */
+
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { BoundedMap } from '../../util/rate-limits.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import { writeRelay } from '../../wire/messages/queries.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'

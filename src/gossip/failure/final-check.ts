@@ -12,8 +12,9 @@
  * An ack extends the timeout by one probe interval at most. memberlist declares a member dead
  * without these pings.
  */
+
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { fromLatin } from '../../util/bytes.ts'
-import { BoundedMap } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { Announcer } from '../membership/announcer.ts'

@@ -17,9 +17,10 @@
 
 import type { AdmitRules } from '../../options/admission.ts'
 import { isValidName } from '../../options/admission.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { messageOf } from '../../util/error-text.ts'
-import { BoundedMap, Throttle, TokenBucket } from '../../util/rate-limits.ts'
+import { Throttle, TokenBucket } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import { Networks } from '../../wire/networks.ts'

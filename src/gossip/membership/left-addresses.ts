@@ -4,7 +4,7 @@
  * member of this cluster was alive there. Addresses of failed members are not in this list.
  */
 import { EVENT, type MemberEventKind, STATUS } from '../../actors/event-records.ts'
-import { BoundedMap } from '../../util/rate-limits.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import type { MemberTable } from '../table/member-table.ts'
 

@@ -14,8 +14,9 @@
  * A message with the address that a member has just moved away from is late, and no conflict.
  */
 
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { BoundedMap, Throttle } from '../../util/rate-limits.ts'
+import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import { Claim, readAlive, writeAlive } from '../../wire/messages/claim.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
@@ -158,7 +159,7 @@ export class NameConflicts {
     const askOther = () =>
       this.#ping(name, claimed.ip, claimed.port, (answers) => {
         if (!answers) counters.add('folkmoot.stale-address')
-        else if (members.isUsed(row) && members.instance.get(row) === instance) this.#report(row, claimed)
+        else if (members.isCurrent(row, instance)) this.#report(row, claimed)
       })
     if (row === self.row) {
       askOther()

@@ -135,7 +135,7 @@ export class Reaper {
 
   #finishPrune(row: number, instance: number): void {
     const { members, counters } = this.#context
-    const isSame = members.isUsed(row) && members.instance.get(row) === instance
+    const isSame = members.isCurrent(row, instance)
     if (!isSame || members.status[row] === STATUS.none) return
     if (isActive(members.state[row])) counters.add('folkmoot.prune.kept')
     else this.#remove(row)

@@ -10,7 +10,7 @@
  */
 
 import type { MemberRestart } from '../../actors/notices.ts'
-import { BoundedMap } from '../../util/rate-limits.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 

@@ -105,6 +105,11 @@ export class MemberTable {
     return this.#isUsed[row] === 1
   }
 
+  /** Whether the row still holds this instance. Rows are reused after their members are reaped. */
+  isCurrent(row: number, instance: number): boolean {
+    return this.isUsed(row) && this.instance.get(row) === instance
+  }
+
   /** Lamport time of the last intent about the member. */
   statusTime(row: number): number {
     const time = this.#statusTime.get(row)

@@ -9,9 +9,11 @@
  *        '--------- no server answers ---------------> unreachable    tried again after 1 s to 30 s
  *        '--------- the token lacks a right ---------> refused        tried again each minute
  */
+
 import { ClusterLeft } from '../../errors/errors.ts'
 import { NotListed, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
+import { backoffDelay } from '../../util/backoff.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { serverMessageOf } from '../lead/answers.ts'
 import type { Clock } from '../lead/lock.ts'
@@ -136,15 +138,15 @@ export class Registration {
 
   async #run(): Promise<void> {
     const { clock } = this.#options
-    let pause = 0
+    let repeats = -1
     let before = this.#state
     while (!this.#isOver) {
       // Changes that come while the servers are asked are for the next time.
       this.#sleepAbort = new AbortController()
       const waiting = this.#waiting.splice(0)
       this.#state = await this.#compared(waiting)
-      const [first, longest] = BACKOFF_MS[this.#state]
-      pause = this.#state === before ? Math.min(Math.max(2 * pause, first), longest) : first
+      repeats = this.#state === before ? repeats + 1 : 0
+      const pause = backoffDelay(repeats, ...BACKOFF_MS[this.#state])
       before = this.#state
       if (!this.#isOver) await clock.sleep(pause, this.#sleepAbort.signal).catch(() => undefined)
     }

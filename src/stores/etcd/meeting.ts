@@ -10,9 +10,11 @@
  * members by name keep theirs. Now and then they also read the list, and join addresses that they
  * do not know: so two halves that never met become one.
  */
+
 import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/errors.ts'
 import { StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
+import { Backoff } from '../../util/backoff.ts'
 import { messageOf } from '../../util/error-text.ts'
 import type { Clock } from '../lead/lock.ts'
 import {
@@ -73,12 +75,9 @@ export class Meeting {
   /** Resolves when this member has joined others, or begins the cluster. */
   async meet(clock: Clock, signal: AbortSignal): Promise<void> {
     const { random } = this.#options
-    let pause = MIN_RETRY_MS
+    const backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
     try {
-      while (!(await this.#met(signal))) {
-        await clock.sleep(pause * (0.5 + random() / 2), signal)
-        pause = Math.min(2 * pause, MAX_RETRY_MS)
-      }
+      while (!(await this.#met(signal))) await clock.sleep(backoff.next(random()), signal)
     } catch (error) {
       await this.#withdraw()
       throw signal.aborted ? signal.reason : error

@@ -6,8 +6,10 @@
  *          ^                                              | held by another one                            | the term ended before the work did
  *          '----------------------------------------------+------------------------------------------------'
  */
+
 import { InvalidArgument } from '../../errors/errors.ts'
 import { StoreUnavailable, TermOver } from '../../errors/stores.ts'
+import { Backoff } from '../../util/backoff.ts'
 import type { Clock, Lock } from './lock.ts'
 import { ActiveTerm, type Term } from './term.ts'
 
@@ -85,21 +87,20 @@ export async function lead<Value>(candidacy: Candidacy, work: Work<Value>): Prom
 
 async function elected(candidacy: Candidacy): Promise<{ term: ActiveTerm; session: string }> {
   const { lock, clock, signal, random } = candidacy
-  let pause = MIN_RETRY_MS
+  const backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
   for (;;) {
     signal.throwIfAborted()
     try {
       await lock.whenFree(signal)
       const elect = await tried(candidacy)
       if (elect !== undefined) return elect
-      pause = MIN_RETRY_MS
+      backoff.reset()
       // Another one was faster.
-      await clock.sleep(pause * random(), signal)
+      await clock.sleep(MIN_RETRY_MS * random(), signal)
     } catch (error) {
       signal.throwIfAborted()
       if (!(error instanceof StoreUnavailable)) throw error
-      await clock.sleep(pause * (0.5 + random() / 2), signal).catch(() => undefined)
-      pause = Math.min(2 * pause, MAX_RETRY_MS)
+      await clock.sleep(backoff.next(random()), signal).catch(() => undefined)
     }
   }
 }

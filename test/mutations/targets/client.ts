@@ -34,7 +34,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'the backoff of a client is never reset',
     source: 'src/client/link.ts',
-    changes: [['>= STABLE_SESSION_MS) this.#failures = 0', '< 0) this.#failures = 0']],
+    changes: [['>= STABLE_SESSION_MS) this.#backoff.reset()', '< 0) this.#backoff.reset()']],
     test: 'test/unit/client/link.test.ts',
   },
   {
