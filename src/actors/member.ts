@@ -7,22 +7,22 @@ import { type EventReader, STATUS } from './event-records.ts'
 /** Serf's statuses. */
 export type MemberStatus = 'alive' | 'leaving' | 'left' | 'failed'
 
-/** Versions of one layer that a member understands and speaks. */
+/** The protocol versions that a member supports, and the one that it uses. */
 export interface VersionRange {
   readonly min: number
   readonly max: number
   readonly current: number
 }
 
-/** A member of the cluster, as it was when it was asked for. The object is frozen. */
+/** A frozen snapshot of a cluster member. */
 export interface Member {
   readonly name: string
-  /** IP address as text. */
+  /** The advertised IP address. */
   readonly address: string
   readonly port: number
   readonly status: MemberStatus
   readonly tags: Readonly<Record<string, string>>
-  /** Grows with each alive message that the member makes about itself. */
+  /** Increases with each alive message that the member sends about itself. */
   readonly incarnation: number
   /** Lamport time of the last join or leave intent about it. */
   readonly statusTime: number

@@ -1,12 +1,12 @@
 /** Network coordinates of members, and results of probes. */
 
 /**
- * The position of a member in the network, by Vivaldi: a point in seconds. The distance between two
- * members estimates their round trip.
+ * A member's Vivaldi coordinate, in seconds. The distance between two coordinates estimates the
+ * round-trip time.
  */
 export interface NetworkCoordinate {
   readonly vector: readonly number[]
-  /** Uncertainty of the position: 1.5 at the start, near 0 after some minutes. */
+  /** The uncertainty of the position: initially 1.5, and near 0 after a few minutes. */
   readonly error: number
   readonly adjustment: number
   readonly height: number
@@ -15,10 +15,7 @@ export interface NetworkCoordinate {
 /** The results of this member's probes of another one. */
 export interface MemberPath {
   readonly name: string
-  /**
-   * Number of probes that the member answered over UDP, through another member, over TCP
-   * only, and not at all.
-   */
+  /** The number of probes acked directly, through a relay, only over TCP, and not at all. */
   readonly direct: number
   readonly indirect: number
   readonly tcp: number

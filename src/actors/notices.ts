@@ -11,13 +11,10 @@ export interface NoticePlace {
   readonly port: number
 }
 
-/**
- * Two members have the same name, and both answer. The one that was there first stays in
- * the member list.
- */
+/** Two live members claim the same name. The earlier one stays in the member list. */
 export interface NameConflict {
   readonly type: 'name-conflict'
-  /** `self`: it is the name of this node. */
+  /** `self` if it is this member's name. */
   readonly about: 'self' | 'member'
   readonly name: string
   /** The address in the member list. */
@@ -27,9 +24,9 @@ export interface NameConflict {
 }
 
 /**
- * A member was restarted so fast that it never failed, but it has lost its state. This node sees a
- * higher incarnation and another join. A member that changes its tags and joins again within five
- * seconds looks the same.
+ * A member restarted before its failure was detected, and has lost its state. This is inferred from
+ * a higher incarnation and a new join, so a member that changes its tags and rejoins within 5 s
+ * looks the same.
  */
 export interface MemberRestart {
   readonly type: 'member-restart'
@@ -41,7 +38,7 @@ export interface MemberRestart {
   readonly previous: NoticePlace & { readonly incarnation: number }
 }
 
-/** A rule or a module of this application has refused a member, which is not in the member list. */
+/** An admission rule rejected a member, which is therefore not listed. */
 export interface MemberRefused {
   readonly type: 'member-refused'
   readonly name: string
@@ -51,9 +48,8 @@ export interface MemberRefused {
 }
 
 /**
- * The cluster of the option `seeds` refuses this node, or this node refuses the cluster. It is what
- * `JoinRefused` is for a `join()`. The seeds are tried again; if that succeeds, the event
- * `connection` says so.
+ * A join through the `seeds` option was refused, by either side. This is the equivalent of
+ * `JoinRefused` for `join()`. The seeds are retried, and `connection` reports a success.
  */
 export interface JoinRefusal {
   readonly type: 'join-refused'
@@ -65,7 +61,7 @@ export interface JoinRefusal {
   readonly outcomes: readonly SeedOutcome[]
 }
 
-/** A file of this node could not be read or written. It is tried again. */
+/** A file could not be read or written. The operation is retried. */
 export interface DiskError {
   readonly type: 'disk-error'
   readonly file: 'snapshot'
@@ -75,9 +71,7 @@ export interface DiskError {
   readonly message: string
 }
 
-/**
- * This node has lost its name to another member by a vote. The cluster is closed without a leave.
- */
+/** This member lost the vote on its name, and shuts down without leaving. */
 export interface ConflictLost {
   readonly type: 'conflict-lost'
   readonly name: string
@@ -89,7 +83,7 @@ export interface ConflictLost {
   readonly votesForUs: number
 }
 
-/** Another member has the name of this node, and no member has voted. This node stays. */
+/** Another member claims this member's name, and no member voted. Nothing changes. */
 export interface ConflictUnresolved {
   readonly type: 'conflict-unresolved'
   readonly name: string
@@ -98,9 +92,9 @@ export interface ConflictUnresolved {
 }
 
 /**
- * An actor has crashed, and all three were started again with the members, Lamport times, tags and
- * keys from before. Running calls and queries were rejected with ERR_ACTOR_EXITED, and user events
- * of that moment may be lost. `members()` is complete again.
+ * An actor crashed, and all three were restarted with the same members, Lamport clocks, tags and
+ * keys. In-flight calls and queries were rejected with ERR_ACTOR_EXITED, and user events in transit
+ * may be lost. `members()` is complete again.
  */
 export interface Restarted {
   readonly type: 'restarted'
@@ -110,13 +104,12 @@ export interface Restarted {
 }
 
 /**
- * Whether this node is in a cluster. `joined`: another member is alive. `joining`: it has never
- * met another member, and tries seeds or members from before. `isolated`: it has lost all
- * others, or has none to try.
+ * `joined`: another member is alive. `joining`: this member is trying its seeds or snapshot, and
+ * has not reached any member yet. `isolated`: it has lost all other members, or has none to try.
  */
 export type Connection = 'joining' | 'joined' | 'isolated'
 
-/** This node has entered or lost its cluster. For a slow application several changes become one. */
+/** `connection` changed. If the application is slow, several changes are merged. */
 export interface ConnectionChange {
   readonly type: 'connection'
   readonly connection: Connection

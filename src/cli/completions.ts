@@ -57,7 +57,7 @@ function fish(program: string, commands: LoadedCommands): string {
 /** The command `completion`. */
 export function completionCommand(commands: () => Commands): Command {
   return {
-    summary: 'Prints completions for a shell',
+    summary: 'Print a shell completion script',
     usage: 'completion bash|zsh|fish',
     about: 'Prints a script that completes commands and flags: eval "$(folkmoot completion bash)".',
     examples: ['completion bash >/etc/bash_completion.d/folkmoot'],

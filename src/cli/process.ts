@@ -56,9 +56,9 @@ const environment: CliEnvironment = {
 async function agent(): Promise<Command> {
   const { agentFlags } = await import('../agent/config/settings.ts')
   return {
-    summary: 'Runs a Serf agent',
+    summary: 'Run an agent',
     usage: 'agent [options]',
-    about: 'Starts an agent, which is a member of the cluster, and runs until it is interrupted.',
+    about: 'Runs a cluster member as a standalone process until it is interrupted.',
     examples: [
       'agent -node=web-1 -join=10.0.0.2',
       'agent -config-file=/etc/folkmoot.json',

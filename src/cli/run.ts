@@ -121,7 +121,10 @@ async function overview(commands: Commands): Promise<string> {
   )
   return `Usage: ${PROGRAM} [--version] [--help] <command> [<args>]
 
-Available commands are:
+Folkmoot provides cluster membership, failure detection and messaging, with no central server.
+It is wire-compatible with HashiCorp Serf. "agent" runs a member, and most other commands control one.
+
+Commands:
 ${lines.join('\n')}
 
 "${PROGRAM} help <command>" shows the options of a command, with examples.

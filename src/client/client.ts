@@ -61,8 +61,8 @@ export interface ClientContext
 export type QueryResult = Pick<ClusterQueryResult, 'how' | 'answers' | 'acks'>
 
 /**
- * A query under way, as that of a `Cluster`. If the connection to the agent is lost, `finished`
- * rejects and the iterators throw.
+ * An in-flight query. If the connection to the agent is lost, `finished` rejects and the iterators
+ * throw.
  */
 export interface QueryHandle extends Pick<ClusterQueryHandle, 'responses' | 'acks' | 'close'> {
   /** Resolves when the query was sent. */
@@ -71,8 +71,8 @@ export interface QueryHandle extends Pick<ClusterQueryHandle, 'responses' | 'ack
 }
 
 /**
- * The cluster of an agent, made by `connect()`. A lost connection comes back by itself, and calls
- * wait for it until their time is up. After `shutdown()` all calls reject with ERR_CLIENT_CLOSED.
+ * A client of an agent. Create one with `connect()`. It reconnects automatically, and calls wait
+ * for the connection until their timeout. After `shutdown()`, they reject with ERR_CLIENT_CLOSED.
  */
 export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDisposable {
   static {
@@ -93,7 +93,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   readonly #closed = new AbortController()
   #isHeldByListeners = false
   #lastSetTags = Promise.resolve()
-  /** The keys that all members encrypt with. */
+  /** Manages the cluster's encryption keys. */
   readonly keys: Keys
   /** The agent itself. */
   readonly agent: AgentControl
@@ -148,10 +148,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     this.#watchListeners()
   }
 
-  /**
-   * Whether the client is connected with the agent now. The events `disconnected` and
-   * `reconnected` report changes.
-   */
+  /** Whether the client is connected. `disconnected` and `reconnected` report changes. */
   get isConnected(): boolean {
     return this.#connections.isOpen
   }
@@ -164,9 +161,9 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * Lets the agent join the cluster of any member that these seeds name, as `[name/]host[:port]`.
-   * Resolves with the number of seeds that were reached; then `members()` is complete. Rejects with
-   * ERR_JOIN_FAILED when there are none.
+   * Makes the agent join a cluster through seeds, given as `[name/]host[:port]`. Resolves with the
+   * number of seeds reached, and `members()` is complete by then. Rejects with ERR_JOIN_FAILED if
+   * none was reached.
    */
   join(seeds: readonly string[], options: JoinOptions = {}): Promise<{ reached: number }> {
     return this.#ignorable('join', this.#join(seeds, options))
@@ -203,8 +200,8 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * Asks all members, or those that the options choose, this one too. Answers stream in. Errors of
-   * the agent come with the handle.
+   * Broadcasts a query to all members, including the agent, or to those that the options select.
+   * Errors from the agent are reported through the handle.
    */
   query(name: string, payload?: Uint8Array | string, options: QueryOptions = {}): QueryHandle {
     const request = queryRequest(name, payload, options)
@@ -258,9 +255,9 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * Marks a failed member as left, so that the others stop trying to reach it. A member that is
-   * alive contradicts and stays. With `prune`, all members also forget it. An agent does not mind a
-   * name that nobody has.
+   * Marks a failed member as left, so that other members stop reconnecting to it. A live member
+   * refutes this and stays. With `prune`, it is also removed from all member lists. An unknown name
+   * is not an error.
    */
   forceLeave(name: string, options: ForceLeaveOptions = {}): Promise<void> {
     const leave = async () => {
@@ -295,9 +292,9 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * Events as an async iterator with a buffer of its own: see `EventsOptions`. Its first event is
-   * `members`, the member list at that moment. It goes on when the connection is lost and comes
-   * back, and ends when the signal aborts, when the loop is left, or after `shutdown()`.
+   * Iterates over events, with a separate buffer. The first event is `members`, the current member
+   * list. It continues across reconnects, and ends when the signal aborts, when you exit the loop,
+   * or after `shutdown()`.
    */
   events<Type extends ClientEventType>(
     options: EventsOptions & { types: readonly Type[] },
@@ -315,7 +312,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     return reader
   }
 
-  /** Closes the connections, and leaves nothing open. The agent goes on. */
+  /** Closes the client's connections. The agent keeps running. */
   async shutdown(): Promise<void> {
     if (this.#closed.signal.aborted) return
     this.#closed.abort()

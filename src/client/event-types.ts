@@ -5,7 +5,7 @@
 import type * as cluster from '../cluster/event-types.ts'
 import type { Member } from './member.ts'
 
-/** Something happened to members. They are shown as they were right after it. */
+/** Members changed. `members` has their state right after the change. */
 export interface MemberEvent {
   readonly type: cluster.MemberEventType
   readonly members: readonly Member[]
@@ -22,18 +22,16 @@ export type UserEvent = Omit<cluster.UserEvent, 'replayed'>
 /** A query of any member. Each is delivered at most once, and expires without an answer. */
 export interface QueryEvent extends Omit<cluster.QueryEvent, 'source' | 'deadline' | 'respond'> {
   /**
-   * Sends the answer of the agent's member. Of all programs that use the agent, the first
-   * answer counts. It needs no `await`: a failure is logged, and the promise rejects only for
-   * code that waits for it. It rejects with QueryAnswered, QueryExpired, ResponseTooLarge,
-   * and AgentUnavailable.
+   * Sends the member's response. Of all clients of the agent, the first response wins. You do not
+   * need to await it: an unhandled failure is logged. Rejects with QueryAnswered, QueryExpired,
+   * ResponseTooLarge or AgentUnavailable.
    */
   respond(payload: Uint8Array | string): Promise<void>
 }
 
 /**
- * A reader was too slow, or the agent has dropped events for this client. `count` events were lost,
- * or an unknown number if it is 0. `members` is the member list at the point where it goes on, so
- * that a copy of the list can be corrected.
+ * The application fell behind, or the agent dropped events. `count` is the number of lost events,
+ * or 0 if it is unknown. `members` is the member list at the point where delivery resumes.
  */
 export interface Lagged {
   readonly type: 'lagged'
@@ -54,14 +52,12 @@ export interface Disconnected {
 }
 
 /**
- * The connection to the agent is back. User events and queries of the time between are lost; nobody
- * can tell their number. Members that have changed meanwhile follow as events.
+ * The client has reconnected. An unknown number of user events and queries from the gap are lost.
+ * Member changes from that time follow as events.
  */
 export interface Reconnected {
   readonly type: 'reconnected'
-  /**
-   * When the agent was last heard, and when it was heard again; in ms as `Date.now()` gives them.
-   */
+  /** The start and end of the gap, as Unix time in ms. */
   readonly missedFrom: number
   readonly missedUntil: number
 }

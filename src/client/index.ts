@@ -54,18 +54,21 @@ export type { Member } from './member.ts'
 
 export interface ClientOptions {
   /**
-   * The agent's `rpc_auth`, or a function that gives it, for tokens that change. Default: the
-   * content of `tokenFile`, or SERF_RPC_AUTH.
+   * The agent's `rpc_auth`, or a function that returns the current token.
+   * @default the contents of `tokenFile`, or SERF_RPC_AUTH
    */
   token?: string | (() => string | PromiseLike<string>)
-  /** A file with nothing but the token. It is read for each connection. */
+  /** A file that contains the token. It is read for each connection. */
   tokenFile?: string
   /**
-   * Longest time until the client is connected, in ms. An agent that starts meanwhile is
-   * found. Default 10,000.
+   * How long `connect()` retries, in ms, so the agent may start after the application.
+   * @default 10,000
    */
   connectTimeout?: number
-  /** Longest time of each call, in ms. The wait for a lost connection counts. Default 30,000. */
+  /**
+   * The time limit of each call in ms, including the wait for a reconnect.
+   * @default 30,000
+   */
   timeout?: number
   /** Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default none. */
   logger?: Logger
@@ -75,9 +78,15 @@ const OPTION_NAMES = ['token', 'tokenFile', 'connectTimeout', 'timeout', 'logger
 const TIMEOUT_BOUNDS_MS = [1, 86_400_000] as const
 
 /**
- * Connects with an agent of Folkmoot or Serf: `host[:port]`, the path of a socket, or a named pipe.
- * The default is SERF_RPC_ADDR or 127.0.0.1:7373, as for the command line. Rejects with
- * InvalidOption, AgentUnavailable, and AgentRefused for a wrong token.
+ * Connects to a Folkmoot or Serf agent at `host[:port]`, a Unix socket path or a named pipe. The
+ * default is SERF_RPC_ADDR or 127.0.0.1:7373, as on the command line.
+ *
+ * @throws {InvalidOption} If an option is invalid.
+ * @throws {AgentUnavailable} If the agent cannot be reached within `connectTimeout`.
+ * @throws {AgentRefused} If the token is wrong.
+ * @example
+ * const cluster = await connect()
+ * const web = cluster.pick({ tags: { role: 'web' } })
  */
 export async function connect(
   address = process.env.SERF_RPC_ADDR || '127.0.0.1:7373',

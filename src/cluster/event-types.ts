@@ -1,4 +1,4 @@
-/** The events of a cluster, and the options of its calls. */
+/** The events of a cluster, and the options of its methods. */
 import type { MemberEventType } from '../actors/event-records.ts'
 import type { Member, MemberStatus } from '../actors/member.ts'
 import type {
@@ -28,52 +28,49 @@ export interface ClusterEvents {
   'member-update': [MemberEvent]
   'member-reap': [MemberEvent]
   'user-event': [UserEvent]
-  /** User events of a member are lost. */
+  /** User events of a member cannot be recovered. */
   'events-lost': [EventsLost]
   query: [QueryEvent]
   lagged: [Lagged]
-  /** Two members have one name, and both answer. It may be the name of this member. */
+  /** Two live members claim the same name, possibly this member's. */
   'name-conflict': [NameConflict]
-  /** A member was started again before any other noticed. */
+  /** A member restarted before its failure was detected. */
   'member-restart': [MemberRestart]
-  /** A member was refused by `cidrsAllowed`, `validateNodeNames` or `admit`. */
+  /** `cidrsAllowed`, `validateNodeNames` or `admit` rejected a member. */
   'member-refused': [MemberRefused]
-  /** The cluster that the option `seeds` names refuses this member. */
+  /** One of the `seeds` refused this member. */
   'join-refused': [JoinRefusal]
   /** `connection` has changed. */
   connection: [ConnectionChange]
   'host-stall': [HostStall]
   'host-recovered': [HostStall]
-  /** Another member keeps the name of this one. This cluster is closed. */
+  /** This member lost its name to another one, and shuts down. */
   'conflict-lost': [ConflictLost]
-  /** Another member has the name of this one, and no member answered which of them may keep it. */
+  /** Another member claims this member's name, and no member voted. */
   'conflict-unresolved': [ConflictUnresolved]
-  /** The snapshot could not be read or written; it is tried again. */
+  /** The snapshot could not be read or written, and will be retried. */
   'disk-error': [DiskError]
-  /** A thread crashed and was started again. */
+  /** A thread crashed and was restarted. */
   restarted: [Restarted]
   /** A handler or a listener failed. */
   'handler-failed': [HandlerFailed]
-  /**
-   * Something that a member sent does not fit a schema of `typed()`. For listeners only,
-   * not for iterators.
-   */
+  /** Received data does not match its `typed()` schema. Not yielded by `events()`. */
   invalid: [Invalid]
-  /** Keys may have other owners now, see `owner()`. For listeners only, not for iterators. */
+  /** `owner()` may return other members now. Not yielded by `events()`. */
   'owners-changed': [OwnersChanged]
   /** This member may have missed events or messages. For listeners only, not for iterators. */
   resync: [Resync]
   /**
-   * A thread crashed too often within a minute, or during a leave. The cluster is closed, and the
-   * others will see a failure.
+   * Threads crashed too often within a minute, or during a leave. The member has shut down, and
+   * other members will see a failure.
    */
   fatal: [Error]
 }
 
-/** State of this member. After `leave()` it still answers the others, until `shutdown()`. */
+/** The lifecycle state of this member. After `leave()`, it keeps responding until `shutdown()`. */
 export type ClusterState = 'alive' | 'leaving' | 'left' | 'shutdown'
 
-/** Which members to choose. What is left out does not matter. */
+/** Selects the members that match all given conditions. */
 export interface MemberFilter {
   /** Exactly this name. */
   name?: string
@@ -84,30 +81,38 @@ export interface MemberFilter {
    */
   tags?: Record<string, string>
   /**
-   * True: only members that take work, which are alive, do not drain, and are not known to be
-   * stalled. False: only the others.
+   * `true` selects members that are alive, not draining and not tagged as stalled. `false` selects
+   * all others.
    */
   ready?: boolean | undefined
 }
 
 export interface JoinOptions {
   /**
-   * Whether user events from before the join are ignored. Default: the option `ignoreOldEvents` of
-   * the cluster, or false.
+   * Ignores user events from before the join.
+   * @default the cluster's `ignoreOldEvents` option, or false
    */
   ignoreOldEvents?: boolean
-  /** Ends the join. Members that were reached already stay in the list. */
+  /** Cancels the join. Members that were already reached stay in the list. */
   signal?: AbortSignal
 }
 
 export interface ForceLeaveOptions {
-  /** Whether the member is forgotten at once, not after `tombstoneTimeout`. Default false. */
+  /**
+   * Removes the member from all lists immediately, instead of after `tombstoneTimeout`.
+   * @default false
+   */
   prune?: boolean
 }
 
+/**
+ * A user event from any member, including this one. Events of a Folkmoot member are delivered once,
+ * in the order sent.
+ */
 export interface UserEventOptions {
   /**
-   * Whether receivers may merge events of this name, and deliver only the newest. Default false.
+   * Allows receivers to deliver only the newest of several events with this name.
+   * @default false
    */
   coalesce?: boolean
 }
@@ -126,7 +131,7 @@ export interface HandlerFailed {
   readonly kind: HandledKind
   /** Of the query or user event. */
   readonly name: string
-  /** Of the query or user event; undefined where a thread failed between two calls. */
+  /** Higher than that of every event that the sender had received. */
   readonly lamportTime: number | undefined
   readonly reason: 'threw' | 'timeout' | 'queue-full' | 'unanswered' | 'cut'
   readonly error: unknown
@@ -161,10 +166,7 @@ export interface Resync {
   readonly causes: readonly ResyncCause[]
 }
 
-/**
- * Something that a member sent does not fit its schema of `typed()`. Listeners of
- * `typed()` do not get it.
- */
+/** Received data does not match its `typed()` schema, and was not passed to typed listeners. */
 export interface Invalid {
   readonly type: 'invalid'
   readonly what: 'tags' | 'user-event' | 'query' | 'answer'
@@ -175,7 +177,7 @@ export interface Invalid {
   readonly issues: readonly SchemaIssue[]
 }
 
-/** Something happened to members. They are shown as they were right after it. */
+/** Members changed. `members` has their state right after the change. */
 export interface MemberEvent {
   readonly type: MemberEventType
   readonly members: readonly Member[]
@@ -198,22 +200,21 @@ export interface UserEvent extends Payload {
   /** Whether the sender allows events of this name to be merged. */
   readonly coalesce: boolean
   /**
-   * True if the event came with the state of another member, and not by itself. It was sent before
-   * this member joined, or while it was cut off, or its message was lost. It may be old, and this
-   * process may have had it before a restart.
+   * Set if the event arrived in a full state exchange instead of a broadcast. It was sent before
+   * this member joined or during a partition, or its packet was lost. It may be old, and this
+   * process may have received it before a restart.
    */
   readonly replayed?: true
   /**
-   * Name of the member that says it has sent the event. Undefined for events of Serf agents, and
-   * for those that came with the state of one. Without encryption keys, everybody who reaches the
-   * port can send in any name.
+   * The sender's name. Undefined for events from Serf agents, and for events that arrived in a Serf
+   * agent's state. Without encryption, anyone who can reach the port can forge it.
    */
   readonly source?: string
 }
 
 /**
- * User events that this member cannot have any more. It comes in their place, before later events
- * of the same sender.
+ * User events that cannot be recovered. It is emitted in their place, before later events of the
+ * same sender.
  */
 export interface EventsLost {
   readonly type: 'events-lost'
@@ -222,23 +223,23 @@ export interface EventsLost {
   readonly count: number
 }
 
-/**
- * A query of any member, this one too. Each is delivered at most once, and expires
- * without an answer.
- */
+/** A query from any member, including this one. It is delivered at most once. */
 export interface QueryEvent extends Payload {
   readonly type: 'query'
   readonly name: string
   readonly lamportTime: number
-  /** Name of the member that asks. */
+  /** The name of the member that sent the query. */
   readonly source: string
-  /** Time until which answers count, in ms as `Date.now()` gives them. */
+  /** The time until which a response is accepted, as Unix time in ms. */
   readonly deadline: number
   /**
-   * Sends an answer, once. It needs no `await`: a failure is logged, and the promise rejects only
-   * for code that waits for it. It rejects with QueryAnswered for a second answer, QueryExpired
-   * after the deadline, ResponseTooLarge or PacketTooLarge (a shorter answer may follow),
-   * OriginUnnamed, and RelayTooLarge (the answer was sent, but not by way of other members).
+   * Sends the response. You do not need to await it: an unhandled failure is logged.
+   *
+   * @throws {QueryAnswered} If a response was already sent.
+   * @throws {QueryExpired} After the deadline.
+   * @throws {ResponseTooLarge | PacketTooLarge} You can still send a smaller response.
+   * @throws {RelayTooLarge} If the response was sent directly, but is too large to relay.
+   * @throws {OriginUnnamed} If `requireNodeNames` is set and the query names no sender.
    */
   respond(payload: Uint8Array | string): Promise<void>
 }
@@ -250,9 +251,9 @@ export interface QueryEvent extends Payload {
 export type HandledEvent = Omit<UserEvent, PayloadMethod> | Omit<QueryEvent, PayloadMethod | 'respond'>
 
 /**
- * A listener or reader was too slow, and `count` events were lost. `members` is the member list at
- * the point where it goes on, so that a copy of the list can be corrected. Member events are merged
- * and not lost, unless the policy says otherwise.
+ * The application fell behind, and `count` events were dropped. `members` is the member list at the
+ * point where delivery resumes, so that you can resynchronize a copy. With the default policy,
+ * member events are merged instead of dropped.
  */
 export interface Lagged {
   readonly type: 'lagged'
@@ -280,12 +281,12 @@ export type {
 } from '../actors/notices.ts'
 
 /**
- * The main thread was blocked for longer than the option `hostStall` allows, or runs again. Both
- * events come once it runs again.
+ * The event loop was blocked for longer than `hostStall.after`, or has resumed. Both events are
+ * emitted after it resumes.
  */
 export interface HostStall {
   readonly type: 'host-stall' | 'host-recovered'
-  /** How long it was blocked, in ms: so far, or altogether. */
+  /** How long it was blocked in ms: so far for `host-stall`, in total for `host-recovered`. */
   readonly stalledFor: number
   readonly action: HostStallAction
 }

@@ -22,7 +22,10 @@ import type { MainThread } from './environment.ts'
 import type { QueryHandle } from './queries.ts'
 
 export interface KeyOptions {
-  /** Number of other members that pass on each answer too, in case of packet loss. Default 0. */
+  /**
+   * The number of other members that also relay each response, to tolerate packet loss.
+   * @default 0
+   */
   relayFactor?: number
   signal?: AbortSignal | undefined
 }
@@ -30,21 +33,15 @@ export interface KeyOptions {
 export interface RotationOptions {
   signal?: AbortSignal | undefined
   /**
-   * Wait before the old keys are removed, in ms, so that messages under way that are encrypted with
-   * them can still be read. Default 10,000.
+   * How long to keep the old keys, in ms, so that in-flight messages can still be decrypted.
+   * @default 10,000
    */
   grace?: number
-  /**
-   * Names of members that need not confirm. Without the new key they can no longer talk to the
-   * others. Default none.
-   */
+  /** Names of members that need not confirm. Without the new key, they are cut off. */
   except?: readonly string[]
 }
 
-/**
- * A change of this member's own keys and of their use. The names are those of the options. What is
- * left out stays as it is.
- */
+/** A change to this member's encryption options. Omitted options stay as they are. */
 export interface LocalKeys {
   /** The first key encrypts, and all of them decrypt. An empty list turns encryption off. */
   encryptionKeys?: readonly (string | Uint8Array)[]
@@ -94,42 +91,44 @@ export class Keys {
   }
 
   /**
-   * Adds a key to the keyring of every member. Rejects with KeyOperationFailed, which has the
-   * partial result, unless all members confirm.
+   * Adds a key to the keyring of every member.
+   *
+   * @throws {KeyOperationFailed} Unless all members confirm. It has the partial result.
    */
   install(key: string | Uint8Array, options: KeyOptions = {}): Promise<KeyResult> {
     return this.#change('install', key, options)
   }
 
-  /** Lets every member encrypt with a key that is installed. Rejects as `install` does. */
+  /** Makes an installed key the primary key of every member. Rejects like `install()`. */
   use(key: string | Uint8Array, options: KeyOptions = {}): Promise<KeyResult> {
     return this.#change('use', key, options)
   }
 
-  /** Removes a key that is not in use from every member. Rejects as `install` does. */
+  /** Removes a non-primary key from every member. Rejects like `install()`. */
   remove(key: string | Uint8Array, options: KeyOptions = {}): Promise<KeyResult> {
     return this.#change('remove', key, options)
   }
 
-  /** All keys of all members. Rejects as `install` does. */
+  /** Counts the members that have each key. Rejects like `install()`. */
   async list(options: KeyOptions = {}): Promise<KeyResult> {
     return checked('list', await this.#ask('list', undefined, [], options))
   }
 
   /**
-   * Fingerprints of this member's own keys, the primary first; empty without encryption. A
-   * fingerprint has eight hex digits, is the same on all members, and may be shown and logged.
+   * Returns the fingerprints of this member's keys, primary key first. A fingerprint has eight hex
+   * digits, is the same on all members, and is safe to log.
    */
   fingerprints(): Promise<readonly string[]> {
     return this.#context.ask('keys.fingerprints', { type: 'fingerprints' })
   }
 
   /**
-   * Replaces all keys by a new one, by default a random key of 32 bytes. All members can talk to
-   * each other at any time. Every member that is alive or failed must confirm each step. Rejects
-   * with RotationStopped, which names the step and the members that did not confirm it. Another
-   * call with the `key` of that error continues the rotation. Use `forceLeave()` for a member that
-   * will not come back. A random key that not all members could install is removed again.
+   * Replaces all keys with a new one, by default 32 random bytes, without interrupting traffic.
+   * Every live or failed member must confirm each step. A random key that could not be installed on
+   * all members is removed again.
+   *
+   * @throws {RotationStopped} If members did not confirm a step. Call `forceLeave()` for those that
+   * will not come back, and resume with `rotate(error.key)`.
    */
   rotate(newKey?: string | Uint8Array, options: RotationOptions = {}): Promise<Rotated> {
     const key = newKey === undefined ? this.#context.mainThread.randomKey() : checkKey('newKey', newKey)
@@ -151,10 +150,12 @@ export class Keys {
   }
 
   /**
-   * Changes the keys of this member alone, and their use. With it a running cluster can be switched
-   * to encryption and back, one member after the other: see docs/guide/security.md. Resolves when
-   * the change is in force. Rejects with InvalidOption, and with FileUnwritable if the keyring file
-   * cannot be written; then nothing has changed. The file holds only the keys.
+   * Changes the encryption options of this member only, so that you can enable or disable
+   * encryption in a running cluster: see docs/guide/security.md. The keyring file stores only the
+   * keys.
+   *
+   * @throws {InvalidOption} If a key is invalid.
+   * @throws {FileUnwritable} If the keyring file cannot be written. Nothing has changed.
    */
   setLocal(change: LocalKeys): Promise<void> {
     const command = localChange(change)

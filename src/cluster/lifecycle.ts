@@ -21,39 +21,35 @@ import type { StartedQueries } from './queries.ts'
 
 export interface ShutdownOptions {
   /**
-   * The member will be started again at the same address. The others wait about 5 s for it before
-   * they report a failure. Default false.
+   * Announces that the member will restart at the same address. Other members wait about 5 s before
+   * they report a failure.
+   * @default false
    */
   restart?: boolean
 }
 
 export interface DrainOptions {
   /**
-   * Work that must be done before the leave: a promise, or a function that starts it. The function
-   * is called when all living members have acknowledged the tag `draining`, or after a second. Then
-   * no member sends work here any more, and a server may close. Default none.
+   * Work to finish before leaving: a promise, or a function that starts it. The function is called
+   * when all live members have acknowledged the tag `draining`, or after 1 s. Members no longer
+   * route work here by then, so you can close your server.
    */
   until?: PromiseLike<unknown> | (() => unknown)
   /**
-   * Longest wait for `until` and for accepted work, in ms from the call, 0 to 86,400,000. Default
-   * 20,000, which with the leave stays below the 30 s that Kubernetes allows.
+   * The time limit for `until` and in-flight work, in ms from the call, up to 86,400,000. The leave
+   * takes about 2 s more. With the default, both fit in the 30 s that Kubernetes allows.
+   * @default 20,000
    */
   deadline?: number
 }
 
 /** The result of a drain. The member has left in any case. */
 export interface Drained {
-  /**
-   * `done`: all work was done. `deadline`: the time was up first. `failed`: `until` threw
-   * or rejected.
-   */
+  /** `done`: all work finished. `deadline`: the time ran out. `failed`: `until` threw. */
   readonly how: 'done' | 'deadline' | 'failed'
   /** The error of `until`, if it failed. */
   readonly error: unknown
-  /**
-   * Whether the tag `draining` was sent to the others. Its text may be too long beside the other
-   * tags, or the time was up.
-   */
+  /** Whether the tag `draining` was broadcast. It is not if the tags were full or time ran out. */
   readonly isPublished: boolean
   /** Number of members that confirmed the leave, as `leave()` returns it. */
   readonly told: number

@@ -18,11 +18,14 @@ import type { Ask } from './actor-client.ts'
 import type { MemberFilter } from './event-types.ts'
 
 export interface NearestOptions {
-  /** Number of members to return. Default 1. */
+  /**
+   * The number of members to return.
+   * @default 1
+   */
   count?: number
-  /** Name of the member to which they are near. Default this member. */
+  /** The name of the member to measure from. Default: this member. */
   from?: string
-  /** Members to choose from. Default all that are alive. */
+  /** The members to choose from. Default: all live members. */
   filter?: MemberFilter
 }
 
@@ -177,9 +180,7 @@ export interface PingCompleted {
    * their network coordinate.
    */
   readonly payload: Uint8Array | null
-  /**
-   * Number of earlier pings that were lost since the iterator was too slow. The last 256 are kept.
-   */
+  /** Earlier pings that were dropped because the reader was slow. The buffer holds 256. */
   readonly missed: number
 }
 

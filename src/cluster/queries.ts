@@ -17,47 +17,50 @@ import { deferred } from '../util/deferred.ts'
 import type { CallSite } from './call-site.ts'
 import { type Payload, withMethods } from './events/payload.ts'
 
-/** By default a query asks all members, without acks, for a time that grows with the cluster. */
+/** By default, a query goes to all members and requests no acks. */
 export interface QueryOptions {
-  /** Names of the members to ask. Default all. */
+  /** Selects members by name. */
   nodes?: readonly string[]
   /**
-   * Patterns in RE2's syntax, by tag. Only members whose tags match all of them are asked. A
-   * pattern may match anywhere: use `^` and `$` for the whole value.
+   * Selects the members whose tags match all of these RE2 patterns. A pattern can match anywhere in
+   * the value, so anchor it with `^` and `$`.
    */
   tags?: Readonly<Record<string, string>>
-  /** Whether members acknowledge the query, also if they do not answer it. Default false. */
+  /**
+   * Collects an ack from each member that receives the query.
+   * @default false
+   */
   requestAck?: boolean
   /**
-   * Number of other members that pass on each answer too, in case of packet loss: 0 to
-   * 255. Default 0.
+   * The number of other members that also relay each response, to tolerate packet loss: 0 to 255.
+   * @default 0
    */
   relayFactor?: number
   /**
-   * Time for answers, in ms. The default grows with the logarithm of the number of members:
-   * 3.2 s for up to nine.
+   * The time limit in ms.
+   * @default 3,200 for up to nine members, growing logarithmically
    */
   timeout?: number
-  /** Ends the query: iterators end, and `finished` rejects with the signal's reason. */
+  /** Cancels the query: iterators end, and `finished` rejects with the signal's reason. */
   signal?: AbortSignal
 }
 
-/** One member's answer to a query. */
+/** One member's response to a query. */
 export interface QueryAnswer extends SentAnswer, Payload {}
 
 /** The result of a query. */
 export interface QueryResult {
   /**
-   * `answered`: all expected members have answered or are gone. `gone`: no member answered, and all
-   * that were asked are gone, or none fits the filters. `deadline`: the timeout has passed.
-   * `closed`: the application ended the query.
+   * `answered`: every selected member has responded or is gone. `gone`: there was no response, and
+   * all selected members are gone or none matched. `deadline`: the query timed out. `closed`:
+   * `close()` was called.
    */
   readonly how: QueryEnding | 'closed'
-  /** In the order in which they came. */
+  /** The responses, in order of arrival. */
   readonly answers: readonly QueryAnswer[]
   /** Names of the members that acknowledged the query. Empty without `requestAck`. */
   readonly acks: readonly string[]
-  /** Names of the expected members that did not answer, sorted. */
+  /** The sorted names of the selected members that did not respond. */
   readonly silent: readonly string[]
 }
 
@@ -94,25 +97,20 @@ class GrowingList<Item> {
 }
 
 /**
- * A query under way. It keeps all answers and acks, at most one of each member and 64 MiB in all.
- * If the query cannot be started, `finished` rejects and the iterators throw: QueryTooLarge,
- * TooManyQueries, InvalidArgument for a pattern, ClusterClosed, ActorExited.
+ * An in-flight query. It keeps one response and one ack per member, up to 64 MiB in total. If the
+ * query cannot be sent, `finished` rejects and the iterators throw: QueryTooLarge, TooManyQueries,
+ * InvalidArgument for a bad pattern, ClusterClosed or ActorExited.
  */
 export interface QueryHandle {
-  /**
-   * Resolves when the query was sent, with the time for answers in ms. Rejects as `finished` does.
-   */
+  /** Resolves with the timeout in ms once the query is sent. Rejects like `finished`. */
   readonly started: Promise<{ lasts: number }>
-  /**
-   * Resolves when all expected members have answered or are gone, at the deadline, or
-   * after `close()`.
-   */
+  /** Resolves when all selected members have responded or are gone, on timeout, or on `close()`. */
   readonly finished: Promise<QueryResult>
-  /** Answers as they arrive. Each call begins with the first one. */
+  /** Yields the responses as they arrive. Each call starts from the first one. */
   responses(): AsyncGenerator<QueryAnswer, void>
   /** Names of the members that acknowledge the query, as their acks arrive. */
   acks(): AsyncGenerator<string, void>
-  /** Ends the query. The iterators end, and `finished` resolves with the answers so far. */
+  /** Ends the query and its iterators. `finished` resolves with the responses so far. */
   close(): void
 }
 

@@ -10,9 +10,7 @@ import { isServerClosed } from './closing-server.ts'
 import { answerHealth, sendJson } from './health.ts'
 import { HttpInterface } from './http-interface.ts'
 
-/**
- * Answers a request. Requests for other paths go to `next`, or get the status 404 without `next`.
- */
+/** A request handler. Requests for other paths go to `next`, or get a 404 without it. */
 export type HttpHandler = (
   request: IncomingMessage,
   response: ServerResponse,
@@ -20,7 +18,9 @@ export type HttpHandler = (
 ) => void
 
 export interface DashboardOptions {
-  /** The token that programs send as `Authorization: Bearer TOKEN`, and that the page asks for. */
+  /**
+   * The token that API clients send as `Authorization: Bearer TOKEN`, and that the page asks for.
+   */
   token?: string
   /** With `true`, any client that can reach the handler can see the cluster. */
   open?: boolean
@@ -36,8 +36,11 @@ export interface HealthOptions {
 }
 
 /**
- * Shows the cluster on a page, and serves the interface under `v1/`. Throws InvalidArgument unless
- * there is a `token`, or `open` is true.
+ * Returns a request handler for the dashboard and its HTTP API under `v1/`.
+ *
+ * @throws {InvalidArgument} Unless exactly one of `token` and `open: true` is set.
+ * @example
+ * app.use('/cluster', dashboard(cluster, { token }))
  */
 export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
   assertKnownOptions('dashboard', options, ['token', 'open', 'path'])
@@ -54,8 +57,9 @@ export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHand
 }
 
 /**
- * `/healthz` answers 200 while this process is a member. `/readyz` answers 200 while it also
- * accepts work and sees enough members. Otherwise the status is 503.
+ * Returns a request handler for health checks. `/healthz` responds with 200 while the member is
+ * running, and `/readyz` while it is also ready and enough members are alive. Otherwise they
+ * respond with 503.
  */
 export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandler {
   assertKnownOptions('health', options, ['expect', 'path'])

@@ -83,7 +83,7 @@ function hintOf(cause: unknown): string {
   return ''
 }
 
-/** An actor crashed, and the cluster ended with it. The call may or may not have taken effect. */
+/** An actor crashed during the call, which may or may not have taken effect. */
 export class ActorExited extends FolkmootError {
   readonly actor: ActorName
 
@@ -124,9 +124,8 @@ export class JoinFailed extends FolkmootError {
 }
 
 /**
- * A member answered and refused the join, or this member refused its answer. `reason` is the likely
- * cause. When a seed was reached (`reached` in `outcomes`), this member knows the members of the
- * cluster, but they do not list it.
+ * A seed refused the join, or this member rejected the seed's state. `reason` is the likely cause.
+ * If a seed was `reached`, this member lists the cluster's members, but they do not list it.
  */
 export class JoinRefused extends FolkmootError {
   readonly reason: Refusal
@@ -154,9 +153,8 @@ const REFUSALS: Record<Refusal, string> = {
 }
 
 /**
- * Why a join is not confirmed. `firewall`: no UDP packet came back. `silent`: the member did
- * not answer again, or lists this member as gone. `missing`: no living member fits the
- * option `confirmedBy`.
+ * Why a join is unconfirmed. `firewall`: no UDP packet came back. `silent`: the seed stopped
+ * responding, or lists this member as gone. `missing`: no live member matches `confirmedBy`.
  */
 export type Doubt = 'firewall' | 'silent' | 'missing'
 
@@ -206,7 +204,7 @@ export class EventTooLarge extends FolkmootError {
   }
 }
 
-/** Too many calls of `userEvent()` wait for room. The event was not sent. */
+/** Too many `userEvent()` calls are queued. The event was not sent. */
 export class EventQueueFull extends FolkmootError {
   /** The calls that wait, and the bytes of their names and payloads. */
   readonly calls: number
@@ -259,9 +257,7 @@ export class PacketTooLarge extends FolkmootError {
   }
 }
 
-/**
- * An encoded answer to a query is too long. It was not sent. A shorter answer can still be sent.
- */
+/** An encoded query response exceeds its limit, and was not sent. You can send a smaller one. */
 export class ResponseTooLarge extends FolkmootError {
   readonly bytes: number
   readonly limit: number
@@ -276,10 +272,7 @@ export class ResponseTooLarge extends FolkmootError {
   }
 }
 
-/**
- * An answer to a query was sent to its origin, but not relayed by other members: it is
- * too long for that.
- */
+/** A query response was sent directly, but is too large to relay. */
 export class RelayTooLarge extends FolkmootError {
   readonly bytes: number
   readonly limit: number
@@ -291,14 +284,14 @@ export class RelayTooLarge extends FolkmootError {
   }
 }
 
-/** The query has been answered already. This answer was not sent. */
+/** A response to this query was already sent. */
 export class QueryAnswered extends FolkmootError {
   constructor() {
     super('ERR_QUERY_ANSWERED', 'respond: a response was sent already')
   }
 }
 
-/** The deadline of the query has passed. The answer was not sent. */
+/** The query's deadline has passed. The response was not sent. */
 export class QueryExpired extends FolkmootError {
   constructor() {
     super('ERR_QUERY_EXPIRED', 'respond: the deadline of the query has passed')
@@ -315,7 +308,7 @@ export class OriginUnnamed extends FolkmootError {
   }
 }
 
-/** This member has too many queries open. This one was not sent. */
+/** Too many queries are in flight. This one was not sent. */
 export class TooManyQueries extends FolkmootError {
   readonly limit: number
 
@@ -364,14 +357,14 @@ export class TooManyPrunes extends FolkmootError {
   }
 }
 
-/** A broadcast was not sent often enough in time. The change is in force and goes on spreading. */
+/** A broadcast timed out. The change has taken effect locally, and is still propagating. */
 export class BroadcastTimeout extends FolkmootError {
   constructor(what: string) {
     super('ERR_BROADCAST_TIMEOUT', `the broadcast of ${what} was not finished in time`)
   }
 }
 
-/** A member did not answer a ping in time. It is not suspected for this. */
+/** A ping timed out. This does not make the member a suspect. */
 export class NoResponse extends FolkmootError {
   readonly member: string
 
@@ -381,7 +374,7 @@ export class NoResponse extends FolkmootError {
   }
 }
 
-/** Coordinates are switched off by the option `coordinates`. */
+/** The `coordinates` option is false. */
 export class CoordinatesDisabled extends FolkmootError {
   constructor(call: string) {
     super('ERR_COORDINATES_DISABLED', `${call}: coordinates are disabled`)
@@ -509,10 +502,7 @@ export class HandlerQueueFull extends FolkmootError {
   }
 }
 
-/**
- * The member ended gracefully before the handler was done. Its thread was ended, or it
- * was never called.
- */
+/** The member stopped gracefully before the handler finished or was called. */
 export class HandlerCut extends FolkmootError {
   constructor() {
     super('ERR_HANDLER_CUT', 'the member ended before the handler was done')
@@ -531,7 +521,7 @@ export class HandlersUnavailable extends FolkmootError {
   }
 }
 
-/** A value from the application does not fit its schema, or cannot be encoded. It was not sent. */
+/** A value does not match its schema, or cannot be encoded. It was not sent. */
 export class InvalidPayload extends FolkmootError {
   readonly issues: readonly SchemaIssue[]
 
@@ -541,7 +531,7 @@ export class InvalidPayload extends FolkmootError {
   }
 }
 
-/** `text()` or `json()` cannot read what a member sent. */
+/** `text()` or `json()` cannot decode the payload. */
 export class PayloadUnreadable extends FolkmootError {
   constructor(what: string, form: string, reason = '') {
     super('ERR_PAYLOAD_UNREADABLE', `the payload of ${what} is not ${form}${reason && `: ${reason}`}`)

@@ -80,15 +80,15 @@ export interface RejoinSettings {
 }
 
 /**
- * Where a cluster is found: `[name/]host[:port]`, or a function that gives such addresses. A
- * function is called again while this member is alone, and now and then afterwards, so that it can
- * read a list that changes: of a cloud, a file or a store.
+ * The address of a member, as `[name/]host[:port]`, or a function that returns such addresses. A
+ * function is called repeatedly while this member is alone, and occasionally afterwards, so it can
+ * read a changing list from a cloud API, a file or a database.
  */
 export type Seed = string | (() => PromiseLike<readonly string[]> | readonly string[])
 
 export type SeedFunction = Exclude<Seed, string>
 
-/** Describes members by name and tags. What is left out does not matter. */
+/** Selects the members that match all given conditions. */
 export interface MemberDescription {
   /** Exactly this name. */
   name?: string
@@ -99,27 +99,28 @@ export interface MemberDescription {
 /** Options about joining. */
 export interface SeedOptions {
   /**
-   * The cluster to join at the start, and to return to: addresses of any members, as
-   * `[name/]host[:port]`. The same list can be on every machine, since a member skips its own
-   * address and the first member waits for the others. `create()` does not wait for the join:
-   * `connection` and `waitFor()` tell when it is done. A refusal is logged and comes as the event
-   * `join-refused`. Default none.
+   * Members to join at startup and after a partition, as `[name/]host[:port]`. Use the same list on
+   * every host: a member skips its own address, and the first member waits for the others.
+   * `create()` does not wait for the join, but `waitForJoin()` does. A refusal is logged and
+   * emitted as `join-refused`.
    */
   seeds?: readonly Seed[]
   /**
-   * Whether seeds are tried again while this member is alone, or while they are missing. Seeds
-   * whose member left are not tried. Default true.
+   * Retries seeds while this member is alone, or while they are missing from the cluster. Seeds
+   * that have left are not retried.
+   * @default true
    */
   rejoin?: boolean | RejoinOptions
   /**
-   * Whether user events from before the first join are ignored. Default: true for `seeds`, false
-   * for `join()`. Events that this member missed while it was cut off are delivered in both cases.
+   * Ignores user events from before the first join. Events missed during a partition are delivered
+   * either way.
+   * @default true with `seeds`, false with `join()`
    */
   ignoreOldEvents?: boolean
   /**
-   * Members whose list counts: `join()` resolves only when a living member like this has the new
-   * one in its list. For a cluster in which some members have rules that others do not know.
-   * Default: any member.
+   * `join()` resolves only when a live member that matches lists the new one. Use it if some
+   * members have stricter admission rules than others.
+   * @default any member
    */
   confirmedBy?: MemberDescription
 }

@@ -6,24 +6,22 @@ import { flag, list } from './checks.ts'
 
 export interface AdmissionOptions {
   /**
-   * Networks that members may be in, such as `10.0.0.0/8`. Alive messages from other networks are
-   * ignored. The own address must be covered. Default: all networks.
+   * The networks that members may be in, such as `10.0.0.0/8`. Members elsewhere are ignored. The
+   * list must include this member's address.
+   * @default all networks
    */
   cidrsAllowed?: readonly string[]
   /**
-   * Whether names may have letters, digits, dashes and dots only, and up to 128 of them. Members
-   * with other names are refused. Default false.
+   * Accepts only names of up to 128 letters, digits, dashes and dots.
+   * @default false
    */
   validateNodeNames?: boolean
   /**
-   * Whether nothing is sent to members that do not give their name. Seeds must be written as
-   * `name/address` then. Default false.
+   * Sends nothing to members that do not state their name. Seeds must be `name/address`.
+   * @default false
    */
   requireNodeNames?: boolean
-  /**
-   * Rules for new members. A cluster with a member that breaks them is not joined.
-   * Default: no rules.
-   */
+  /** Admission rules for new members. This member does not join a cluster that violates them. */
   admit?: AdmitRules
 }
 

@@ -10,9 +10,9 @@ export interface DiscoverOptions {
 
 export interface DiscoveryOption {
   /**
-   * The name of a cluster on the local network, which this member finds and joins by multicast DNS.
-   * Agents with `-discover` of the same name are found too, and find this member. Give all members
-   * the same `label` or key, since everybody on the network can answer. Default none.
+   * Finds and joins the cluster of this name on the local network by multicast DNS, including
+   * agents with the same `-discover`. Anyone on the network can respond, so also set a `label` or
+   * keys.
    */
   discover?: string | DiscoverOptions
 }

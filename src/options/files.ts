@@ -4,21 +4,23 @@ import { flag } from './checks.ts'
 
 export interface FileOptions {
   /**
-   * File that remembers the members and the delivered events, in Serf's format. After a restart the
-   * member rejoins by itself, and no event or query comes a second time. Default none.
+   * A file that persists the member list and Lamport clocks, in Serf's format. After a restart, the
+   * member rejoins, and delivers no event or query a second time.
    */
   snapshotPath?: string
-  /** Whether a snapshot is used after a graceful leave too. Default `false`. */
+  /**
+   * Rejoins from the snapshot even after a graceful leave.
+   * @default false
+   */
   rejoinAfterLeave?: boolean
   /**
-   * File that keeps the tags, a JSON object of strings. If it exists, it replaces `tags`,
-   * and a warning names the differences. `setTags()` writes it before the new tags are
-   * sent. Default none.
+   * A file that persists the tags, as a JSON object of strings. If it exists, it overrides `tags`,
+   * with a warning if they differ. `setTags()` writes it before broadcasting.
    */
   tagsFile?: string
   /**
-   * File that keeps the keys, a JSON list of base64 texts, the first encrypts. If it exists, it
-   * replaces `encryptionKeys`. Each change is written before it is confirmed. Default none.
+   * A file that persists the keys, as a JSON array of base64 strings, primary key first. If it
+   * exists, it overrides `encryptionKeys`. Each change is written before it is confirmed.
    */
   keyringFile?: string
 }

@@ -35,20 +35,19 @@ import {
 export type { Numbers, Profile } from './defaults.ts'
 
 /**
- * Where the three actors run. Only `per-actor` keeps the member alive while the main
- * thread is busy.
+ * Where the three actors run: on a thread each, on one shared thread, or on the calling thread.
+ * With `none`, a blocked event loop makes the member fail.
  */
 export type Threads = 'per-actor' | 'one' | 'none'
 
 /**
- * The consequence when the main thread hangs. `report`: the application gets an event once the main
- * thread runs again. `tag`: peers see the tag `host-stalled`. `fail`: this member stops answering,
- * so that peers see a failure. `leave`: this member leaves the cluster, for good. All but `leave`
- * end when the main thread runs again.
+ * What to do when the event loop is blocked. `report`: emit an event when it resumes. `tag`: set
+ * the tag `host-stalled`. `fail`: stop responding, so that other members see a failure. `leave`:
+ * leave the cluster. All except `leave` are undone when the event loop resumes.
  */
 export type HostStallAction = 'report' | 'tag' | 'fail' | 'leave'
 
-/** A logger in pino's shape. */
+/** A logger, such as `pino()` or `console`. */
 export interface Logger {
   debug(message: string): void
   info(message: string): void
@@ -113,7 +112,7 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   metricLabels: Record<string, string>
 }
 
-/** The options of `Cluster.create()`. All have defaults. Durations in milliseconds. */
+/** The options of `Cluster.create()`. All are optional. Times are in milliseconds. */
 export interface ClusterOptions
   extends Partial<Numbers>,
     AdmissionOptions,
@@ -122,103 +121,126 @@ export interface ClusterOptions
     SeedOptions,
     ShareOption,
     TransportOptions {
-  /** Name of the member, unique in the cluster: 1 to 128 bytes. Default: the host name. */
+  /**
+   * The member's name, 1 to 128 bytes. It must be unique in the cluster.
+   * @default the host name
+   */
   nodeName?: string
   /**
-   * Address to listen on, for UDP and TCP: an IP address, an interface or a name of this machine,
-   * each with or without a port, such as `10.0.0.1:7946`, `[::]:7946` or `eth0`. Port 0 lets the
-   * system pick a free port. Default `0.0.0.0:7946`.
+   * The IP address, interface or host name to listen on for UDP and TCP, with an optional port:
+   * `10.0.0.1:7946`, `[::]:7946` or `eth0`. Port 0 picks a free port.
+   * @default '0.0.0.0:7946'
    */
   bind?: string
   /**
-   * Address that other members are told: an IP address, an interface, a host name or `auto`, each
-   * with or without a port. Default: the bound address. When bound to all addresses: the private
-   * address of the default route, else another private one, else a public one. The log says which
-   * one was chosen, and why.
+   * The address at which other members reach this one: an IP address, an interface, a host name or
+   * `auto`, with an optional port. The log shows which address was chosen and why.
+   * @default the bound address, or for a wildcard the source address of the route to the seeds
    */
   advertise?: string
-  /**
-   * Tags of this member, which all others see: strings, up to 512 bytes when encoded. Default none.
-   */
+  /** Metadata that all members see, up to 512 bytes when encoded. */
   tags?: Record<string, string>
   /**
-   * Tags that stay as they are: `setTags()` keeps them, also where it does not name them, and a
-   * tags file does not change them. They count to the 512 bytes. Default none.
+   * Tags that `setTags()` and the tags file cannot change or remove. They count toward the 512
+   * bytes.
    */
   fixedTags?: Record<string, string>
   /**
-   * Timings for a local network (`lan`), a wide one (`wan`) or one machine (`local`). Use the same
-   * on all members. Default `lan`.
+   * Default timings for a local network (`lan`), a wide area network (`wan`) or a single host
+   * (`local`). Use the same on all members.
+   * @default 'lan'
    */
   profile?: Profile
   /**
-   * How long members with certain tags are remembered after they failed or left. The first rule
-   * that matches replaces `reconnectTimeout` and `tombstoneTimeout`. Default none.
+   * How long members with certain tags stay listed after they fail or leave. The first matching
+   * rule overrides `reconnectTimeout` and `tombstoneTimeout`.
    */
   reapRules?: readonly ReapRule[]
-  /** Whether sent messages are compressed. Compressed messages are always read. Default `true`. */
+  /**
+   * Compresses outgoing messages. Compressed messages are always accepted.
+   * @default true
+   */
   compression?: boolean
   /**
-   * Keys of 16, 24 or 32 bytes, as bytes or as base64 from `folkmoot keygen`. The first
-   * key encrypts, all keys decrypt. Default none: then everybody who reaches the port can
-   * speak for any member.
+   * Keys of 16, 24 or 32 bytes, as bytes or as base64 from `folkmoot keygen`. The first encrypts,
+   * and all decrypt. Without keys, anyone who can reach the port can impersonate any member.
    */
   encryptionKeys?: readonly (string | Uint8Array)[]
   /**
-   * Whether received messages must be encrypted when there are keys. Default true. To encrypt a
-   * running cluster, change all members three times: keys with `verifyIncoming` and
-   * `verifyOutgoing` off, then `verifyOutgoing` on, then both on.
+   * Drops unencrypted messages when keys are set. To encrypt a running cluster, roll out three
+   * changes: keys with `verifyIncoming` and `verifyOutgoing` off, then `verifyOutgoing` on, then
+   * both on.
+   * @default true
    */
   verifyIncoming?: boolean
-  /** Whether sent messages are encrypted when there are keys. Default `true`. */
+  /**
+   * Encrypts outgoing messages when keys are set.
+   * @default true
+   */
   verifyOutgoing?: boolean
   /**
-   * Name of the cluster on each message, up to 255 bytes. Members with different labels never meet.
-   * Serf 0.9 and 0.10 have none. Default none.
+   * A cluster name of up to 255 bytes that every message must carry. Members with different labels
+   * cannot communicate. Serf 0.9 and 0.10 do not support labels.
    */
   label?: string
-  /** For a proxy that removes labels: messages without one are taken. Default `false`. */
+  /**
+   * Accepts messages without a label, for proxies that strip it.
+   * @default false
+   */
   skipInboundLabelCheck?: boolean
-  /** Name servers for the names of seeds, as `ip` or `ip:port`. Default: the system's. */
+  /**
+   * Name servers for resolving seeds, as `ip` or `ip:port`.
+   * @default the system's
+   */
   dnsServers?: string[]
-  /** Whether a member is pinged over TCP when UDP gives no answer. Default `true`. */
+  /**
+   * Probes over TCP when a UDP probe fails.
+   * @default true
+   */
   tcpFallbackPings?: boolean
-  /** Members that are not pinged over TCP. Default none. */
+  /** Names of members that are never probed over TCP. */
   tcpFallbackExcept?: readonly string[]
-  /** Whether a suspect learns of the suspicion with its ping. For measurements. Default `true`. */
+  /**
+   * Includes the suspicion in pings to a suspect (Lifeguard). For benchmarks.
+   * @default true
+   */
   buddy?: boolean
   /**
-   * After which part of `probeTimeout` a helper reports that it got no answer. For
-   * measurements. Default 1.
+   * The fraction of `probeTimeout` after which an indirect-probe relay sends a nack. For
+   * benchmarks.
+   * @default 1
    */
   nackAt?: number
-  /** Whether network coordinates are exchanged, for `rtt()` and `nearest()`. Default true. */
+  /**
+   * Exchanges network coordinates, for `rtt()` and `nearest()`.
+   * @default true
+   */
   coordinates?: boolean
-  /** Whether all members vote when two have one name. Default `true`. */
+  /**
+   * Resolves name conflicts by a vote of all members.
+   * @default true
+   */
   nameConflictResolution?: boolean
   /**
-   * Where the protocol runs: in three threads (`per-actor`), in one (`one`) or in the calling
-   * thread (`none`). Only `per-actor` keeps this member alive while the program is busy.
-   * Default `per-actor`.
+   * Runs the protocol on three worker threads (`per-actor`), on one (`one`), or on the calling
+   * thread (`none`). Only `per-actor` guarantees that pings wait for no other work.
+   * @default 'per-actor', or 'one' with `share`
    */
   threads?: Threads
-  /**
-   * Files of the threads, for bundles that put them elsewhere than beside the library.
-   * Default: beside the library.
-   */
+  /** The worker files, for bundles that do not keep them next to the library. */
   workers?: ThreadFiles
   /**
-   * The consequence when the main thread has not run for `after` ms: `report`, `tag`, `fail` or
-   * `leave`. The threads of this member continue to answer, so peers cannot see that the program
-   * hangs. `after: 0` switches this off. With `threads: 'none'`, only `report` is possible. Default
-   * `{ after: 5000, action: 'report' }`.
+   * What to do when the event loop has been blocked for `after` ms. Folkmoot's threads keep
+   * responding, so other members cannot otherwise tell. `after: 0` disables it. With `threads:
+   * 'none'`, the action must be `report`.
+   * @default { after: 5000, action: 'report' }
    */
   hostStall?: { after?: number; action?: HostStallAction }
-  /** Labels on all metrics. Default none. */
+  /** Labels to add to all metrics. */
   metricLabels?: Record<string, string>
   /**
-   * Where log messages go: anything with `debug`, `info`, `warn` and `error`, such as
-   * `pino()`. Default nowhere.
+   * Receives log messages. Without one, only unhandled failures and problems with seeds are
+   * reported, as process warnings.
    */
   logger?: Logger
 }

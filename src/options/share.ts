@@ -3,9 +3,8 @@ import { InvalidOption } from '../errors/errors.ts'
 
 export interface ShareOption {
   /**
-   * Processes of this host and user that name the same share have one member. The first one runs
-   * it, and the others attach to it. A name, or the absolute path of a folder in which they find
-   * each other. Default: a member for this process alone.
+   * A name or an absolute directory path. Processes of the same host and user with the same value
+   * share one member. The first process runs it, and the others attach to it.
    */
   share?: string
 }

@@ -438,8 +438,12 @@ function textsOf(tags: unknown): Record<string, string> {
 }
 
 /**
- * Gives a cluster typed calls and events. The schemas may come from any library with Standard
- * Schema, such as zod, valibot or arktype. The default codec is JSON.
+ * Adds schema validation and TypeScript types to a cluster. It accepts any Standard Schema library,
+ * such as zod, valibot or arktype. The default codec is JSON.
+ *
+ * @example
+ * const checked = typed(cluster, { events: { deploy: z.object({ version: z.string() }) } })
+ * await checked.userEvent('deploy', { version: '1.2.3' })
  */
 export function typed<const S extends Schemas>(
   cluster: Cluster,

@@ -23,7 +23,8 @@ test('asks everybody for http_token, and is open on the same machine without one
     const port = await freePort(ip)
     const flags = [`-http-addr=${ip}:${port}`, ...args]
     const agent = await SerfAgent.run(t, { program: 'folkmoot', name, ip, flags })
-    await eventually('it says who can look', () => agent.output.includes('a proxy on it') === (name === 'n1'))
+    await agent.prints(`Dashboard: http://${ip}:${port}/`)
+    await eventually('the warning', () => agent.output.includes('a local proxy') === (name === 'n1'))
     return async (path: string, headers: Record<string, string> = {}) =>
       (await fetch(`http://${ip}:${port}${path}`, { headers })).status
   }

@@ -34,7 +34,7 @@ export class Console {
     this.#output.write(recordOf(stamp(new Date()), level, text.trim()))
   }
 
-  banner({ cluster, rpcAddr, discover, shown }: AgentConfig): void {
+  banner({ cluster, rpcAddr, discover, shown }: AgentConfig, dashboardUrl: string | undefined): void {
     this.print('Serf agent running!')
     const rows: [string, string][] = [
       ['                  Node name', `'${cluster.nodeName}'`],
@@ -49,6 +49,7 @@ export class Console {
       ['Message Compression Enabled', String(shown.compression)],
     ]
     if (discover !== '') rows.push(['               mDNS cluster', discover])
+    if (dashboardUrl !== undefined) rows.push(['                  Dashboard', dashboardUrl])
     for (const [name, value] of rows) this.detail(`${name}: ${value}`)
   }
 

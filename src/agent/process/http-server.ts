@@ -8,6 +8,8 @@ import { answerHealth, sendJson } from '../../dashboard/health.ts'
 import { HttpInterface } from '../../dashboard/http-interface.ts'
 import type { Metric } from '../../metrics/metrics.ts'
 import { prometheusText } from '../../metrics/prometheus-text.ts'
+import { isUnspecified } from '../../options/addresses.ts'
+import { formatAddress } from '../../wire/address.ts'
 
 /** The dashboard allows fewer readers, so they cannot keep out a scrape. */
 const MAX_CONNECTIONS = 2_048
@@ -60,6 +62,14 @@ export class HttpListener {
         resolve(new HttpListener(server))
       })
     })
+  }
+
+  /** The dashboard's address for a browser on this host, with the port that was bound. */
+  get url(): string | undefined {
+    const bound = this.#server.address()
+    if (bound === null || typeof bound === 'string') return undefined
+    const ip = isUnspecified(bound.address) ? '127.0.0.1' : bound.address
+    return `http://${formatAddress(ip, bound.port)}/`
   }
 
   close(): Promise<void> {

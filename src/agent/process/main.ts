@@ -42,6 +42,7 @@ class AgentProcess {
   readonly #flags: Flags
   readonly #console = new Console()
   readonly #closing: (() => void | Promise<void>)[] = []
+  #dashboardUrl: string | undefined
 
   constructor(flags: Flags) {
     this.#flags = flags
@@ -166,7 +167,7 @@ class AgentProcess {
       await cluster.shutdown()
       return undefined
     }
-    this.#console.banner(config)
+    this.#console.banner(config, this.#dashboardUrl)
     return agent
   }
 
@@ -183,10 +184,11 @@ class AgentProcess {
       if (config.httpAddr !== '') {
         const http = await this.#http(config, cluster, agent)
         this.#closing.push(() => http.close())
+        this.#dashboardUrl = http.url
         if (config.httpToken === '')
           agentLog.log(
             'INFO',
-            `agent.http: the dashboard on ${config.httpAddr} is open to this machine, and to everybody whom a proxy on it lets through: set http_token`,
+            `agent.http: the dashboard on ${config.httpAddr} is open to this host, and to anyone who can reach it through a local proxy: set http_token`,
           )
       }
       if (config.discover !== '') {

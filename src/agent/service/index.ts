@@ -19,24 +19,21 @@ import { Holder } from './holder.ts'
 
 export interface ServeOptions {
   /**
-   * Where clients connect: `host[:port]`, the path of a socket file, or a named pipe. Port 0 lets
-   * the system pick a free one. Default `127.0.0.1:7373`, where the command line looks.
+   * The address to listen on: `host[:port]`, a Unix socket path or a named pipe. Port 0 picks a
+   * free port.
+   * @default '127.0.0.1:7373', the default of the command line
    */
   address?: string
-  /**
-   * The token that clients must show, as `rpc_auth` of an agent. Other machines can connect only if
-   * there is one. Default none.
-   */
+  /** The token that clients must send, like `rpc_auth`. It is required for remote clients. */
   token?: string
   /**
-   * Called when a client asks the member to leave. It must end the member as the program
-   * itself does, and may drain before. An error that it throws is the answer. Default: such
-   * a request is refused.
+   * Called when a client requests a leave. It must stop the member, and may drain first. If it
+   * throws, the client receives the error. Without it, such requests are rejected.
    */
   leave?: () => unknown
 }
 
-/** The service for clients. It ends with the cluster. */
+/** The RPC server. It stops when the member shuts down. */
 export interface ServedAgent extends AsyncDisposable {
   /** Where clients connect, with the port that was picked. */
   readonly address: string
@@ -56,12 +53,14 @@ const IDENTIFY_TIMEOUT_MS = 2_000
 const NAMED_PIPE = /^[\\/]{2}[.?][\\/]pipe[\\/]./i
 
 /**
- * Serves the protocol of agents for the member of this program. `folkmoot members` and all other
- * commands work with it, and so do Serf's command line and clients. Rejects with InvalidOption, and
- * with BindFailed if the address is taken. The member is not affected then.
+ * Exposes a member over the agent's RPC protocol, for `folkmoot`, `serf` and their clients. With
+ * `share`, every process can call it with the same address: one listens, and another takes over
+ * when it exits.
  *
- * With `share`, every process can call it with the same address. One of them listens, and another
- * one takes over when that process exits.
+ * @throws {InvalidOption} If an option is invalid.
+ * @throws {BindFailed} If the address is in use. The member keeps running.
+ * @example
+ * await serveAgent(cluster, { leave: handleSignals(cluster).close })
  */
 export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): Promise<ServedAgent> {
   if (!(cluster instanceof Cluster))

@@ -11,9 +11,9 @@ import { shown } from '../printable.ts'
 const PROTOCOL = { newest: 5, oldest: 2 }
 
 export const info: Command = {
-  summary: 'Provides debugging information for operators',
+  summary: 'Show the statistics of an agent',
   usage: 'info [options]',
-  about: 'Prints figures of the agent, its process, its cluster and its event handlers.',
+  about: 'Prints statistics of the agent, its process, its cluster and its event handlers.',
   examples: ['info', 'info -format=json'],
   flags: { ...RPC_FLAGS, format: FORMAT_FLAG },
   async run(flags, environment) {
@@ -34,10 +34,10 @@ export const info: Command = {
 }
 
 export const rtt: Command = {
-  summary: 'Estimates network round trip time between nodes',
+  summary: 'Estimate the round-trip time between two members',
   usage: 'rtt [options] node1 [node2]',
   about:
-    "Estimates the round trip time between two members by their network coordinates; without a second name, to the agent's own.",
+    "Estimates the round-trip time from network coordinates. The second member defaults to the agent's own.",
   examples: ['rtt web-2', 'rtt web-2 web-3'],
   flags: { ...RPC_FLAGS, format: FORMAT_FLAG },
   async run(flags, environment) {
@@ -81,9 +81,9 @@ export function distanceBetween(a: RpcCoordinate, b: RpcCoordinate): number {
 /** `version`: the version of the package. */
 export function versionCommand(version: string): Command {
   return {
-    summary: 'Prints the Serf version',
+    summary: 'Print the version',
     usage: 'version',
-    about: 'Prints the version, and the versions of the protocol that are understood.',
+    about: 'Prints the Folkmoot version and the supported protocol versions.',
     examples: ['version'],
     flags: { format: FORMAT_FLAG },
     async run(flags, environment) {

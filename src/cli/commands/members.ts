@@ -20,19 +20,19 @@ import type { LiveView } from './watch.ts'
 const REFRESH_INTERVAL_MS = 1_000
 
 export const members: Command = {
-  summary: 'Lists the members of a Serf cluster',
+  summary: 'List the cluster members',
   usage: 'members [options]',
-  about: 'Outputs the members that a running agent knows.',
+  about: 'Prints the member list of a running agent.',
   examples: ['members', 'members -status=alive -tag role=web', 'members -format=json'],
   flags: {
     ...RPC_FLAGS,
     detailed: { kind: 'bool', help: 'also show protocol versions (text only)' },
     format: FORMAT_FLAG,
     name: { kind: 'text', help: 'only members whose name matches this regular expression' },
-    role: { kind: 'text', help: 'deprecated: the same as -tag role=...' },
+    role: { kind: 'text', help: 'deprecated: use -tag role=...' },
     status: { kind: 'text', help: 'only members whose status matches this regular expression' },
     tag: { kind: 'texts', help: 'only members whose tag matches: key=regexp; may be repeated' },
-    watch: { kind: 'bool', help: 'keep a live table on the terminal until interrupted' },
+    watch: { kind: 'bool', help: 'show a live table until interrupted' },
   },
   async run(flags, environment) {
     const tags = tagsOf(flags.texts('tag'))

@@ -15,10 +15,9 @@ import {
 const FLAGS = { ...RPC_FLAGS, format: FORMAT_FLAG }
 
 export const join: Command = {
-  summary: 'Tell Serf agent to join cluster',
+  summary: 'Join a cluster',
   usage: 'join [options] address ...',
-  about:
-    'Tells a running agent to join the cluster of one or more members: host, host:port or name/host:port.',
+  about: 'Makes a running agent join a cluster through one or more seeds: host, host:port or name/host:port.',
   examples: ['join 10.0.0.2', 'join 10.0.0.2:7946 seed.example.org'],
   flags: { ...FLAGS, replay: { kind: 'bool', help: 'deliver user events from before the join' } },
   async run(flags, environment) {
@@ -35,9 +34,9 @@ export const join: Command = {
 }
 
 export const leave: Command = {
-  summary: 'Gracefully leaves the Serf cluster and shuts down',
+  summary: 'Leave the cluster and stop the agent',
   usage: 'leave [options]',
-  about: 'Causes the agent to leave the cluster gracefully and to shut down.',
+  about: 'Makes the agent leave the cluster gracefully and exit.',
   examples: ['leave'],
   flags: FLAGS,
   async run(flags, environment) {
@@ -50,12 +49,12 @@ export const leave: Command = {
 }
 
 export const forceLeave: Command = {
-  summary: 'Forces a member of the cluster to enter the "left" state',
+  summary: 'Mark a failed member as left',
   usage: 'force-leave [options] name',
   about:
-    'Marks a failed member as left, so that the others stop trying to reach it. A member that is alive refutes this and comes back.',
+    'Marks a failed member as left, so that other members stop reconnecting to it. A live member refutes this and stays.',
   examples: ['force-leave web-3', 'force-leave -prune web-3'],
-  flags: { ...FLAGS, prune: { kind: 'bool', help: 'erase the member altogether' } },
+  flags: { ...FLAGS, prune: { kind: 'bool', help: 'remove the member from all member lists' } },
   async run(flags, environment) {
     if (flags.args.length !== 1)
       throw new UsageError('A node name must be specified to force leave.', { showHelp: true })
@@ -69,9 +68,9 @@ export const forceLeave: Command = {
 }
 
 export const tags: Command = {
-  summary: 'Modify tags of a running Serf agent',
+  summary: 'Change the tags of an agent',
   usage: 'tags [options] ...',
-  about: 'Modifies the tags of a running agent.',
+  about: 'Sets and deletes tags of a running agent.',
   examples: ['tags -set role=web -set zone=a', 'tags -delete zone'],
   flags: {
     ...FLAGS,
@@ -91,7 +90,7 @@ export const tags: Command = {
 }
 
 export const event: Command = {
-  summary: 'Send a custom event through the Serf cluster',
+  summary: 'Broadcast a user event',
   usage: 'event [options] name [payload]',
   about: 'Sends a user event to all members.',
   examples: ['event deploy 1.4.2', 'event -coalesce=false job 17'],
@@ -99,7 +98,7 @@ export const event: Command = {
     ...FLAGS,
     coalesce: {
       kind: 'bool',
-      help: 'let members merge events of this name (default true; -coalesce=false switches it off)',
+      help: 'allow receivers to coalesce events of this name (default true; disable with -coalesce=false)',
     },
   },
   async run(flags, environment) {

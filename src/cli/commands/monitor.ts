@@ -20,7 +20,7 @@ const ENDED_MESSAGE =
   '\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.\n'
 
 export const monitor: Command = {
-  summary: 'Stream logs from a Serf agent',
+  summary: 'Stream the log of an agent',
   usage: 'monitor [options]',
   about: 'Shows log lines and events of a running agent until interrupted.',
   examples: ['monitor -log-level=DEBUG'],
@@ -29,7 +29,7 @@ export const monitor: Command = {
     format: FORMAT_FLAG,
     'log-level': {
       kind: 'text',
-      help: 'least level of log lines: TRACE, DEBUG, INFO (default), WARN or ERR',
+      help: 'minimum log level: TRACE, DEBUG, INFO (default), WARN or ERR',
     },
   },
   run: (flags, environment) =>

@@ -21,20 +21,20 @@ const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const NEWLINE = 10
 
 export const query: Command = {
-  summary: 'Send a query to the Serf cluster',
+  summary: 'Send a query and print the responses',
   usage: 'query [options] name [payload]',
-  about: 'Dispatches a query to the members and prints their acks and responses as they come.',
+  about: 'Broadcasts a query, and prints acks and responses as they arrive.',
   examples: ['query uptime', 'query -tag role=web -timeout=2s load 15'],
   flags: {
     ...RPC_FLAGS,
     format: FORMAT_FLAG,
-    'no-ack': { kind: 'bool', help: 'ask for no acks' },
+    'no-ack': { kind: 'bool', help: 'do not request acks' },
     node: { kind: 'texts', help: 'only this member; may be repeated' },
-    'relay-factor': { kind: 'int', help: 'how many members pass each answer on as well (0 to 255)' },
+    'relay-factor': { kind: 'int', help: 'number of members that also relay each response (0 to 255)' },
     tag: { kind: 'texts', help: 'only members whose tag matches: key=regexp; may be repeated' },
     timeout: {
       kind: 'duration',
-      help: 'how long answers are waited for (default: by the size of the cluster)',
+      help: 'how long to wait for responses (default: depends on the cluster size)',
     },
   },
   async run(flags, environment) {
@@ -112,27 +112,26 @@ function printResponse(from: string, answer: Uint8Array, environment: CliEnviron
   else environment.out(Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]))
 }
 
-const TIPS = `Troubleshooting tips:
-* Ensure that the bind addr:port is accessible by all other nodes
-* If an advertise address is set, ensure it routes to the bind address
-* Check that no nodes are behind a NAT
-* If nodes are behind firewalls or iptables, check that Serf traffic is permitted (UDP and TCP)
-* Verify networking equipment is functional`
+const TIPS = `What to check:
+* Run "folkmoot doctor" to see in which direction UDP is blocked.
+* Firewalls must allow the cluster port (7946 by default) for both UDP and TCP.
+* "folkmoot members" shows each advertised address. All members must be able to reach it.
+* Behind a NAT or in a container, set -advertise to the external address and forward the port.
+* Run "folkmoot why NAME" to see which members suspect NAME.`
 
-const MISSING_ACKS_HINT =
-  'This could mean gossip packets are being lost due to a misconfiguration or unreliable network.'
+const MISSING_ACKS_HINT = 'Packets to or from these members are being lost.'
 const EXTRA_ACKS_HINT =
-  'This could mean that live members are reported as failed, because of a misconfiguration or an unreliable network.'
+  'These members responded although they are not listed as alive, so their probes are probably failing.'
 
 export const reachability: Command = {
-  summary: 'Test network reachability of the Serf cluster',
+  summary: 'Check that all live members are reachable',
   usage: 'reachability [options]',
-  about: 'Asks every live member for an ack, and names the members whose ack is missing.',
+  about: 'Requests an ack from every live member, and lists the members that do not respond.',
   examples: ['reachability -verbose'],
   flags: {
     ...RPC_FLAGS,
     format: FORMAT_FLAG,
-    verbose: { kind: 'bool', help: 'name each member as its ack comes' },
+    verbose: { kind: 'bool', help: 'print each ack as it arrives' },
   },
   run: (flags, environment) => withAgent(flags, environment, (client) => reach(client, flags, environment)),
 }

@@ -23,20 +23,23 @@ import { overlaid, ReaderFolding } from './reader-folding.ts'
 export type DeliveryPolicy = 'latest-per-member' | 'drop-oldest' | 'lossless'
 
 export interface EventsOptions {
-  /**
-   * Types of the events. Default all. `lagged` comes in any case when events of these
-   * types were lost.
-   */
+  /** The event types to yield, by default all. `lagged` is always yielded after a loss. */
   types?: readonly ClusterEventType[]
   /** Ends the iteration. */
   signal?: AbortSignal
-  /** Number of events that may wait to be read. Folded ones do not count. Default 4,096. */
+  /**
+   * The maximum number of unread events. Merged member events do not count.
+   * @default 4,096
+   */
   buffer?: number
-  /** The policy for events that wait. Default `latest-per-member`. */
+  /**
+   * What to drop when the buffer is full.
+   * @default 'latest-per-member'
+   */
   policy?: DeliveryPolicy
   /**
-   * Whether the first event is `members`, the member list at that moment. Default `members` if
-   * `types` is left out or contains it.
+   * Whether the first event is `members`, the current member list.
+   * @default 'members', unless `types` excludes it
    */
   initial?: 'members' | 'none'
 }

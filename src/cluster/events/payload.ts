@@ -8,11 +8,16 @@ import { messageOf } from '../../util/error-text.ts'
 export interface Payload {
   /** A copy that you may keep and change. */
   readonly payload: Uint8Array
-  /** The payload as text. Throws PayloadUnreadable if it is not in UTF-8. */
+  /**
+   * Decodes the payload as UTF-8.
+   *
+   * @throws {PayloadUnreadable} If it is not valid UTF-8.
+   */
   text(): string
   /**
-   * The value of a payload in JSON. It can be anything; `typed()` checks it. Throws
-   * PayloadUnreadable if it is no JSON.
+   * Parses the payload as JSON. Use `typed()` to validate the value.
+   *
+   * @throws {PayloadUnreadable} If it is not valid JSON.
    */
   json(): unknown
 }

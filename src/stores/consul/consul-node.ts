@@ -49,7 +49,7 @@ export interface ConsulNodeParts {
   readonly logger: Logger | undefined
 }
 
-/** The connection of a member with the Consul servers. `consul()` makes it. */
+/** A member's connection to the Consul servers. Create one with `consul()`. */
 export class ConsulNode implements Leading, AsyncDisposable {
   readonly #cluster: Cluster
   readonly #ask: AskStore
@@ -101,18 +101,20 @@ export class ConsulNode implements Leading, AsyncDisposable {
   }
 
   /**
-   * `registered`: the node is in the catalog, with its services. `waiting`: it is not, or
-   * not yet. `unreachable`: no Consul server answers. `refused`: the token lacks a right,
-   * which the log names.
+   * `registered`: the node and its services are in the catalog. `waiting`: they are not yet.
+   * `unreachable`: no Consul server responds. `refused`: the token lacks a permission, which the
+   * log names.
    */
   get state(): RegistrationState {
     return this.#registration?.state ?? 'waiting'
   }
 
   /**
-   * Resolves when the node and its services are in the catalog. Rejects with StoreRefused, with
-   * NotListed if the servers have this member in their pool and do not list it within 10 s, and
-   * with the reason of the signal. While the servers are down it waits.
+   * Resolves when the node and its services are in the catalog. It waits while the servers are
+   * down, and rejects with the signal's reason.
+   *
+   * @throws {StoreRefused} If Consul rejects the registration.
+   * @throws {NotListed} If the member is in the gossip pool, but not in the catalog after 10 s.
    */
   registered({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
     const settled = this.#registrationFor('registered').settled()

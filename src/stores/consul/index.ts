@@ -36,7 +36,7 @@ export type { ConsulNode } from './consul-node.ts'
 export type { ConsulPoolOptions } from './consul-pool.ts'
 export type { RegistrationState } from './registration.ts'
 
-/** The token of requests, or a function that gives it, for tokens that change. */
+/** An ACL token, or a function that returns the current one. */
 export type ConsulToken = string | (() => string | PromiseLike<string>)
 
 export interface ConsulOptions {
@@ -63,22 +63,28 @@ export interface ConsulOptions {
    * Default `true`.
    */
   coordinates?: boolean
-  /** Hears when Consul does not answer, or refuses a request. Default none. */
+  /** Logs when Consul is unreachable or rejects a request. */
   logger?: Logger
 }
 
 /**
- * Options for `Cluster.create()` that make the member a node of a Consul datacenter: in
- * `consul members`, in the catalog and with its health. What Consul reads of a node cannot be
- * changed later. Throws InvalidOption.
+ * Returns options for `Cluster.create()` that make the member a node of a Consul datacenter. The
+ * tags that Consul reads cannot be changed later.
+ *
+ * @throws {InvalidOption} If an option is invalid.
+ * @example
+ * const cluster = await Cluster.create(consulPool({ datacenter: 'dc1', nodeName: 'web-1' }))
  */
 export function consulPool(options: ConsulPoolOptions): ClusterOptions {
   return consulPoolOptions(options, (text) => createHash('sha256').update(text).digest('hex'))
 }
 
 /**
- * Connects a member with the Consul servers, over HTTP. It ends with the cluster. Throws
- * InvalidArgument and InvalidOption.
+ * Connects a member to Consul's HTTP API, until the member shuts down.
+ *
+ * @throws {InvalidArgument | InvalidOption} If an argument or option is invalid.
+ * @example
+ * await consul(cluster, { services: [{ name: 'shop', port: 8080 }] }).registered()
  */
 export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNode {
   assertKnownOptions('consul', options, ['url', 'token', 'tls', 'services', 'coordinates', 'logger'])
