@@ -5,6 +5,7 @@
  * `entry-points.json` lists what can be imported. `exports` of package.json is written from it with each build.
  */
 import { join } from 'node:path'
+import { decode, encode, type SourceMapSegment } from '@jridgewell/sourcemap-codec'
 import { defineConfig } from 'tsdown'
 import entryPoints from './entry-points.json' with { type: 'json' }
 import { pageModule } from './src/dashboard/view/build.mjs'
@@ -121,6 +122,25 @@ const NO_MODULE_SYNTAX = {
   },
 }
 
+/**
+ * Reduces the source maps to what a stack trace needs: the file and the line. Sources, names and columns would make up more than half of the package.
+ */
+const LINE_MAPS = {
+  name: 'line-maps',
+  generateBundle(_options: unknown, files: Record<string, { source?: string | Uint8Array }>) {
+    for (const [name, file] of Object.entries(files)) {
+      if (!name.endsWith('.map')) continue
+      const { version, sources, mappings } = JSON.parse(String(file.source))
+      const lines = decode(mappings).map((segments) =>
+        segments
+          .filter(([, source, line], i) => i === 0 || source !== segments[i - 1][1] || line !== segments[i - 1][2])
+          .map((segment): SourceMapSegment => (segment.length === 5 ? [segment[0], segment[1], segment[2], segment[3]] : segment)),
+      )
+      file.source = JSON.stringify({ version, sources, names: [], mappings: encode(lines) })
+    }
+  },
+}
+
 /** Packages that are part of the files. Loading them from `node_modules` costs each thread more than their code. */
 const BUNDLED = ['comlink', 'msgpackr', 're2js']
 
@@ -162,7 +182,7 @@ const modules = {
   ...common,
   format: 'esm',
   sourcemap: true,
-  plugins: [...PLUGINS, NODE_MODULES],
+  plugins: [...PLUGINS, NODE_MODULES, LINE_MAPS],
   // Without this, all exports of Node's modules would stay.
   treeshake: { propertyReadSideEffects: false },
 } as const

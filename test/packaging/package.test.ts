@@ -19,25 +19,25 @@ const skip = await withoutRegistry()
 /**
  * The code is not minified, so that users can read it. Each feature is in the package up to
  * four times: in the files of the threads, which are whole, and in the library as ES
- * modules and as CommonJS. The limit is about twice the size, so only an accident exceeds it.
+ * modules and as CommonJS. The limit leaves room to grow, but not for sources in the source maps.
  */
-const MAX_PACKAGE_BYTES = 11_000_000
+const MAX_PACKAGE_BYTES = 10_000_000
 const MOST_DEPENDENCIES = 3
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')
 
-/** All files of the package except source maps. */
 async function filesOf(): Promise<[name: string, bytes: number][]> {
   const folder = await installed()
   return readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => !name.endsWith('.map') && statSync(join(folder, name)).isFile())
+    .filter((name) => statSync(join(folder, name)).isFile())
     .map((name) => [name, statSync(join(folder, name)).size])
 }
 
 test('contains the library, the threads, the command and the documentation', { skip }, async (t) => {
   const files = await filesOf()
-  const others = files.filter(([name]) => !/^lib\/[\w/-]+(\.c?js|\.d\.c?ts)$/.test(name))
+  const others = files.filter(([name]) => !/^lib\/[\w/-]+(\.c?js|\.js\.map|\.d\.c?ts)$/.test(name))
   const texts = [
+    'CHANGELOG.md',
     'LICENSE',
     'README.ko.md',
     'README.md',
@@ -53,7 +53,7 @@ test('contains the library, the threads, the command and the documentation', { s
   assert.deepEqual(rest.map(([name]) => name).sort(), texts)
   assert.ok(docs.length > 20, 'docs/ is there')
   const bytes = files.reduce((sum, [, size]) => sum + size, 0)
-  t.diagnostic(`${bytes} bytes without source maps`)
+  t.diagnostic(`${bytes} bytes`)
   assert.ok(bytes < MAX_PACKAGE_BYTES, `${bytes} bytes`)
   const named = files.map(([name]) => name)
   for (const thread of ['detector', 'gossip', 'dispatch', 'member']) {

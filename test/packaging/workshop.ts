@@ -38,6 +38,7 @@ const SOURCES = [
   'tsdown.config.ts',
   'README.md',
   'README.ko.md',
+  'CHANGELOG.md',
   'docs',
   'LICENSE',
   'src',

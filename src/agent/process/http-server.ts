@@ -8,7 +8,6 @@ import { answerHealth, sendJson } from '../../dashboard/health.ts'
 import { HttpInterface } from '../../dashboard/http-interface.ts'
 import type { Metric } from '../../metrics/metrics.ts'
 import { prometheusText } from '../../metrics/prometheus-text.ts'
-import { isUnspecified } from '../../options/addresses.ts'
 import { formatAddress } from '../../wire/address.ts'
 
 /** The dashboard allows fewer readers, so they cannot keep out a scrape. */
@@ -27,7 +26,7 @@ export class HttpListener {
    * token, only this machine can open it. Rejects if the port cannot be bound.
    */
   static start(
-    address: { host: string; port: number },
+    place: { host: string; port: number },
     cluster: Cluster,
     metrics: () => Promise<readonly Metric[]>,
     expect: number,
@@ -58,7 +57,7 @@ export class HttpListener {
     server.maxConnections = MAX_CONNECTIONS
     return new Promise((resolve, reject) => {
       server.once('error', reject)
-      server.listen({ host: address.host === '' ? '127.0.0.1' : address.host, port: address.port }, () => {
+      server.listen({ host: place.host === '' ? '127.0.0.1' : place.host, port: place.port }, () => {
         resolve(new HttpListener(server))
       })
     })
@@ -68,7 +67,7 @@ export class HttpListener {
   get url(): string | undefined {
     const bound = this.#server.address()
     if (bound === null || typeof bound === 'string') return undefined
-    const ip = isUnspecified(bound.address) ? '127.0.0.1' : bound.address
+    const ip = ['0.0.0.0', '::'].includes(bound.address) ? '127.0.0.1' : bound.address
     return `http://${formatAddress(ip, bound.port)}/`
   }
 
