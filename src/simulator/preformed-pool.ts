@@ -9,6 +9,7 @@
  */
 
 import { partOf, type Template } from '../util/columns.ts'
+import { writeStream } from '../wire/framing/stream-writer.ts'
 import { writePushPullHeader, writePushPullNode } from '../wire/messages/claim.ts'
 import { writePushPullState } from '../wire/messages/push-pull-state.ts'
 import { Writer } from '../wire/msgpack/writer.ts'
@@ -51,6 +52,20 @@ export function fillTables(nodes: readonly SimulatedNode[], settle: () => number
   // Otherwise all nodes would start their periodic push/pulls in the same half minute, ten times as
   // many as in an old cluster of thousands.
   for (const node of nodes) insideOf(node).gossip.antiEntropy.spreadPeriodic(now)
+}
+
+/** Gives each node the state of all, in the framing of its label and keys. */
+export function introduce(nodes: readonly SimulatedNode[]): void {
+  const state = stateOf(nodes)
+  for (const node of nodes) {
+    const { framing } = insideOf(node).gossip.context
+    sendState(node, writeStream(state, { ...framing, compression: false }, 'opener'))
+  }
+}
+
+/** Drops the broadcasts about members that every node has already. */
+export function dropAnnouncements(nodes: readonly SimulatedNode[]): void {
+  for (const node of nodes) insideOf(node).gossip.context.broadcasts.membership.dropLongerThan(0)
 }
 
 /** Sends a state to a node in a push/pull. */

@@ -313,3 +313,19 @@ test('rejects invalid options, and restores the real timers', async (t) => {
   await sim.end()
   await assert.rejects(sim.advance(1), InvalidArgument)
 })
+
+test('starts a formed cluster with keys and a label, which later processes join', async (t) => {
+  const options = { label: 'blue', encryptionKeys: [Buffer.alloc(32, 7).toString('base64')] }
+  const sim = await simulation(t, { nodes: 12, pool: 'formed', options })
+  const seen: string[] = []
+  for (const { cluster } of sim.nodes) {
+    assert.equal(cluster.memberCount, 12)
+    cluster.on('user-event', ({ name }) => seen.push(name))
+    cluster.on('member-failed', ({ type }) => seen.push(type))
+  }
+  await sim.settled(sim.nodes[3].cluster.userEvent('deploy'))
+  await sim.start(1)
+  await sim.advance('20s')
+  assert.deepEqual(seen, Array(12).fill('deploy'))
+  assert.ok(sim.isOneView)
+})

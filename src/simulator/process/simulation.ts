@@ -12,6 +12,7 @@ import { InvariantBroken } from '../checks/events.ts'
 import { CALM, type Cut, type Weather } from '../network.ts'
 import { SimulatedMainThread } from '../node/main-thread.ts'
 import { VirtualTimers } from '../node/virtual-timers.ts'
+import { dropAnnouncements, introduce } from '../preformed-pool.ts'
 import { World } from '../world.ts'
 import { type Life, nodeOf, type Program, processOn, type SimulatedProcess } from './process.ts'
 import { namesOf, Timeline } from './timeline.ts'
@@ -33,8 +34,12 @@ export interface SimulationOptions {
   options?: ClusterOptions
   /** The program of each process. Default: nothing. */
   program?: Program
-  /** Whether new processes join the running ones. Default `joined`. */
-  pool?: 'joined' | 'apart'
+  /**
+   * `joined`: new processes join the running ones. `formed`: the first processes receive the member
+   * list without a join, which starts hundreds much faster. `apart`: no process joins.
+   * @default 'joined'
+   */
+  pool?: 'joined' | 'formed' | 'apart'
   /** Faults of the network. Default: no loss, and delays of 0.1 to 1 ms. */
   weather?: Partial<Weather>
   /** The time that `Date` shows at the start. Default: the first of January 2026, UTC. */
@@ -164,7 +169,8 @@ export class Simulation {
   async start(count: number, options: ClusterOptions = {}): Promise<readonly SimulatedProcess[]> {
     const started = Array.from({ length: count }, () => this.#add())
     await this.settled(Promise.all(started.map((process) => process.boot(options))))
-    await this.settled(Promise.all(started.map((process) => this.#enrol(process))))
+    if (this.#options.pool === 'formed' && count === this.#processes.length) await this.#form()
+    else await this.settled(Promise.all(started.map((process) => this.#enrol(process))))
     return started
   }
 
@@ -338,6 +344,17 @@ export class Simulation {
     const [first] = others
     if (first === undefined) return
     return process.cluster.join([first.address])
+  }
+
+  async #form(): Promise<void> {
+    const { network, nodes } = this.#world
+    const { weather } = network
+    // Otherwise each node would gossip the whole list to all others.
+    network.weather = { ...weather, loss: 1 }
+    introduce(nodes)
+    await this.until(() => this.isOneView)
+    dropAnnouncements(nodes)
+    network.weather = weather
   }
 
   #hold<Value>(promise: Promise<Value>): Promise<Value> {
