@@ -1,15 +1,15 @@
-/** IP addresses as bytes and text, and the parser of all addresses that users write. */
+/** Converts IP addresses between bytes and text, and parses all user-supplied addresses. */
 
 const MAPPED_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255]
 
-/** Whether the 16 bytes from `start` on are an IPv4 address in IPv6 form. */
+/** Whether the 16 bytes at `start` are an IPv4-mapped IPv6 address. */
 export function isMapped(bytes: Uint8Array, start = 0): boolean {
   return MAPPED_PREFIX.every((byte, i) => bytes[start + i] === byte)
 }
 
 /**
- * An address of 4 or 16 bytes as text, in the form of RFC 5952; empty for other lengths. IPv4 in
- * IPv6 form is written as IPv4.
+ * Formats a 4- or 16-byte address as in RFC 5952; empty for other lengths. An IPv4-mapped address
+ * is written as IPv4.
  */
 export function formatIp(bytes: Uint8Array, start = 0, end = bytes.length): string {
   const length = end - start
@@ -34,8 +34,8 @@ function compressed(groups: number[]): string {
 }
 
 /**
- * The 4 or 16 bytes of an IP address, without its zone; undefined for any other text. IPv4
- * in IPv6 form gives 4.
+ * The 4 or 16 bytes of an IP address, without its zone; undefined if invalid. An IPv4-mapped
+ * address has 4.
  */
 export function parseIp(text: string): Uint8Array | undefined {
   if (!text.includes(':')) return parseIpv4(text)
@@ -92,7 +92,7 @@ function isDigits(text: string): boolean {
   return text.length > 0 && [...text].every((letter) => letter >= '0' && letter <= '9')
 }
 
-/** A decimal number up to `max`, without sign, blanks or leading zeros; -1 for anything else. */
+/** A decimal number up to `max`, without sign, spaces or leading zeros; otherwise -1. */
 function decimal(text: string, max: number): number {
   if (!isDigits(text) || text.length > 5 || (text.length > 1 && text[0] === '0')) return -1
   return Number(text) <= max ? Number(text) : -1
@@ -104,15 +104,15 @@ export interface ParsedAddress {
   nodeName: string
   /** An IP address without brackets, a host name, or the name of an interface. */
   host: string
-  /** The host if it is an IP address, in its shortest form with its zone; otherwise empty. */
+  /** The canonical form of the host, with its zone, if it is an IP address; otherwise empty. */
   ip: string
   port: number | undefined
 }
 
 /**
- * Parses `[name/]host[:port]`; undefined for anything else. An IPv6 address with a port must be in
- * brackets. Numbers that are no complete IPv4 address are refused, because the system would read
- * `10.1` as 10.0.0.1 and `010.0.0.1` as 8.0.0.1.
+ * Parses `[name/]host[:port]`; undefined if invalid. An IPv6 address with a port must be in
+ * brackets. Incomplete IPv4 addresses are rejected, because the system would read `10.1` as
+ * 10.0.0.1 and `010.0.0.1` as 8.0.0.1.
  */
 export function parseAddress(text: string): ParsedAddress | undefined {
   const slash = text.indexOf('/')
@@ -127,7 +127,7 @@ export function parseAddress(text: string): ParsedAddress | undefined {
   return { nodeName, host, ip, port }
 }
 
-/** The host without brackets, and the text of the port. Neither is checked. */
+/** Splits off the port and removes the brackets. Neither part is validated. */
 function hostAndPort(text: string): readonly [host: string, port: string | undefined] | undefined {
   const close = text.lastIndexOf(']')
   if (text.startsWith('[')) {
@@ -140,7 +140,7 @@ function hostAndPort(text: string): readonly [host: string, port: string | undef
   return [text.slice(0, colon), text.slice(colon + 1)]
 }
 
-/** An IP address in its shortest form with its zone; empty for any other text. */
+/** The canonical form of an IP address, with its zone; empty for any other string. */
 export function literalOf(host: string): string {
   const percent = host.indexOf('%')
   const bytes = parseIp(percent < 0 ? host : host.slice(0, percent))
@@ -161,15 +161,14 @@ const LABEL_CHARS = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVW
 
 function isHostName(host: string): boolean {
   const labels = (host.endsWith('.') ? host.slice(0, -1) : host).split('.')
-  // Only a host that begins with a digit can be read as an address by the system. eth0.100 is the
-  // interface of a VLAN.
+  // The system reads a host as an address only if it starts with a digit. eth0.100 is a VLAN
+  // interface.
   const isNumeric = isDigits(host[0] ?? '') && isDigits(labels[labels.length - 1])
   return host.length <= MAX_HOST_CHARS && labels.every(isLabel) && !isNumeric
 }
 
 /**
- * One part between the dots of a host name or a zone. Letters beyond ASCII are left to
- * the resolver.
+ * Whether this is a valid label of a host name or zone. Non-ASCII letters are left to the resolver.
  */
 function isLabel(label: string): boolean {
   return (
@@ -187,9 +186,9 @@ const FIRST_MULTICAST = 224
 const LAST_MULTICAST = 239
 
 /**
- * Whether `ip`, as `formatIp` writes it, is the address of one machine. Members and pings name
- * addresses for others to send to. One packet must not become many, so multicast and broadcast are
- * refused. The system itself refuses the broadcast address of a subnet.
+ * Whether `ip`, as formatted by `formatIp`, is a unicast address. Members and pings name addresses
+ * for others to send to, so multicast and broadcast are rejected to prevent amplification. The
+ * system itself rejects a subnet's broadcast address.
  */
 export function isUnicast(ip: string): boolean {
   if (ip === '' || ip === '0.0.0.0' || ip === '255.255.255.255' || ip === '::') return false
@@ -200,6 +199,6 @@ export function isUnicast(ip: string): boolean {
     if (char < ZERO || char > NINE) break
     first = first * 10 + char - ZERO
   }
-  // Multicast is ff00::/8. Only a first group of four digits can be in it: `ff::` begins with 00ff.
+  // Multicast is ff00::/8, which needs four digits in the first group: `ff::` starts with 00ff.
   return !(ip.startsWith('ff') && ip.charCodeAt(4) === COLON)
 }

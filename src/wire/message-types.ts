@@ -18,8 +18,8 @@ export const MESSAGE = {
 } as const
 
 /**
- * Type bytes of Serf's messages (`messageType` of Serf), which lie inside user messages
- * of memberlist.
+ * Type bytes of Serf's messages (Serf's `messageType`), which are wrapped in memberlist's user
+ * messages.
  */
 export const SERF = {
   leave: 0,
@@ -32,7 +32,7 @@ export const SERF = {
   keyRequest: 7,
   keyResponse: 8,
   relay: 9,
-  // Not in Serf, whose agents log a warning about unknown types. They never get these.
+  // Not in Serf. They are never sent to its agents, which would log a warning.
   eventQuestion: 80,
   eventAnswer: 81,
   newestEvents: 82,

@@ -1,6 +1,6 @@
 /**
- * Networks in CIDR notation: those that members may come from, and the special ones that are not on
- * the internet (RFC 6890).
+ * Networks in CIDR notation: those that members may come from, and the special-purpose ranges of
+ * RFC 6890.
  */
 import { isMapped, parseIp } from './address.ts'
 
@@ -10,7 +10,7 @@ const MAPPED_PREFIX_BYTES = 12
 export class Networks {
   readonly #networks: readonly Cidr[]
 
-  /** Leaves out texts that are no network. Options are checked before. */
+  /** Skips invalid networks. Options have been validated by then. */
   constructor(texts: readonly string[]) {
     this.#networks = texts.map(parseCidr).filter((network) => network !== undefined)
   }
@@ -35,8 +35,8 @@ export function isNetwork(text: string): boolean {
 }
 
 /**
- * From where an address can be reached: from nowhere, the same machine, the same link, private
- * networks, or everywhere.
+ * From where an address is reachable: nowhere, this host, this link, private networks, or
+ * everywhere.
  */
 export type Scope = 'none' | 'host' | 'link' | 'private' | 'public'
 
@@ -59,7 +59,7 @@ function networks(...texts: string[]): Cidr[] {
   return texts.map(parseCidr).filter((network) => network !== undefined)
 }
 
-/** The scope of an IP address; `none` for any other text. */
+/** The scope of an IP address; `none` for any other string. */
 export function scopeOf(ip: string): Scope {
   const bytes = parseIp(ip)
   if (bytes === undefined) return 'none'
@@ -84,8 +84,8 @@ export interface Cidr {
 const MAPPED_BITS = 96
 
 /**
- * Parses `10.0.0.0/8` or `fd00::/8`; undefined for anything else. An IPv4 network in IPv6 form
- * becomes an IPv4 network.
+ * Parses `10.0.0.0/8` or `fd00::/8`; undefined if invalid. An IPv4-mapped network becomes an IPv4
+ * network.
  */
 export function parseCidr(text: string): Cidr | undefined {
   const [address, lengthText, ...more] = text.trim().split('/')

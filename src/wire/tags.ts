@@ -7,7 +7,7 @@ import { Writer } from './msgpack/writer.ts'
 const TAGS_MAGIC_BYTE = 255
 /** Most bytes of encoded tags (`MetaMaxSize`). */
 export const MAX_TAGS_BYTES = 512
-/** Before this version of Serf's protocol members have only the tag `role`. */
+/** Before this version of Serf's protocol, members have only the tag `role`. */
 export const MIN_TAGS_PROTOCOL = 3
 /** Joins the values that the processes of a shared member have for one tag. */
 export const TAG_SEPARATOR = ','

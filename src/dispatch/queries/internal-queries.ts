@@ -25,8 +25,8 @@ export interface InternalQuery {
   /** Whether a response with this payload is within the limit. */
   fits(payload: Uint8Array): boolean
   /**
-   * Responds once, in this turn or a later one. A response that is late, too large or a second one
-   * is counted and dropped.
+   * Responds once, in this turn or later. A late, oversized or second response is counted and
+   * dropped.
    */
   respond(payload: Uint8Array): void
 }
@@ -54,20 +54,20 @@ export class InternalQueries {
 }
 
 /**
- * Answers pings, and how this node sees the owner of a name. A vote about the name of this node
- * is called by another member that has it too: `onRival` gets its address. In a small cluster,
- * the alive message of that member may come minutes later, since its next push/pulls can be with
- * those who do not know it.
+ * Answers pings and name conflict queries. A vote on this node's name is started by another member
+ * with the same name, and `onRival` receives its address. In a small cluster, that member's alive
+ * message may take minutes to arrive, because its next push/pulls may be with members that do not
+ * know it.
  */
 export function answerFromView(
   internalQueries: InternalQueries,
   { ownName, members }: DispatchContext,
   onRival: (rival: NoticePlace) => void,
 ): void {
-  // The ack is the whole answer. It was sent already.
+  // The ack is the whole response, and has already been sent.
   internalQueries.handle(PING_QUERY, () => undefined)
   internalQueries.handle(CONFLICT_QUERY, (query) => {
-    // This node has no vote about its own name.
+    // This node does not vote on its own name.
     if (isEqual(query.payload, ownName)) onRival(query.from)
     else query.respond(writeConflictResponse(members.find(query.payload)))
   })

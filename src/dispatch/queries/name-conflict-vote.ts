@@ -1,10 +1,10 @@
 /**
- * The vote about the name of this node, as `resolveNodeConflict` in Serf. If another member has the
- * same name, all others are asked at which address they see it. With more than half of the answers
- * this node keeps its name, otherwise it has lost it.
+ * The vote on this node's name, like Serf's `resolveNodeConflict`. If another member has the same
+ * name, all members are asked which address they have for it. This node keeps its name if it wins
+ * more than half of the responses.
  *
- * Without any answer nothing is decided. Serf gives up its name then, so a member that is cut off,
- * or alone with the other one, would shut down.
+ * Without any response, nothing is decided. Serf gives up its name in that case, so a member that
+ * is partitioned, or alone with its rival, would shut down.
  */
 import type { QueryAnswer } from '../../actors/commands.ts'
 import type { NoticePlace } from '../../actors/notices.ts'
@@ -32,7 +32,7 @@ export class NameConflictVote {
     this.#facades = facades
   }
 
-  /** Starts a vote between the address of this node and another one, unless a vote is running. */
+  /** Starts a vote between this node's address and another one, unless a vote is running. */
   start(own: NoticePlace, other: NoticePlace): void {
     if (this.isRunning) return
     this.isRunning = true
@@ -70,8 +70,8 @@ export class NameConflictVote {
 }
 
 /**
- * The vote in an answer; none if it cannot be read. A member that does not know the name
- * votes against this node.
+ * The vote in a response; none if it is malformed. A member that does not know the name votes
+ * against this node.
  */
 function voteOf({ payload }: QueryAnswer, own: NoticePlace): Vote[] {
   const seen = readConflictResponse(payload)

@@ -1,10 +1,10 @@
 /**
- * Queries of this node, as `Serf.Query`: which members should answer, which have answered, and when
- * the query ends. In Serf it ends at its deadline. Here it also ends when all expected members have
- * answered or are known to be gone.
+ * This node's queries, like `Serf.Query`: who should respond, who has responded, and when the query
+ * ends. In Serf a query ends at its deadline. Here it also ends when every expected member has
+ * responded or is gone.
  *
- * A member that has left answers until its process ends. So gossip checks now and then whether
- * the process still runs.
+ * A member that has left keeps responding until its process exits, so gossip periodically checks
+ * whether that process is still running.
  */
 
 import type { TimedPart } from '../../actors/actor.ts'
@@ -27,35 +27,33 @@ import { PING_QUERY } from './internal-queries.ts'
 import { resendAt, resendTo } from './query-retries.ts'
 import { fits, LOCAL_PATTERN_LIMITS, Patterns } from './tag-filters.ts'
 
-/**
- * Functions for the events of a query. The application starts queries, and parts of dispatch do.
- */
+/** Callbacks of a query, which is started by the application or by a part of dispatch. */
 export interface QueryHandlers {
-  /** The query was broadcast, and ends after so many milliseconds at the latest. */
+  /** The query was broadcast, and ends within `timeout` milliseconds. */
   onStarted(timeout: number): void
   /** The query was not sent. Nothing follows. */
   onRefused(error: Error): void
-  /** Answers and acks that came in one turn. Each member has one answer and one ack at most. */
+  /** The responses and acks of one turn. Each member has at most one of each per query. */
   onAnswers(answers: readonly QueryAnswer[], acks: readonly string[]): void
-  /** The query has ended. `silent`: members that were expected and did not answer. */
+  /** The query has ended. `silent` lists the expected members that did not respond. */
   onEnded(silent: readonly string[], how: QueryEnding): void
 }
 
-/** Queries at one time. More are refused. */
+/** Further queries are rejected. */
 const MAX_OPEN_QUERIES = 1_024
 /**
- * Answers to one query beyond the number of known members, since others may have new members. More
- * are dropped and counted.
+ * Responses allowed beyond the number of known members, since others may have seen new members.
+ * Further ones are dropped and counted.
  */
 const MAX_UNKNOWN_RESPONDERS = 64
-/** Bytes of the answers to one query. More are dropped and counted. */
+/** The total for one query. Further responses are dropped and counted. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
-/** Milliseconds between two checks of a process, and processes that are checked at once. */
+/** How often the process of a member that has left is checked. */
 const CHECK_INTERVAL_MS = 500
 const MAX_CONCURRENT_CHECKS = 32
 
-/** A member that has left while its answer was awaited. */
+/** A member that left while its response was pending. */
 interface LeftMember {
   name: Uint8Array
   ip: string
@@ -69,27 +67,27 @@ interface OpenQuery {
   readonly filters: readonly Filter[]
   readonly timeout: number
   readonly wantsAcks: boolean
-  /** Whether the acks are the answers. */
+  /** Whether acks count as responses. */
   readonly endsWithAcks: boolean
-  /** Expected members that have not answered. */
+  /** Expected members that have not responded. */
   missing: AwaitedNames
-  /** Expected members that are gone and did not answer. */
+  /** Expected members that went away without responding. */
   gone: Set<string>
   answered: Set<string>
   acked: Set<string>
-  /** Most answers and acks. */
+  /** The limit for responses and acks. */
   maxResponses: number
-  /** Bytes of the answers so far. */
+  /** The total size of the responses so far. */
   bytes: number
   id: number
   startedAt: number
   endsAt: number
-  /** How often it was sent again, and when it is next. */
+  /** How often it was resent, and when the next retry is due. */
   resent: number
   resendAt: number
 }
 
-/** Answers and acks of one turn. */
+/** The responses and acks of one turn. */
 interface ResponseBatch {
   answers: QueryAnswer[]
   acks: string[]
@@ -145,7 +143,7 @@ export class OutgoingQueries implements TimedPart {
     return gossipInterval * queryTimeoutMult * Math.ceil(Math.log10(members.liveCount + 1))
   }
 
-  /** Mail: gossip has broadcast the query, or has refused it. */
+  /** Gossip has broadcast or rejected the query. */
   onStarted({ number: queryId, outcome }: Extract<ToDispatch, { type: 'query-started' }>): void {
     const { clock, members } = this.#context
     const query = this.#starting.get(queryId)
@@ -164,7 +162,7 @@ export class OutgoingQueries implements TimedPart {
     if (query.missing.size === 0) this.#end(lamportTime, query, endingOf(query))
   }
 
-  /** Mail: packed answers and acks. */
+  /** Handles packed responses and acks. */
   receive(bytes: Uint8Array): void {
     const received = new Map<OpenQuery, ResponseBatch>()
     eachMessage(bytes, (message, start, end) => {
@@ -176,27 +174,27 @@ export class OutgoingQueries implements TimedPart {
     this.#endAnswered()
   }
 
-  /** Packed events. Members that are gone are not awaited any more. */
+  /** Handles packed events. Members that are gone are no longer awaited. */
   onEvents(bytes: Uint8Array): void {
     if (this.#open.size === 0) return
     for (const reader = new EventReader(bytes); !reader.atEnd; reader.next()) {
       const { kind } = reader
       if (kind === EVENT.memberLeave) this.#onLeave(reader)
       else if (kind === EVENT.memberFailed || kind === EVENT.memberReap) this.#onGone(textOf(reader.name))
-      // The member was started again, so the process that got the query has ended.
+      // The member restarted, so the process that received the query has exited.
       else if (kind === EVENT.memberJoin && this.#left.has(textOf(reader.name)))
         this.#onGone(textOf(reader.name))
     }
     this.#endAnswered()
   }
 
-  /** Mail: the process of a member that has left does not answer any more. */
+  /** The process of a member that has left no longer responds. */
   onProcessEnded(name: Uint8Array): void {
     this.#onGone(textOf(name))
     this.#endAnswered()
   }
 
-  /** Forgets the query with these handlers, which are not called any more. */
+  /** Removes the query with these handlers, which are not called again. */
   close(handlers: QueryHandlers): void {
     for (const queries of [this.#starting, this.#open])
       for (const [key, query] of queries) if (query.handlers === handlers) queries.delete(key)
@@ -233,15 +231,13 @@ export class OutgoingQueries implements TimedPart {
       if (checks === MAX_CONCURRENT_CHECKS) continue
       checks += 1
       environment.gossip.send({ type: 'check-process', name, ip, port })
-      // The member goes to the end, so that each gets its turn.
+      // Move the member to the end, for round-robin order.
       this.#left.delete(key)
       this.#left.set(key, member)
     }
   }
 
-  /**
-   * Sends the query again to members without answer and ack. An ack shows that the member has it.
-   */
+  /** Resends the query to members that sent neither a response nor an ack. */
   #resend(lamportTime: number, query: OpenQuery): void {
     query.resent += 1
     query.resendAt = resendAt(query.startedAt, query.endsAt, query.resent)
@@ -250,8 +246,8 @@ export class OutgoingQueries implements TimedPart {
   }
 
   /**
-   * Finds the members that should answer. Names that this node does not know are awaited too, since
-   * other members may know them. Any member may be shared: its tags do not show it.
+   * Finds the members that should respond. Unknown names are awaited too, since other members may
+   * know them. Any member may be shared: its tags do not reveal that.
    */
   #findExpected(query: OpenQuery): void {
     const { filters } = query
@@ -274,7 +270,7 @@ export class OutgoingQueries implements TimedPart {
     query.missing = new AwaitedNames(expected)
   }
 
-  /** Hands the response in the cursor to its query. */
+  /** Routes the response in the cursor to its query. */
   #route(received: Map<OpenQuery, ResponseBatch>): void {
     const { bytes, lamportTime, id, flags, fromStart, fromEnd, payloadStart, payloadEnd } = this.#cursor
     const query = this.#open.get(lamportTime)
@@ -320,7 +316,7 @@ export class OutgoingQueries implements TimedPart {
   #onLeave({ name, address, port }: EventReader): void {
     const { settings, clock } = this.#context
     const key = textOf(name)
-    // The process of this node needs no check.
+    // This node's own process needs no check.
     if (key === settings.nodeName || !this.#isMissing(key)) return
     const checkAt = clock.now + CHECK_INTERVAL_MS
     this.#left.set(key, { name: name.slice(), ip: formatIp(address), port, checkAt })
@@ -349,7 +345,7 @@ export class OutgoingQueries implements TimedPart {
   }
 }
 
-/** How a query ends that awaits no more members. */
+/** The ending of a query that awaits no more members. */
 function endingOf({ answered, acked, endsWithAcks }: OpenQuery): QueryEnding {
   return answered.size > 0 || (endsWithAcks && acked.size > 0) ? 'answered' : 'gone'
 }
@@ -394,14 +390,14 @@ function newQuery(
   }
 }
 
-/** Queries of the application. The facade chooses their numbers. */
+/** The application's queries. The facade assigns their IDs. */
 export class ApplicationQueries {
   readonly #context: DispatchContext
   readonly #outgoingQueries: OutgoingQueries
   readonly #open = new Map<number, QueryHandlers>()
   /**
-   * The commands of queries that were not broadcast yet. Each must be answered, since the main
-   * thread keeps it until then.
+   * The commands of queries that were not broadcast yet. Each needs a reply, or the main thread
+   * would keep it forever.
    */
   readonly #unanswered = new Map<number, number>()
 
@@ -410,7 +406,7 @@ export class ApplicationQueries {
     this.#outgoingQueries = outgoingQueries
   }
 
-  /** The command `query`. It is answered when the query was broadcast. */
+  /** Handles the command `query`, and replies once the query is broadcast. */
   start(id: number, query: number, request: QueryRequest): void {
     const { environment } = this.#context
     const handlers: QueryHandlers = {
@@ -434,7 +430,7 @@ export class ApplicationQueries {
     this.#outgoingQueries.start(request, handlers)
   }
 
-  /** The command `query-close`: the application has lost interest. */
+  /** Handles the command `query-close`: the application no longer wants responses. */
   close(id: number, query: number): void {
     const handlers = this.#open.get(query)
     this.#open.delete(query)

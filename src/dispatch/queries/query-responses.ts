@@ -1,7 +1,7 @@
 /**
- * Sends the acks and responses of this node to the origin of a query: directly, and through
- * other members if the query asks for it (`relayResponse` in Serf). A response that is lost on
- * one way arrives on another.
+ * Sends this node's acks and responses to the origin of a query: directly, and through relays if
+ * the query requests it (Serf's `relayResponse`). A response that is lost on one path can then
+ * arrive on another.
  */
 import type { EventReader } from '../../actors/event-records.ts'
 import { STATUS } from '../../actors/event-records.ts'
@@ -22,16 +22,16 @@ export type ResponseOutcome =
   | { how: 'sent' }
   /** Not sent. */
   | { how: 'too-large'; bytes: number }
-  /** Not sent: the origin gives no name, and the option `requireNodeNames` is set. */
+  /** Not sent: the origin has no name, and the option `requireNodeNames` is set. */
   | { how: 'nameless' }
-  /** Sent directly only: with the fields of a relay it is too large. */
+  /** Sent directly only: with the relay header it is too large. */
   | { how: 'relay-too-large'; bytes: number }
 
 const MIN_RELAY_PROTOCOL = 5
 
 export class QueryResponses {
   readonly #context: DispatchContext
-  /** Most bytes of a response. */
+  /** The maximum size of a response in bytes. */
   readonly #sizeLimit: number
   readonly #writer = new Writer()
 
@@ -83,8 +83,7 @@ export class QueryResponses {
   }
 
   /**
-   * The message for members that pass it on. Undefined if the query does not ask for it, or there
-   * are too few members.
+   * The message for the relays. Undefined if the query requests none, or there are too few members.
    */
   #writeRelay(to: QueryOrigin, message: Uint8Array): Uint8Array | undefined {
     const { relayFactor, address, port, source } = to
@@ -95,8 +94,8 @@ export class QueryResponses {
   }
 
   /**
-   * Chooses alive members that can relay, but not this node. The origin may be among
-   * them, as in Serf.
+   * Picks live members that can relay, other than this node. As in Serf, the origin may be one of
+   * them.
    */
   #chooseRelays(count: number): EventReader[] {
     const { members, environment, ownName } = this.#context

@@ -1,8 +1,7 @@
 /**
- * Sends a query again, directly to members that have not answered. Gossip reaches nearly all
- * members, but with packet loss it misses some, and in Serf these are never asked. It happens
- * after one and after two thirds of the query's time. The message is the same, so a member that
- * has it already ignores it.
+ * Resends a query directly to members that have not responded. Under packet loss gossip misses some
+ * members, which Serf never asks. Retries happen after one third and two thirds of the timeout. The
+ * message is identical, so a member that already has it ignores it.
  */
 import { textOf } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
@@ -10,16 +9,16 @@ import type { DispatchContext } from '../context.ts'
 import { isLive } from '../member-view.ts'
 
 const MAX_RETRIES = 2
-/** Members that get it in one round. If more have not answered, packet loss is not the reason. */
+/** If more members have not responded, packet loss is not the cause. */
 const MAX_MEMBERS_PER_RETRY = 64
 
-/** When a query is sent again; `Infinity` after the last round. The first round is 0. */
+/** When retry `round` (from 0) is due; `Infinity` after the last one. */
 export function resendAt(startedAt: number, endsAt: number, round: number): number {
   if (round >= MAX_RETRIES) return Number.POSITIVE_INFINITY
   return startedAt + ((endsAt - startedAt) * (round + 1)) / (MAX_RETRIES + 1)
 }
 
-/** Sends the query of this Lamport time again to those of the named members that are alive. */
+/** Resends the query with this Lamport time to those named members that are alive. */
 export function resendTo(
   { environment, members, counters }: DispatchContext,
   lamportTime: number,

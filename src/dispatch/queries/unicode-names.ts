@@ -1,7 +1,7 @@
 /**
- * Names of Unicode classes in patterns. Go 1.25 takes them in any case, with or without blanks,
- * hyphens and underscores, and knows the long names of categories: `\p{Letter}`, `\p{greek}`,
- * `\p{ASCII}`. RE2JS takes only one spelling of each.
+ * Names of Unicode classes in patterns. Go 1.25 accepts them in any case, with or without spaces,
+ * hyphens and underscores, and supports long category names: `\p{Letter}`, `\p{greek}`,
+ * `\p{ASCII}`. RE2JS accepts only one spelling of each.
  */
 
 /** The short name of each category, and its long ones. */
@@ -41,11 +41,11 @@ function plain(name: string): string {
   return name.toLowerCase().replace(/[ _-]/g, '')
 }
 
-/** The pattern with the names as RE2JS spells them. Others stay, and are an error there. */
+/** Rewrites class names to the spelling of RE2JS. Unknown names are left for it to reject. */
 export function withKnownNames(pattern: string): string {
   if (!/\\p\{/i.test(pattern)) return pattern
   let result = ''
-  /** Where the first member of the class in brackets is; -1 outside of one. */
+  /** The index of the first member of the current bracket expression; -1 outside of one. */
   let members = -1
   for (let i = 0; i < pattern.length; ) {
     const end = endOfToken(pattern, i, members)

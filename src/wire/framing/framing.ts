@@ -8,13 +8,13 @@
 import { MESSAGE } from '../message-types.ts'
 import { type Keyring, SEAL_OVERHEAD, type SealVersion } from './keyring.ts'
 
-/** Which of these parts a member writes, and which it expects. */
+/** The framing that a member writes and expects. */
 export interface Framing {
-  /** Whether messages are compressed. In packets only where that makes them shorter. */
+  /** Whether messages are compressed. Packets are compressed only if that makes them shorter. */
   compression: boolean
   /** 1 to 255 bytes; empty for none. */
   label: Uint8Array
-  /** For a proxy that checks labels and removes them: messages that still have one are refused. */
+  /** For a proxy that checks and strips labels. Messages that still have one are rejected. */
   skipInboundLabelCheck?: boolean
   encryption?: Encryption
 }
@@ -23,28 +23,25 @@ export interface Framing {
 export interface Encryption {
   keyring: Keyring
   version: SealVersion
-  /** Whether messages that no key decrypts are refused. Otherwise they are read as plain ones. */
+  /** Whether messages that no key decrypts are rejected. Otherwise they are read as plaintext. */
   verifyIncoming: boolean
   /** Whether sent messages are encrypted. */
   verifyOutgoing: boolean
 }
 
 /**
- * How much is read from received bytes. The actors and `folkmoot/wire` share these limits, so that
- * a decoded packet shows what a member makes of it.
+ * Limits for decoding received bytes. The actors and `folkmoot/wire` share them, so that a decoded
+ * packet shows what a member would see.
  */
 export const DECODE_LIMITS = {
-  /** Compounds and compressions inside each other, and relays inside relays. */
+  /** The nesting depth of compounds, compression and relays. */
   depth: 8,
-  /**
-   * Bytes after decompression, for all parts of a packet together. No legal message is
-   * larger than a datagram.
-   */
+  /** Decompressed bytes of all parts of a packet. No valid message is larger than a datagram. */
   expandedPacket: 65_536,
-  /** Bytes after decompression of a message on a stream. */
+  /** Decompressed bytes of a stream message. */
   expandedStream: 40 * 1024 * 1024,
   /**
-   * Announced bytes of an encrypted or compressed message, a user message or Serf's part of a
+   * The announced length of an encrypted or compressed message, a user message, or Serf's part of a
    * push/pull on a stream.
    */
   announced: 20 * 1024 * 1024,
@@ -52,10 +49,7 @@ export const DECODE_LIMITS = {
   members: 1 << 20,
 } as const
 
-/**
- * Bytes of a compound beside its parts, and how many parts it may have: Serf 0.8 misreads
- * 128 and more.
- */
+/** The overhead of a compound in bytes, and its maximum parts: Serf 0.8 misreads 128 or more. */
 export const COMPOUND = { overhead: 2, perPart: 2, maxParts: 127 } as const
 
 /** Type byte and checksum. */
@@ -63,7 +57,7 @@ export const CRC_BYTES = 5
 /** Type byte and length in front of a label. */
 export const LABEL_OVERHEAD_BYTES = 2
 
-/** The keyring that encrypts sent messages; undefined if they are sent plain. */
+/** The encryption of outgoing messages; undefined if they are sent as plaintext. */
 export function outgoingEncryption({ encryption }: Framing): Encryption | undefined {
   return encryption?.verifyOutgoing && encryption.keyring.size > 0 ? encryption : undefined
 }
@@ -86,20 +80,14 @@ export function writeLabel(bytes: Uint8Array, { label }: Framing): void {
   bytes.set(label, LABEL_OVERHEAD_BYTES)
 }
 
-/**
- * Bytes of the longest message that fits into a packet by itself. Label, encryption and
- * checksum are subtracted.
- */
+/** The largest message that fits into a packet alone, after label, encryption and checksum. */
 export function maxMessageBytes(udpBufferSize: number, framing: Framing): number {
   const encryption = outgoingEncryption(framing)
   const overhead = encryption === undefined ? 0 : SEAL_OVERHEAD[encryption.version]
   return udpBufferSize - CRC_BYTES - labelBytes(framing) - overhead
 }
 
-/**
- * Bytes that a packet has for the parts of a compound. Each part takes `COMPOUND.perPart`
- * more than its length.
- */
+/** The bytes available for the parts of a compound. Each part needs `COMPOUND.perPart` extra. */
 export function compoundRoom(udpBufferSize: number, framing: Framing): number {
   return maxMessageBytes(udpBufferSize, framing) - COMPOUND.overhead
 }
@@ -107,10 +95,10 @@ export function compoundRoom(udpBufferSize: number, framing: Framing): number {
 /** Whether a packet carries a checksum. */
 export type Checksum = 'crc' | 'plain'
 
-/** Members with this memberlist protocol or a later one read checksums. */
+/** The first memberlist protocol version that supports checksums. */
 const MIN_CRC_PROTOCOL = 5
 
-/** Whether packets to a member get a checksum, by the latest memberlist protocol that it speaks. */
+/** Whether packets to a member get a checksum, given its highest memberlist protocol version. */
 export function checksumFor(protocolMax: number): Checksum {
   return protocolMax >= MIN_CRC_PROTOCOL ? 'crc' : 'plain'
 }

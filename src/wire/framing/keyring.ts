@@ -1,15 +1,15 @@
 /**
- * The keyring, as `Keyring` of memberlist: the first key encrypts, all keys decrypt. AES-GCM with
- * keys of 16, 24 or 32 bytes:
+ * The keyring, like memberlist's `Keyring`: the first key encrypts, and all keys decrypt. It uses
+ * AES-GCM with keys of 16, 24 or 32 bytes. Version 0 pads the plaintext to blocks of 16:
  *
- *     version (1) | nonce (12) | ciphertext (n) | tag (16)         version 0 pads the plaintext to whole blocks of 16
+ *     version (1) | nonce (12) | ciphertext (n) | tag (16)
  *
- * Everything is synchronous, because an ack must not wait for the thread pool. Nonces are
- * random. A key must be rotated before it has encrypted 2^32 messages: after that two nonces of
- * 96 bits may be equal.
+ * Everything is synchronous, because an ack must not wait for the thread pool. Nonces are random,
+ * so a key must be rotated before it has encrypted 2^32 messages: beyond that, two 96-bit nonces
+ * may collide.
  *
- * Keys are copied on the way in and out, and lie in private fields. So no log, inspection
- * or error can show one.
+ * Keys are copied on the way in and out, and are stored in private fields, so that no log,
+ * inspection or error can reveal one.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
 import { isEqual } from '../../util/bytes.ts'
@@ -17,21 +17,18 @@ import { isEqual } from '../../util/bytes.ts'
 /** Fills an array with random bytes: from the system, or from a seed in tests and the simulator. */
 export type FillRandom = (bytes: Uint8Array) => void
 
-/** Version of the encryption: 1 today, 0 for memberlist protocol 1. Both are decrypted. */
+/** The encryption version: 0 for memberlist protocol 1, otherwise 1. Both can be decrypted. */
 export type SealVersion = 0 | 1
 
 /** Why a keyring was not changed. */
 export type KeyRefusal = 'size' | 'absent' | 'primary' | 'empty' | 'full'
 
-/**
- * Most keys of one keyring. Serf has no limit, but a packet that no key decrypts costs
- * one try per key.
- */
+/** Serf has no limit, but an undecryptable packet costs one attempt per key. */
 export const MAX_KEYS = 256
 
 /**
- * Messages for peers, as Serf 0.9.4 writes them where it has one. Newer releases begin
- * them in lower case.
+ * Error messages for peers, in Serf 0.9.4's wording where it has one. Newer releases start them in
+ * lower case.
  */
 export const KEY_REFUSALS: Readonly<Record<KeyRefusal, string>> = {
   size: 'key size must be 16, 24 or 32 bytes',
@@ -48,21 +45,23 @@ const TAG_BYTES = 16
 const BLOCK_BYTES = 16
 
 /**
- * Most bytes that encryption adds, with a whole block of padding in version 0. It is also the
- * shortest encrypted message.
+ * The maximum overhead of encryption, including a full padding block in version 0. It is also the
+ * minimum length of an encrypted message.
  */
 export const SEAL_OVERHEAD: Readonly<Record<SealVersion, number>> = {
   0: SEAL_HEADER_BYTES + BLOCK_BYTES + TAG_BYTES,
   1: SEAL_HEADER_BYTES + TAG_BYTES,
 }
 
-/** Cipher option: no shortened tags. */
+/** Cipher option that rejects truncated tags. */
 export const SEAL_TAG = { authTagLength: TAG_BYTES }
 const ALGORITHMS = { 16: 'aes-128-gcm', 24: 'aes-192-gcm', 32: 'aes-256-gcm' } as const
-/** Nonces drawn at once. One system call per packet would take longer than encrypting it. */
+/**
+ * Nonces are generated in batches: one system call per packet would cost more than encrypting it.
+ */
 const NONCE_BATCH = 256
 
-/** A key in the form that node:crypto takes. */
+/** A key in the form that node:crypto expects. */
 export interface Key {
   readonly algorithm: (typeof ALGORITHMS)[keyof typeof ALGORITHMS]
   readonly object: KeyObject
@@ -90,7 +89,7 @@ export class Keyring {
   #nonces = new Uint8Array(0)
   #nextNonce = 0
 
-  /** Leaves out invalid keys. Options are checked before. */
+  /** Skips invalid keys. Options have been validated by then. */
   constructor(keys: readonly Uint8Array[], fill: FillRandom) {
     this.#fill = fill
     this.replace(keys)
@@ -117,14 +116,14 @@ export class Keyring {
     return first.key
   }
 
-  /** Replaces all keys. The first becomes the primary key; repeated ones are skipped. */
+  /** Replaces all keys. The first becomes the primary key; duplicates are skipped. */
   replace(keys: readonly Uint8Array[]): void {
     const before = this.#keys
     this.#keys = []
     for (const key of keys) this.#add(key, before)
   }
 
-  /** Adds a key behind the others. A key that is already there keeps its place. */
+  /** Appends a key. An installed key keeps its position. */
   add(key: Uint8Array): KeyRefusal | undefined {
     return this.#add(key, [])
   }
@@ -137,7 +136,7 @@ export class Keyring {
     return undefined
   }
 
-  /** Removes a key, but not the primary one. It is no error if the key is not there. */
+  /** Removes a key other than the primary one. A missing key is not an error. */
   remove(key: Uint8Array): KeyRefusal | undefined {
     if (this.#keys.length === 0) return 'empty'
     const at = this.#find(key)
@@ -147,9 +146,9 @@ export class Keyring {
   }
 
   /**
-   * Encrypts in place with the primary key. The plaintext has `length` bytes and begins at
-   * `at + SEAL_HEAD`; the result begins at `at` and has `sealedLength` bytes. `extra` is
-   * authenticated, but not part of the message.
+   * Encrypts in place with the primary key. The plaintext has `length` bytes and starts at
+   * `at + SEAL_HEADER_BYTES`; the result starts at `at` and has `sealedLength` bytes. `extra` is
+   * the additional authenticated data.
    */
   seal(bytes: Uint8Array, at: number, length: number, version: SealVersion, extra: Uint8Array): void {
     const key = this.primary
@@ -162,7 +161,7 @@ export class Keyring {
     bytes.set(cipher.getAuthTag(), end)
   }
 
-  /** Decrypts with the first key that fits; undefined if there is none. */
+  /** Decrypts with the first matching key; undefined if there is none. */
   open(sealed: Uint8Array, extra: Uint8Array): Uint8Array | undefined {
     if (!looksSealed(sealed)) return undefined
     const end = sealed.length - TAG_BYTES
@@ -180,7 +179,8 @@ export class Keyring {
   }
 
   /**
-   * Writes version, nonce and padding round a plaintext, and returns where the ciphertext will end.
+   * Writes version, nonce and padding around a plaintext, and returns where the ciphertext will
+   * end.
    */
   prepare(bytes: Uint8Array, at: number, length: number, version: SealVersion): number {
     bytes[at] = version
@@ -192,7 +192,7 @@ export class Keyring {
     return end + padding
   }
 
-  /** Takes the key object from `made` if it is there. */
+  /** Reuses the key object from `made` if it is there. */
   #add(key: Uint8Array, made: readonly KeyEntry[]): KeyRefusal | undefined {
     if (!isKeySize(key.length)) return 'size'
     if (this.#find(key) >= 0) return undefined
@@ -204,7 +204,7 @@ export class Keyring {
 
   #nonce(): Uint8Array {
     if (this.#nextNonce === this.#nonces.length) {
-      // Most keyrings never encrypt, so the buffer is made for the first message.
+      // Most keyrings never encrypt, so the buffer is allocated lazily.
       if (this.#nonces.length === 0) this.#nonces = new Uint8Array(NONCE_BATCH * NONCE_BYTES)
       this.#fill(this.#nonces)
       this.#nextNonce = 0
@@ -224,9 +224,9 @@ export function looksSealed(bytes: Uint8Array): boolean {
   return (version === 0 || version === 1) && bytes.length >= SEAL_OVERHEAD[version]
 }
 
-/** Ends a decryption; true if the tag is right. */
+/** Finishes a decryption; true if the authentication tag is valid. */
 export function isGenuine(decipher: { final(): Uint8Array }): boolean {
-  // Without a stack, the error of a forged message costs little.
+  // Without a stack trace, the error for a forged message is cheap.
   const limit = Error.stackTraceLimit
   Error.stackTraceLimit = 0
   try {
@@ -239,10 +239,7 @@ export function isGenuine(decipher: { final(): Uint8Array }): boolean {
   }
 }
 
-/**
- * The plaintext of version 0 without its padding; undefined if the padding is wrong.
- * memberlist does not check it.
- */
+/** Strips the padding of version 0; undefined if it is invalid. memberlist does not check it. */
 export function withoutPadding(plain: Uint8Array): Uint8Array | undefined {
   const padding = plain[plain.length - 1]
   if (!(padding >= 1 && padding <= BLOCK_BYTES && padding <= plain.length)) return undefined
@@ -265,8 +262,8 @@ const FINGERPRINT_CIPHERS: Readonly<Record<number, string>> = {
   32: 'aes-256-ecb',
 }
 /**
- * The block that a fingerprint encrypts. Not zeros: encrypted zeros are the key with
- * which GCM authenticates.
+ * The block that a fingerprint encrypts. It must not be zeros, whose ciphertext is GCM's
+ * authentication key.
  */
 const FINGERPRINT_BLOCK = new TextEncoder().encode('folkmoot key id.')
 /** Enough to tell the keys of a keyring apart, and no help in guessing a key. */

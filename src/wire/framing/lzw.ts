@@ -1,7 +1,7 @@
 /**
- * LZW as memberlist uses it, which is Go's `compress/lzw`: least significant bit first, literals of
- * 8 bits, codes of 9 to 12. The output is byte for byte that of Go. Both directions work in slices,
- * because the state of a large cluster takes a tenth of a second.
+ * LZW as used by memberlist, which is Go's `compress/lzw`: least significant bit first, 8-bit
+ * literals, codes of 9 to 12 bits. The output is byte-identical to Go's. Both directions work in
+ * slices, because the state of a large cluster takes 100 ms.
  */
 
 const CLEAR_CODE = 256
@@ -12,7 +12,7 @@ const MAX_CODES = 4096
 /** Code at which the compressor clears its table. 4095 is never used. */
 const TABLE_FULL_CODE = 4095
 
-/** Slots of the compressor's hash table. Four for each code keep the chains short. */
+/** The size of the compressor's hash table. Four slots per code keep the chains short. */
 const SLOTS = 1 << 14
 /** Multiplier that spreads (code, byte) pairs over the slots. */
 const HASH_MULTIPLIER = 0x9e3779b1
@@ -30,15 +30,12 @@ export class Compressor {
   #width = MIN_WIDTH
   #high = END_CODE
   #code = -1
-  /**
-   * For each slot a pair of 20 bits, code and byte, with the 12 bits of the code that stands for
-   * it; 0 if it is empty.
-   */
+  /** Each slot holds a 20-bit (code, byte) pair and the 12-bit code for it, or 0 if empty. */
   readonly #table: Uint32Array
   /**
-   * For each code the byte that followed it last, plus 1, with the 12 bits of the code that stands
-   * for both. The members of a state are much alike, so mostly the same byte follows again, and the
-   * hash table need not be searched.
+   * For each code: the byte that last followed it, plus 1, and the 12-bit code for both. The
+   * members of a state are similar, so the same byte usually follows again, which saves a hash
+   * lookup.
    */
   readonly #latest: Uint32Array
 
@@ -65,10 +62,7 @@ export class Compressor {
     return this.#output.subarray(0, this.#used)
   }
 
-  /**
-   * Takes the input up to an index. Every byte of a state comes through this loop, so it keeps its
-   * values in variables.
-   */
+  /** Consumes the input up to an index. This is the hot loop, so it keeps its state in locals. */
   #take(until: number): void {
     const input = this.#input
     const table = this.#table
@@ -170,7 +164,7 @@ export class Decompressor {
   readonly #starts: Int32Array
   readonly #lengths: Int32Array
 
-  /** `limit` is the most bytes of output. */
+  /** `limit` is the maximum output size in bytes. */
   constructor(
     input: Uint8Array,
     limit: number,
@@ -222,7 +216,7 @@ export class Decompressor {
 
   #write(code: number): Expansion {
     const hasLast = this.#lastStart >= 0
-    // A code that is just being defined stands for the last string and the first byte of it.
+    // A code that is still being defined stands for the last string plus its first byte.
     const isOwn = code > this.#high || (code === this.#high + 1 && hasLast)
     if (code > (hasLast ? this.#high + 1 : 255)) return 'malformed'
     const length = code < 256 ? 1 : isOwn ? this.#lastLength + 1 : this.#lengths[code]
@@ -241,8 +235,8 @@ export class Decompressor {
   }
 
   /**
-   * Each code but the first after a clear defines another: the string before it and the
-   * first byte of its own.
+   * Each code but the first after a clear defines a new one: the previous string plus the first
+   * byte of its own.
    */
   #define(start: number, length: number): void {
     if (this.#lastStart >= 0 && this.#high < MAX_CODES - 1) {
@@ -264,14 +258,13 @@ export class Decompressor {
   }
 }
 
-// Shared by all calls of the two functions below, which run to their end at once. Each packet would
-// need 80 KiB otherwise.
+// Shared by the two synchronous functions below, which would otherwise allocate 80 KiB per packet.
 const TABLE = new Uint32Array(SLOTS)
 const LATEST = new Uint32Array(MAX_CODES)
 const STARTS = new Int32Array(MAX_CODES)
 const LENGTHS = new Int32Array(MAX_CODES)
 
-/** Compresses at once. */
+/** Compresses in one call. */
 export function compress(input: Uint8Array): Uint8Array {
   TABLE.fill(0)
   LATEST.fill(0)
@@ -280,10 +273,7 @@ export function compress(input: Uint8Array): Uint8Array {
   return compressor.result()
 }
 
-/**
- * Decompresses at once; undefined if the input is malformed or the output would be above
- * `limit` bytes.
- */
+/** Decompresses in one call; undefined if the input is malformed or the output exceeds `limit`. */
 export function expand(input: Uint8Array, limit: number): Uint8Array | undefined {
   const decompressor = new Decompressor(input, limit, STARTS, LENGTHS)
   return decompressor.step(limit + 1) === 'done' ? decompressor.result() : undefined

@@ -1,6 +1,6 @@
 /**
- * Packets: writes a message with its framing, and reads received packets down to their messages.
- * Reading uses no recursion, and depth and size are limited.
+ * Frames outgoing packets, and unwraps received packets into their messages. Reading is not
+ * recursive, and depth and size are limited.
  */
 import { crc32 } from 'node:zlib'
 import type { Counters } from '../../util/counters.ts'
@@ -29,8 +29,7 @@ const LZW = 0
 const COMPRESSED = recordReader(COMPRESS)
 
 /**
- * The packet that carries a message to one peer. Each part is written in its place,
- * without copies in between.
+ * Builds the packet for one message. Each layer is written in place, without intermediate copies.
  */
 export function writePacket(message: Uint8Array, crc: Checksum, framing: Framing): Uint8Array {
   const inner = framing.compression ? compressed(message) : message
@@ -52,7 +51,7 @@ export function writePacket(message: Uint8Array, crc: Checksum, framing: Framing
   return packet
 }
 
-/** The last message, and its compressed form. A round of gossip sends one to several members. */
+/** Caches the last compressed message, because a gossip round sends one to several members. */
 let last: { message: Uint8Array; wrapped: Uint8Array } | undefined
 
 /** The message compressed if that is shorter, otherwise unchanged. */
@@ -94,12 +93,12 @@ export function makeCompound(parts: readonly Uint8Array[]): Uint8Array {
 export type PacketSink = (type: number, bytes: Uint8Array, start: number, end: number) => void
 
 /**
- * Why a packet comes from another cluster. It is logged, because a wrong configuration
- * looks the same.
+ * Why a packet seems to come from another cluster. It is logged, because misconfiguration looks the
+ * same.
  */
 export type PacketRefusal = 'label' | 'decrypt'
 
-/** Bytes that still have to be read: a part of a compound. */
+/** A part of a compound that has not been read yet. */
 interface Layer {
   bytes: Uint8Array
   start: number
@@ -107,14 +106,14 @@ interface Layer {
   depth: number
 }
 
-/** The label of a received packet; empty if it has none or is cut off. */
+/** The label of a received packet; empty if it is missing or truncated. */
 export function labelOf(packet: Uint8Array): Uint8Array {
   const end = packet[0] === MESSAGE.label && packet.length >= 2 ? LABEL_OVERHEAD_BYTES + packet[1] : 0
   return packet.subarray(Math.min(LABEL_OVERHEAD_BYTES, end), end)
 }
 
 /**
- * Reads packets and passes each message on. Malformed ones are counted in `drops` by
+ * Reads packets and passes each message to the sink. Malformed ones are counted in `drops` by
  * reason; nothing is thrown.
  */
 export class PacketReader {
@@ -147,7 +146,7 @@ export class PacketReader {
     else this.#readPlain(packet, start)
   }
 
-  /** Reads what is behind label and encryption. */
+  /** Reads the content inside label and encryption. */
   #readPlain(bytes: Uint8Array, start: number): void {
     let at = start
     if (bytes[at] === MESSAGE.crc) {
@@ -156,8 +155,7 @@ export class PacketReader {
     }
     this.#expanded = 0
     this.#readLayer(bytes, at, bytes.length, 0)
-    // The parts of compounds lie on this stack with the first one on top, so messages
-    // come out in their order.
+    // The parts of a compound are stacked with the first on top, so that messages keep their order.
     for (let layer = this.#layers.pop(); layer !== undefined; layer = this.#layers.pop()) {
       this.#readLayer(layer.bytes, layer.start, layer.end, layer.depth)
     }
@@ -254,10 +252,7 @@ function reverse(layers: Layer[], first: number): void {
   }
 }
 
-/**
- * The LZW data in the body of a compress message; undefined if it is malformed or
- * compressed in another way.
- */
+/** The LZW data in a compress message; undefined if it is malformed or uses another algorithm. */
 export function readCompressed(bytes: Uint8Array, start: number, end: number): Uint8Array | undefined {
   const message = { algorithm: LZW, data: bytes.subarray(0, 0) }
   const isRead = readMessage(message, bytes, start, end, compressedFields)

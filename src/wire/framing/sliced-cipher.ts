@@ -30,14 +30,14 @@ export function sealedExtra(bytes: Uint8Array, at: number, label: Uint8Array): U
   return extra
 }
 
-/** Encrypts in place. `Keyring.seal` does the same at once. */
+/** Encrypts in place. `Keyring.seal` does the same in one call. */
 export class SlicedEncryption {
   readonly #bytes: Uint8Array
   readonly #cipher: CipherGCM
   #at: number
   readonly #end: number
 
-  /** The plaintext has `length` bytes and begins at `at + SEAL_HEAD`. */
+  /** The plaintext has `length` bytes and starts at `at + SEAL_HEADER_BYTES`. */
   constructor(
     keyring: Keyring,
     bytes: Uint8Array,
@@ -66,7 +66,7 @@ export class SlicedEncryption {
   }
 }
 
-/** Decrypts with one key after the other. `Keyring.open` does the same at once. */
+/** Tries one key after another. `Keyring.open` does the same in one call. */
 export class SlicedDecryption {
   readonly #sealed: Uint8Array
   readonly #extra: Uint8Array
@@ -86,7 +86,7 @@ export class SlicedDecryption {
     )
   }
 
-  /** Decrypts up to `bytes` more, if need be with several keys. */
+  /** Decrypts up to `bytes` more, with several keys if necessary. */
   step(bytes: number): 'working' | 'done' | 'failed' {
     for (let left = bytes; left > 0; ) {
       this.#decipher ??= this.#next()
@@ -98,7 +98,7 @@ export class SlicedDecryption {
       const taken = slice.subarray(0, left)
       this.#plain.set(this.#decipher.update(taken), this.#at)
       this.#at += taken.length
-      // Each key costs something, however short the message is.
+      // Each key has a fixed cost, however short the message is.
       left -= Math.max(taken.length, SETUP_COST_BYTES)
       if (this.#at === this.#plain.length && this.#isOpen(this.#decipher)) return this.#outcome()
     }
@@ -132,5 +132,5 @@ export class SlicedDecryption {
   }
 }
 
-/** Setting up a cipher takes about as long as decrypting these many bytes: ten microseconds. */
+/** Setting up a cipher takes about 10 µs, as long as decrypting this many bytes. */
 const SETUP_COST_BYTES = 16 * 1024

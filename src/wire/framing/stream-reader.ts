@@ -1,6 +1,6 @@
 /**
- * Reads the message of a TCP stream from the chunks that arrive. Peers do not close a stream after
- * a message, so its end is found by reading it. Each step goes on where the last one stopped.
+ * Reads the message of a TCP stream incrementally. Peers do not close a stream after a message, so
+ * its end can only be found by parsing. Each step resumes where the last one stopped.
  *
  *     [label] [encryption] [compression] message
  *
@@ -18,7 +18,7 @@ import { SEAL_SLICE_BYTES, SEALED_HEADER_BYTES, SlicedDecryption, sealedExtra } 
 /** Which side of a stream sends: the one that opened it, or the one that replies. */
 export type StreamSide = 'opener' | 'reply'
 
-/** Why a stream is closed. `reply` is the text of the err message for the peer; empty for none. */
+/** Why a stream is rejected. `reply` is the text of the err message for the peer, or empty. */
 export interface Refusal {
   kind: 'refused'
   reason: string
@@ -49,24 +49,24 @@ const {
   members: MAX_NODES,
 } = DECODE_LIMITS
 /**
- * Encrypted messages above this size are logged: peers refuse them above `DECODE_LIMITS.announced`.
+ * Encrypted messages above this size are logged: peers reject them above `DECODE_LIMITS.announced`.
  */
 export const LARGE_STREAM_BYTES = 0.6 * MAX_ANNOUNCED_BYTES
-/** Bytes of a whole stream: the most members, with 40 bytes each, and Serf's part behind them. */
+/** Enough for the maximum number of members at 40 bytes each, plus Serf's part. */
 const MAX_STREAM_BYTES = 64 * 1024 * 1024
 /** Bytes decompressed in one slice, which takes a few milliseconds. */
 const SLICE_BYTES = 256 * 1024
 /**
- * The buffer is made for the whole push/pull, estimated from the members received so far. Growing
- * it step by step would leave twice its length as garbage. It is never more than this many times
- * longer than what was received, or a peer could reserve memory for nothing.
+ * The buffer is preallocated for the whole push/pull, estimated from the members received so far:
+ * growing it stepwise would produce twice its size in garbage. It never exceeds this multiple of
+ * the received bytes, so a peer cannot reserve memory without sending data.
  */
 const MAX_PREALLOCATION_FACTOR = 16
 /** Members that have to be received before the length is estimated. */
 const MIN_SAMPLE_NODES = 64
 /** Later members may have longer names. */
 const ESTIMATE_MARGIN = 1.02
-/** Longest body of a ping, an ack or an err. */
+/** The limit for the body of a ping, an ack or an err. */
 const MAX_SMALL_BODY_BYTES = 65_536
 
 const PUSH_PULL = recordReader(PUSH_PULL_HEADER)
@@ -75,7 +75,7 @@ const USER = recordReader(USER_HEADER)
 const MORE: StreamStep = { kind: 'more' }
 const WORKING: StreamStep = { kind: 'working' }
 
-/** One text for every reason, so that an attacker does not learn which part was wrong. */
+/** One message for every cause, so that an attacker cannot tell which part was wrong. */
 const CANNOT_DECRYPT = 'no installed key could decrypt the message'
 
 const refused = (reason: string, reply = ''): Refusal => ({ kind: 'refused', reason, reply })
@@ -92,7 +92,7 @@ export class StreamReader {
   #bytes = new Uint8Array(0)
   #length = 0
   #isLabelRead = false
-  /** Where the message begins, behind the label. */
+  /** Where the message starts, after the label. */
   #start = 0
   /** Length of the encrypted message; 0 if there is none, or not yet. */
   sealedLength = 0
@@ -100,12 +100,13 @@ export class StreamReader {
   #decompressor: Decompressor | undefined
   #expanded: Uint8Array | undefined
   /**
-   * A plain push/pull: its header, how many members were read past, and where the next one begins.
+   * A plaintext push/pull: its header, how many members were skipped, and where the next one
+   * starts.
    */
   #head: { join: boolean; nodes: number; userStateLength: number; nodesStart: number } | undefined
   #nodesPassed = 0
   #passedAt = 0
-  /** Bytes that must have been received before the next step can find anything new. */
+  /** The number of received bytes that the next step needs to make progress. */
   #wanted = 1
 
   /** `side` is the side of the peer. */
@@ -122,7 +123,7 @@ export class StreamReader {
 
   push(chunk: Uint8Array): void {
     if (this.#length + chunk.length > MAX_STREAM_BYTES) {
-      // These bytes are not kept. The next step refuses the stream.
+      // These bytes are discarded. The next step rejects the stream.
       this.#length = MAX_STREAM_BYTES + 1
       return
     }
@@ -140,10 +141,7 @@ export class StreamReader {
     this.#length = needed
   }
 
-  /**
-   * Estimated length of a plain push/pull, if later members are as long as the first ones; 0 until
-   * enough of them were received.
-   */
+  /** The extrapolated length of a plaintext push/pull; 0 until enough members were received. */
   #announced(): number {
     if (this.#head === undefined || this.#nodesPassed < MIN_SAMPLE_NODES) return 0
     const { nodes, nodesStart, userStateLength } = this.#head
@@ -164,7 +162,7 @@ export class StreamReader {
     return this.#outer()
   }
 
-  /** Undefined once the right label was read. */
+  /** Undefined once the expected label was read. */
   #readLabel(): StreamStep | undefined {
     const { label, skipInboundLabelCheck } = this.#framing
     const hasLabel = this.#bytes[0] === MESSAGE.label
@@ -175,7 +173,7 @@ export class StreamReader {
     if (hasLabel && this.#length < 2) return this.#want(2)
     const length = hasLabel ? this.#bytes[1] : 0
     const head = hasLabel ? 2 + length : 0
-    // memberlist writes the label by itself, so the message often arrives in a later chunk.
+    // memberlist writes the label separately, so the message often arrives in a later chunk.
     if (this.#length < head + 1) return this.#want(head + 1)
     const isOurs = length === label.length && label.every((byte, i) => this.#bytes[2 + i] === byte)
     if (!isOurs || (hasLabel && length === 0)) return refused('label')
@@ -189,7 +187,7 @@ export class StreamReader {
     return MORE
   }
 
-  /** Reads what is behind the label. It must be encrypted or plain, as configured. */
+  /** Reads what follows the label. It must be encrypted or plaintext, as configured. */
   #outer(): StreamStep {
     const encryption = incomingEncryption(this.#framing)
     if (this.#bytes[this.#start] === MESSAGE.encrypt) {
@@ -246,8 +244,8 @@ export class StreamReader {
   }
 
   /**
-   * Runs `read`. If the bytes end too soon, more may follow on the stream itself; a message inside
-   * another one is malformed.
+   * Runs `read`. Truncated input means waiting for more on the stream itself, but is malformed
+   * inside another message.
    */
   #read<Value>(
     bytes: Uint8Array,
@@ -322,7 +320,7 @@ export class StreamReader {
     return WORKING
   }
 
-  /** Reads past the members received so far, from where the last call stopped. */
+  /** Skips the members received so far, resuming where the last call stopped. */
   #passNodes(
     bytes: Uint8Array,
     end: number,

@@ -1,6 +1,5 @@
 /**
- * Writes the message of a TCP stream with its framing, in slices, so that a large state does
- * not hold up the thread.
+ * Frames the message of a TCP stream in slices, so that a large state does not block the thread.
  */
 import { MESSAGE } from '../message-types.ts'
 import { type Framing, labelBytes, outgoingEncryption, writeLabel } from './framing.ts'
@@ -13,7 +12,7 @@ import type { StreamSide } from './stream-reader.ts'
 /** Bytes compressed in one slice, which takes a few milliseconds. */
 const SLICE_BYTES = 256 * 1024
 
-/** Unlike packets, streams are compressed even if that makes them longer, as memberlist does it. */
+/** As in memberlist, streams are compressed even if that makes them longer, unlike packets. */
 export class StreamWriter {
   readonly #message: Uint8Array
   readonly #framing: Framing
@@ -42,7 +41,7 @@ export class StreamWriter {
     return this.#output ?? this.#message
   }
 
-  /** Puts label, header and body in their places. The body is then encrypted in place. */
+  /** Lays out label, header and body. The body is then encrypted in place. */
   #lay(body: Uint8Array): void {
     const framing = this.#framing
     const encryption = outgoingEncryption(framing)
@@ -62,7 +61,7 @@ export class StreamWriter {
   }
 }
 
-/** Writes a small message at once. */
+/** Writes a small message in one call. */
 export function writeStream(message: Uint8Array, framing: Framing, side: StreamSide = 'opener'): Uint8Array {
   const writer = new StreamWriter(message, framing, side)
   while (!writer.step()) {

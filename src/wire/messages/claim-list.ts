@@ -1,13 +1,13 @@
 /**
- * The members of a peer's state as they were read: offsets and numbers in columns. A state is gone
- * through two or three times until it is merged, and need not be decoded again each time.
+ * The decoded members of a peer's state, as offsets and numbers in columns. Merging takes two or
+ * three passes over a state, and this avoids decoding it each time.
  */
 import type { Claim } from './claim.ts'
 
 const FIELDS_PER_CLAIM = 11
 /**
- * The shortest member that is accepted: six versions with their key. So a short message cannot
- * reserve memory for many members.
+ * The shortest accepted member: six versions and their key. This keeps a short message from
+ * reserving memory for many members.
  */
 const MIN_CLAIM_BYTES = 12
 const OTHER_STATE = 255
@@ -15,7 +15,7 @@ const OTHER_STATE = 255
 export class ClaimList {
   readonly #bytes: Uint8Array
   readonly #numbers: Uint32Array
-  /** By index: the bytes of the few claims that do not lie in the state itself. */
+  /** By index: the bytes of the few claims that had to be copied out of the state. */
   readonly #copies = new Map<number, Uint8Array>()
   #length = 0
   /** Bytes of all names, addresses and tags. */

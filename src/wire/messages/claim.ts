@@ -1,6 +1,6 @@
 /**
- * What a peer says about a member: alive, suspect and dead messages, and the members of a
- * push/pull. `Claim` is reused and holds only offsets, so reading one creates no objects.
+ * A claim is a peer's statement about a member: an alive, suspect or dead message, or an entry of a
+ * push/pull. `Claim` is reused and holds only offsets, so reading one allocates nothing.
  */
 import type { RecordOffsets } from '../../util/member-slab.ts'
 import { MESSAGE } from '../message-types.ts'
@@ -16,8 +16,8 @@ const MAX_PACKET_BYTES = 65_536
 const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
 
 /**
- * What shows the accuser of a suspect or dead message that the process has ended: its connection to
- * the accuser has ended, or its port refuses connections. `none` means that it was silent.
+ * The evidence that a process has exited, in a suspect or dead message: its connection to the
+ * sender closed, or its port refuses connections. `none` means that it did not respond.
  */
 export const EVIDENCE = { none: 0, connection: 1, refusal: 2 } as const
 
@@ -33,8 +33,8 @@ export class Claim {
   fromStart = 0
   fromEnd = 0
   /**
-   * One of `EVIDENCE`. Only suspect and dead messages have one, and a witness: another member
-   * that saw it.
+   * One of `EVIDENCE`. Only suspect and dead messages have evidence and a witness, which is another
+   * member that observed it.
    */
   sign = 0
   witnessStart = 0
@@ -166,15 +166,15 @@ function versions(claim: Claim, reader: Reader): void {
 }
 
 /**
- * Reads a byte string, and returns what has to be added to its offsets to get offsets into
- * `claim.bytes`. That is 0, unless it was written as a list of numbers: then it is appended to a
- * copy of the message.
+ * Reads a byte string, and returns the shift that turns its offsets into offsets into
+ * `claim.bytes`. That is 0 unless it was encoded as a list of numbers, in which case it is appended
+ * to a copy of the message.
  */
 function readRawShift(claim: Claim, reader: Reader): number {
   reader.raw()
   if (reader.rawBytes === reader.bytes) return 0
   const shift = claim.bytes.length
-  // No known peer writes this form. In a push/pull, one copy per member would be an attack.
+  // No known peer writes this form. In a push/pull, one copy per member could exhaust memory.
   if (shift > MAX_PACKET_BYTES) throw BYTES_AS_LIST
   const longer = new Uint8Array(shift + reader.rawEnd)
   longer.set(claim.bytes)
@@ -213,10 +213,7 @@ export function writeAlive(writer: Writer, fields: AliveFields): void {
   writer.raw(fields.versions)
 }
 
-/**
- * What shows that a process has ended, and the name of another member that saw it; empty
- * for nobody.
- */
+/** The evidence that a process has exited, and the name of a witness (empty for none). */
 export interface Evidence {
   /** One of `EVIDENCE`. */
   readonly sign: number
@@ -275,8 +272,8 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
 }
 
 /**
- * Does the same for a member whose address, name and meta lie one after the other, so that no views
- * need be made of them.
+ * Like `writePushPullNode`, for a member whose address, name and meta are contiguous. It creates no
+ * views.
  */
 export function writeNodeFromSlab(
   writer: Writer,

@@ -1,6 +1,6 @@
 /**
- * The network coordinate in the payload of an ack: one version byte and a record. Unusable numbers
- * are refused before anything is computed.
+ * The network coordinate in the payload of an ack: a version byte and a record. Invalid numbers are
+ * rejected before any computation.
  */
 import { Malformed, Reader } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
@@ -9,12 +9,12 @@ import { COORDINATE, keysOf, recordReader } from './fields.ts'
 const VERSION = 1
 
 /**
- * Largest accepted number, in seconds: 11 days. Serf accepts any finite number, and one near the
- * maximum makes the next distance infinite.
+ * The largest accepted value: 11 days. Serf accepts any finite number, and one near the maximum
+ * makes the next distance infinite.
  */
 const MAX_SECONDS = 1e6
 
-/** Why a payload was refused. */
+/** Why a payload was rejected. */
 export type CoordinateRefusal = 'version' | 'malformed' | 'dimensions' | 'range'
 
 export interface WireCoordinate {
@@ -47,7 +47,7 @@ export function writeCoordinate({ vector, error, adjustment, height }: WireCoord
   return writer.copy()
 }
 
-/** The coordinate in a payload, or why it was refused. The payload must not be empty. */
+/** The coordinate in a payload, or why it was rejected. The payload must not be empty. */
 export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoordinate | CoordinateRefusal {
   if (payload[0] !== VERSION) return 'version'
   const coordinate = { vector: new Array<number>(0), error: 0, adjustment: 0, height: 0 }
@@ -72,7 +72,7 @@ export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoo
 function readVector(reader: Reader, dimensions: number): number[] {
   const count = reader.array()
   if (count !== dimensions) throw WRONG_DIMENSIONS
-  // Made at its final length, since one is kept for each peer.
+  // Allocated at its final length, since one is kept for each peer.
   const vector = new Array<number>(count)
   for (let axis = 0; axis < count; axis++) vector[axis] = reader.float()
   return vector

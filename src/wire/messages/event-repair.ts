@@ -1,7 +1,7 @@
 /**
- * What members say to each other about missing events: a question, the events as they were, and the
- * newest numbers, which ride on pings. Serf agents do not know these messages and would log a
- * warning, so only members that speak of numbers get them.
+ * The messages of event repair: a retransmission request (a negative acknowledgement), its response
+ * with the original events, and the newest sequence numbers, which are piggybacked on pings. Serf
+ * agents would log a warning about them, so they go only to members that use sequence numbers.
  */
 import { MESSAGE, SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
@@ -17,45 +17,45 @@ const MAX_STREAMS = 4_096
 const MAX_MARKS = 64
 const WRONG_NUMBERS = new Malformed('numbers that are no pairs, or too many')
 
-/** The events of one process of a member. */
+/** Identifies the event stream of one process of a member. */
 export interface StreamId {
   /** Name of the member, in UTF-8. */
   source: Uint8Array
-  /** The number that the process has chosen. */
+  /** The random number that identifies the process. */
   processNumber: number
 }
 
-/** All events up to a sequence number were sent at least so long ago. */
+/** All events up to `seq` were sent at least `ageMs` ago. */
 export interface AgedMark {
   seq: number
   ageMs: number
 }
 
-/** What a push/pull says about a stream. The last mark has its newest number. */
+/** A stream as described in a push/pull. The last mark has its newest sequence number. */
 export interface StreamSummary extends StreamId {
   marks: AgedMark[]
 }
 
 export interface RepairRequest extends StreamId {
-  /** Name of the member that asks. */
+  /** The name of the requesting member. */
   from: Uint8Array
-  /** The first and the last number of each gap, in ascending order. */
+  /** The first and last sequence number of each gap, in ascending order. */
   ranges: number[]
   /**
-   * If it is not known which event is the first one for the asker: the Lamport time from which on
-   * events count. Else 0.
+   * If the requester does not know its first event yet: the Lamport time from which events count.
+   * Otherwise 0.
    */
   since: number
-  /** Whether the answer must come by way of another member, as the question did. */
+  /** Whether the response must go through a relay, as the request did. */
   isRelayed: boolean
   /** The id of a probe, whose response has no events; 0 for a request. Version 0.3 ignores it. */
   probe: number
 }
 
 export interface RepairResponse extends StreamId {
-  /** The first event that its sender can still send; 0 if another member answers. */
+  /** The oldest event that its sender can still retransmit; 0 if another member responds. */
   first: number
-  /** Whether the sender says that this process has ended. */
+  /** Whether the sender reports that this process has exited. */
   hasEnded: boolean
   /** Whole messages, as they were broadcast. */
   events: Uint8Array[]
@@ -70,7 +70,7 @@ export interface NewestEvent extends StreamId {
 }
 
 export interface NewestEvents {
-  /** Name of the member that says so. */
+  /** The name of the reporting member. */
   from: Uint8Array
   newest: NewestEvent[]
 }
@@ -84,14 +84,14 @@ const requestKeys = keysOf(SERF_MESSAGES.eventQuestion)
 const response = keysOf(SERF_MESSAGES.eventAnswer)
 const newest = keysOf(SERF_MESSAGES.newestEvents)
 
-/** Writes a question, with the type bytes of memberlist and Serf. */
+/** Writes a request, with the type bytes of memberlist and Serf. */
 export function writeRepairRequest(request: RepairRequest): Uint8Array {
   const writer = begin(SERF.eventQuestion, request.probe === 0 ? 6 : 7)
   writer.key(requestKeys.From)
   writer.raw(request.from)
   writer.key(requestKeys.Numbers)
   writer.array(request.ranges.length)
-  // Each number as its distance from the one before, which is short.
+  // Delta encoding keeps the numbers short.
   for (const [i, seq] of request.ranges.entries()) writer.uint(seq - (request.ranges[i - 1] ?? 0))
   writer.key(requestKeys.Process)
   writer.uint(request.processNumber)
@@ -107,7 +107,7 @@ export function writeRepairRequest(request: RepairRequest): Uint8Array {
   return writer.copy()
 }
 
-/** Reads the body of a question; undefined if it is malformed. */
+/** Reads the body of a request; undefined if it is malformed. */
 export function readRepairRequest(bytes: Uint8Array, start: number, end: number): RepairRequest | undefined {
   const request: RepairRequest = {
     ...{ source: EMPTY, processNumber: 0, from: EMPTY, ranges: [], since: 0, isRelayed: false, probe: 0 },
@@ -137,7 +137,7 @@ function rangesIn(reader: Reader): number[] {
   return ranges
 }
 
-/** Writes an answer, with the type bytes of memberlist and Serf. */
+/** Writes a response, with the type bytes of memberlist and Serf. */
 export function writeRepairResponse(given: RepairResponse): Uint8Array {
   const writer = begin(SERF.eventAnswer, given.probe === 0 ? 5 : 7)
   writer.key(response.Ended)
@@ -160,11 +160,11 @@ export function writeRepairResponse(given: RepairResponse): Uint8Array {
 }
 
 /**
- * Bytes of an answer beside the name of the sender and the events, and those that each event adds.
+ * The overhead of a response besides the sender's name and the events, and the overhead per event.
  */
 export const RESPONSE_FRAME = { bytes: 64, perEvent: 3 }
 
-/** Reads the body of an answer; undefined if it is malformed. */
+/** Reads the body of a response; undefined if it is malformed. */
 export function readRepairResponse(
   bytes: Uint8Array,
   start: number,
@@ -195,12 +195,12 @@ function responseFields(given: RepairResponse, reader: Reader): void {
   }
 }
 
-/** Writes the newest numbers as a ping carries them. */
+/** Encodes the newest sequence numbers for a ping. */
 export function writeNewest(list: readonly NewestEvent[]): Uint8Array {
   const writer = WRITER.reset()
   writer.array(list.length)
   for (const { source, processNumber, seq } of list) {
-    // A record as a list of its values, which Go's codec reads too, is shorter.
+    // The array form of a record is shorter, and Go's codec reads it too.
     writer.array(3)
     writer.raw(source)
     writer.uint(processNumber)
@@ -210,8 +210,8 @@ export function writeNewest(list: readonly NewestEvent[]): Uint8Array {
 }
 
 /**
- * Makes a message for gossip of the newest numbers in a ping, with the type bytes of memberlist and
- * Serf.
+ * Wraps the newest sequence numbers of a ping in a message for gossip, with the type bytes of
+ * memberlist and Serf.
  */
 export function newestEventsOf(from: Uint8Array, list: Uint8Array): Uint8Array {
   const writer = begin(SERF.newestEvents, 2)
@@ -222,7 +222,7 @@ export function newestEventsOf(from: Uint8Array, list: Uint8Array): Uint8Array {
   return writer.copy()
 }
 
-/** Reads the body of a message about the newest numbers; undefined if it is malformed. */
+/** Reads the body of such a message; undefined if it is malformed. */
 export function readNewestEvents(bytes: Uint8Array, start: number, end: number): NewestEvents | undefined {
   const response: NewestEvents = { from: EMPTY, newest: [] }
   return readMessage(response, bytes, start, end, newestFields) ? response : undefined
@@ -236,7 +236,7 @@ function newestFields(response: NewestEvents, reader: Reader): void {
   }
 }
 
-/** Reads the newest numbers as a ping carries them. Throws Malformed. */
+/** Decodes the newest sequence numbers of a ping. Throws Malformed. */
 export function readNewest(reader: Reader): NewestEvent[] {
   const list: NewestEvent[] = []
   for (let left = reader.array(); left > 0; left--) list.push(newestEventIn(reader))
@@ -254,7 +254,7 @@ function newestEventIn(reader: Reader): NewestEvent {
   return one
 }
 
-/** Writes the streams as a push/pull carries them, each as a list of its values. */
+/** Encodes the streams for a push/pull, each in array form. */
 export function writeStreams(writer: Writer, streams: readonly StreamSummary[]): void {
   writer.array(streams.length)
   for (const { source, processNumber, marks } of streams) {

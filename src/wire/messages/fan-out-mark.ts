@@ -1,6 +1,6 @@
 /**
- * The first part of a packet that its sender sends to every member. It is a nack without a sequence
- * number, since memberlist logs every unknown type and ignores such a nack.
+ * Marks a packet that is sent to every member. The mark is a nack without a sequence number,
+ * because memberlist logs every unknown type but ignores such a nack.
  */
 import { isEqualRange } from '../../util/bytes.ts'
 import { MESSAGE } from '../message-types.ts'

@@ -1,7 +1,7 @@
 /**
- * Serf's own queries: requests and responses of `_serf_install-key` and its like, and the
- * response of `_serf_conflict`. They are rare, so the table codec reads and writes them.
- * Malformed ones give undefined.
+ * Serf's internal queries: the requests and responses of `_serf_install-key` and its siblings, and
+ * the response of `_serf_conflict`. They are rare, so they use the table codec. Readers return
+ * undefined for malformed input.
  */
 import { SERF } from '../message-types.ts'
 import { Malformed, Reader } from '../msgpack/reader.ts'
@@ -28,7 +28,7 @@ export interface MemberFields {
   meta: Uint8Array
 }
 
-/** Values of one message: more than the largest keyring has keys. */
+/** Values per message: more than the largest keyring has keys. */
 const MAX_VALUES = 4_096
 
 export function writeKeyRequest(key: Uint8Array): Uint8Array {
@@ -76,7 +76,7 @@ export function writeConflictResponse(member: MemberFields | undefined): Uint8Ar
   })
 }
 
-/** Where another member sees the owner of a name; null if it knows no member of that name. */
+/** The address that another member has for a name; null if it does not know the name. */
 export function readConflictResponse(
   payload: Uint8Array,
 ): { address: Uint8Array; port: number } | null | undefined {
@@ -99,7 +99,7 @@ function write(name: InternalMessage, body: Body | null): Uint8Array {
   })
 }
 
-/** Null if nil stands in the place of the record, which Go reads as a record without fields. */
+/** Null if the record is nil, which Go reads as a record without fields. */
 function read(name: InternalMessage, payload: Uint8Array): Body | null | undefined {
   if (payload[0] !== SERF[name]) return undefined
   try {

@@ -1,7 +1,7 @@
 /**
  * Serf's part of a push/pull: Lamport times, the status times of all members, members that left,
  * and recent user events. It can be megabytes long, so it is read in place: `indexPushPullState`
- * finds its parts, which are then merged in another order.
+ * locates its parts, which are then merged in a different order.
  */
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
@@ -87,8 +87,8 @@ const EVENT_READER = recordReader(SLOT_EVENT)
 const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /**
- * A user event as offsets into the bytes of the reader. Without a number it is of a Serf agent, or
- * came by way of one.
+ * A user event as offsets into the reader's bytes. It has no sequence number if it came from or
+ * through a Serf agent.
  */
 export type SlotEvent = Omit<UserEventCursor, 'coalesce'>
 
@@ -113,8 +113,8 @@ export function eachSlotEvent(reader: Reader, visit: (event: SlotEvent) => void)
 }
 
 function slotEvent(reader: Reader, lamportTime: number): SlotEvent {
-  // A missing field is empty and lies here, because callers copy everything from the name to
-  // the end of the payload.
+  // A missing field is empty and points here, because callers copy everything from the name to the
+  // end of the payload.
   const { at, bytes } = reader
   const event: SlotEvent = {
     ...{ bytes, lamportTime, nameStart: at, nameEnd: at, payloadStart: at, payloadEnd: at, payloadNil: true },
@@ -157,7 +157,7 @@ export interface PushPullState {
   queryTime: number
   /** Names of members that left. */
   left: readonly Uint8Array[]
-  /** Names and status times of all known members. A name may lie in larger bytes. */
+  /** Names and status times of all known members. A name may be a range of a larger buffer. */
   statuses: {
     count: number
     each(visit: (name: Uint8Array, lamportTime: number, start?: number, end?: number) => void): void

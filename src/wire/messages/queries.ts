@@ -1,6 +1,6 @@
 /**
- * Queries, responses and relays. Cursors are reused and hold only offsets into `bytes`; writers
- * give byte for byte what Serf 0.9.4 gives.
+ * Queries, responses and relays. Cursors are reused and hold only offsets into `bytes`. The
+ * writers' output is byte-identical to that of Serf 0.9.4.
  */
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
@@ -66,8 +66,8 @@ function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
       return
     case 1:
       cursor.filtersStart = reader.at
-      // Only the list is checked here. Its patterns are read in the dispatch actor, where
-      // they may take long.
+      // Only the list is checked here. Its patterns are compiled in dispatch, which can afford the
+      // time.
       reader.array()
       reader.at = cursor.filtersStart
       reader.skip()

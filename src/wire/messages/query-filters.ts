@@ -1,14 +1,13 @@
-/**
- * Filters of a query, which choose the members that it is for. Each is a type byte with a
- * msgpack value.
- */
+/** The filters of a query, which select its recipients. Each is a type byte and a msgpack value. */
 
 import { Malformed, Reader } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import { keysOf, recordReader, TAG_FILTER } from './fields.ts'
 
 const KIND = { names: 0, tag: 1 } as const
-/** Most filters of one query, and most names of one filter. No valid message has room for more. */
+/**
+ * Limits for the filters of a query and the names of a filter. No valid message has room for more.
+ */
 const MAX_FILTERS = 256
 const MAX_NAMES = 4_096
 
@@ -22,7 +21,7 @@ export type Filter =
   | { kind: 'names'; names: readonly string[] }
   | { kind: 'tag'; tag: string; pattern: string }
 
-/** Chooses members by name; none for an empty list. */
+/** Selects members by name; none for an empty list. */
 export function encodeNameFilter(names: readonly string[]): Uint8Array {
   const writer = new Writer()
   writer.byte(KIND.names)
@@ -31,7 +30,7 @@ export function encodeNameFilter(names: readonly string[]): Uint8Array {
   return writer.copy()
 }
 
-/** Chooses members by a pattern that may match anywhere in the value of a tag. */
+/** Selects members by a pattern that may match anywhere in the value of a tag. */
 export function encodeTagFilter(tag: string, pattern: string): Uint8Array {
   const writer = new Writer()
   writer.byte(KIND.tag)
@@ -44,8 +43,7 @@ export function encodeTagFilter(tag: string, pattern: string): Uint8Array {
 }
 
 /**
- * Reads the list of filters of a query. Undefined if one is malformed: the query is then
- * for no member.
+ * Reads the filters of a query. Undefined if one is malformed: the query then matches no member.
  */
 export function readFilters(bytes: Uint8Array): readonly Filter[] | undefined {
   try {

@@ -1,10 +1,10 @@
 /**
- * Reads and writes any message as a plain object, by its fields in `fields.ts`: for tools, tests
- * and rare messages. The other files of this folder do the same for one message each, without
- * objects. Tests compare both.
+ * A generic codec that reads and writes any message as a plain object, driven by `fields.ts`. It
+ * serves tools, tests and rare messages. The other files in this directory handle one message each
+ * without allocating objects, and tests compare the two.
  *
- * Nothing that Go can write is lost. Nil is null, numbers from 2^53 on are bigints, and text that
- * is not UTF-8 stays bytes. Tables are Maps in the order of the message, so a name such as
+ * It is lossless for anything that Go can write. Nil is null, numbers from 2^53 on are bigints, and
+ * text that is not UTF-8 stays bytes. Tables are Maps in message order, so a name such as
  * `__proto__` is harmless.
  */
 
@@ -29,8 +29,8 @@ export type Table = Map<Text, Value>
 export type Body = { [name: string]: Value }
 
 /**
- * What may still be decoded. One byte of a message can become an object of many, so the number
- * of values is limited.
+ * The remaining decoding budget. One byte can expand into a large object, so the number of values
+ * is limited.
  */
 export interface DecodeBudget {
   values: number
@@ -68,8 +68,8 @@ function prepare(spec: Spec): Prepared {
 }
 
 /**
- * Reads a record into `body`, which then holds the fields before a malformed one too. Null for
- * nil. Throws Malformed.
+ * Reads a record into `body`, which keeps the fields before a malformed one. Null for nil. Throws
+ * Malformed.
  */
 export function decodeBody(spec: Spec, reader: Reader, budget: DecodeBudget, body: Body = {}): Body | null {
   spend(budget)
@@ -137,7 +137,7 @@ export function decodeList<Item>(reader: Reader, budget: DecodeBudget, item: () 
   return list
 }
 
-/** A table by names. If a name comes twice, the last value counts. */
+/** Reads a table. If a name occurs twice, the last value wins. */
 export function decodeTable(kind: 'text' | 'u64', reader: Reader, budget: DecodeBudget): Table {
   const table: Table = new Map()
   const count = reader.map()
@@ -298,9 +298,9 @@ export function written(write: (writer: Writer) => void): Uint8Array {
   return writer.copy()
 }
 
-// Byte strings in which Serf writes another message: tags in a member's meta, the coordinate in an
+// Byte strings in which Serf nests another message: tags in a member's meta, the coordinate in an
 // ack, the filters of a query, and the messages in queries and responses. An application may write
-// anything there, so they are only decoded if encoding gives the same bytes again.
+// anything there, so they are decoded only if they round-trip to the same bytes.
 
 /** First byte of a table of tags. */
 const TAGS_MAGIC_BYTE = 255
@@ -315,7 +315,7 @@ const NESTED_MESSAGES = new Map<number, string>([
 ])
 const UNEXPECTED_CONTENT = new Malformed('nothing that Serf writes here')
 
-/** The decoded message, or the bytes if it is none. */
+/** The decoded message, or the bytes if they are not one. */
 export function decodeNested(kind: Nested, bytes: Uint8Array, budget: DecodeBudget): Value {
   if (bytes.length === 0) return bytes
   // Values of a failed attempt do not count.

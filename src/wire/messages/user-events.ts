@@ -16,7 +16,7 @@ export class IntentCursor {
   lamportTime = 0
   nodeStart = 0
   nodeEnd = 0
-  /** Whether the member is erased at once. Only in leave intents. */
+  /** Whether the member is removed immediately. Only in leave intents. */
   prune = false
 }
 
@@ -58,9 +58,9 @@ export class UserEventCursor {
   /** The name of the sender. */
   sourceStart = 0
   sourceEnd = 0
-  /** The number that its process has chosen. */
+  /** The random number that identifies the sender's process. */
   processNumber = 0
-  /** The number of the event; 0 for events of Serf agents, which have none of these fields. */
+  /** The sequence number; 0 for events from Serf agents, which have none of these fields. */
   seq = 0
 }
 
@@ -115,8 +115,8 @@ function eventText(cursor: UserEventCursor, field: number, reader: Reader): void
 }
 
 /**
- * Where Serf and Folkmoot write the Lamport time: behind `CC` and its own name, of which the first
- * three bytes are compared.
+ * Where Serf and Folkmoot write the Lamport time: after `CC` and the key, whose first three bytes
+ * are compared.
  */
 const TIME_OFFSET = 11
 const TIME_KEY = [0xa5, 'L'.charCodeAt(0), 'T'.charCodeAt(0)]
@@ -173,9 +173,9 @@ function writeIntent(writer: Writer, intent: { lamportTime: number; name: Uint8A
 export interface Origin {
   /** Name of the sender, in UTF-8. */
   source: Uint8Array
-  /** The number that its process has chosen. */
+  /** The random number that identifies the sender's process. */
   processNumber: number
-  /** The number of the event, from 1. */
+  /** The sequence number, from 1. */
   seq: number
 }
 

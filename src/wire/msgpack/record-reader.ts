@@ -1,7 +1,6 @@
 /**
- * Reads records field by field. Go writes fields in the order of their names, so usually
- * one comparison per field is enough. Another order, unknown or missing fields and the
- * array form are slower.
+ * Reads records field by field. Go writes fields sorted by name, so one comparison per field is
+ * usually enough. A different order, unknown or missing fields, and the array form are slower.
  */
 import { Malformed, type Reader } from './reader.ts'
 import { key } from './writer.ts'
@@ -24,8 +23,8 @@ export function shape(written: readonly string[], declared: readonly string[] = 
 }
 
 /**
- * `next()` gives the index of the next known field, or -1 at the end. The caller then reads
- * its value. Reusable.
+ * `next()` returns the index of the next known field, or -1 at the end. The caller then reads its
+ * value. Reusable.
  */
 export class RecordReader {
   readonly #shape: Shape

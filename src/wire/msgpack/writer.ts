@@ -34,7 +34,7 @@ export class Writer {
     this.bytes[this.length++] = value
   }
 
-  /** Bytes as they are, without a header. */
+  /** Appends raw bytes without a header. */
   append(bytes: Uint8Array, start = 0, end = bytes.length): void {
     const length = end - start
     this.#reserve(length)
@@ -67,7 +67,7 @@ export class Writer {
     this.length += 9
   }
 
-  /** A whole number from 0 to 2^64 - 1 in its shortest form. */
+  /** An integer from 0 to 2^64 - 1 in its shortest form. */
   uint(value: number | bigint): void {
     this.#reserve(9)
     const at = this.length

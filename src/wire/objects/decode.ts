@@ -182,7 +182,7 @@ class Decoding {
     return undefined
   }
 
-  /** Behind label and encryption. Packets may have a checksum here. */
+  /** The content inside label and encryption. Packets may have a checksum here. */
   #readPlain(bytes: Uint8Array): Tree {
     if (this.#carrier === 'stream') return this.#readLayer(bytes, MAX_DEPTH - 1)
     if (bytes[0] !== MESSAGE.crc) return this.#readLayer(bytes, 0)
@@ -240,7 +240,7 @@ class Decoding {
         `malformed, or above ${this.#expandable} bytes when expanded`,
       )
     this.#expandable -= plain.length
-    // The decompressed bytes lie in a larger buffer, which should not be kept.
+    // The decompressed bytes are part of a larger buffer, which should not be retained.
     return { type: 'compress', plainLength: plain.length, inner: this.#readLayer(plain.slice(), depth + 1) }
   }
 
@@ -342,7 +342,7 @@ function restOf(bytes: Uint8Array, end: number): { rest?: Uint8Array } {
   return end < bytes.length ? { rest: bytes.slice(end) } : {}
 }
 
-/** The reason of a Malformed. Any other error is a bug and is thrown on. */
+/** The reason of a Malformed. Any other error is a bug and is rethrown. */
 function reasonOf(error: unknown): string {
   if (error instanceof Malformed) return error.reason
   throw error

@@ -1,6 +1,6 @@
 /**
- * Encodes the objects of `decode.ts`, byte for byte as memberlist and Serf write them. Wrong
- * objects throw InvalidArgument.
+ * Encodes the objects of `decode.ts`, byte-identical to memberlist and Serf. Invalid objects throw
+ * InvalidArgument.
  */
 import { crc32 } from 'node:zlib'
 import { compress } from '../framing/lzw.ts'
@@ -118,15 +118,12 @@ class Encoding {
   }
 }
 
-/** For callers without types, whose object may be anything. */
+/** For untyped callers, who may pass anything. */
 function typeIn(tree: unknown): unknown {
   return isBody(tree) ? tree.type : tree
 }
 
-/**
- * Takes up to 255 parts, so that tests can send them. Members send at most 127, which every
- * release of Serf reads.
- */
+/** Accepts up to 255 parts for tests. Members send at most 127, which every Serf release reads. */
 function compound(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length > MAX_PARTS) throw wrong('parts', parts.length, `at most ${MAX_PARTS} parts`)
   const head = new Uint8Array(2 + 2 * parts.length)

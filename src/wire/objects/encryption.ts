@@ -18,7 +18,7 @@ export interface Decrypted {
   plain: Uint8Array
 }
 
-/** Decrypts with one key; undefined if it does not fit. `extra` is the additional data. */
+/** Decrypts with one key; undefined if it does not match. `extra` is the additional data. */
 export type Decryptor = (sealed: Uint8Array, extra: Uint8Array) => Decrypted | undefined
 
 /** Throws InvalidArgument for an invalid key. */
@@ -35,8 +35,7 @@ export function decryptorsOf(keys: readonly (Uint8Array | string)[]): Decryptor[
 }
 
 /**
- * Encrypts with the key at `keyIndex`. `extra` gives the additional data for the length
- * of the result.
+ * Encrypts with the key at `keyIndex`. `extra` returns the additional data for the result's length.
  */
 export function encryptWith(
   keys: readonly (Uint8Array | string)[],
@@ -58,7 +57,7 @@ export function encryptWith(
 function keyBytes(key: Uint8Array | string, index: number): Uint8Array {
   const bytes = typeof key === 'string' ? fromBase64(key) : key
   if (bytes !== undefined && isKeySize(bytes.length)) return bytes
-  // The key itself is not shown, because messages of errors end up in logs.
+  // The key itself is omitted, because error messages end up in logs.
   throw new InvalidArgument(`key ${index} must be 16, 24 or 32 bytes, or their base64`)
 }
 
