@@ -3,6 +3,7 @@ export type { ForcedStatus, Joined, JoinOutcome, MemberLife } from './actors/com
 export type { Change, HistoryEntry } from './actors/history-entry.ts'
 export type { Member, MemberStatus, VersionRange } from './actors/member.ts'
 export type { MemberPath, NetworkCoordinate } from './actors/network-types.ts'
+export type { Payload } from './actors/payload.ts'
 export type { PacketEvents, Packets, StreamEvents, Streams, Transport } from './actors/transport.ts'
 export {
   Cluster,
@@ -43,6 +44,7 @@ export type {
   MemberRefused,
   MemberRestart,
   Members,
+  MessagesLost,
   NameConflict,
   OwnersChanged,
   QueryEvent,
@@ -54,7 +56,6 @@ export type {
 } from './cluster/event-types.ts'
 export type { DeliveryPolicy, EventsOptions } from './cluster/events/event-iterator.ts'
 export type { HandlerHandle, HandlerOptions } from './cluster/events/handler-threads.ts'
-export type { Payload } from './cluster/events/payload.ts'
 export type { KeyOptions, LocalKeys, Rotated, RotationOptions } from './cluster/keys.ts'
 export type { Drained, DrainOptions, ShutdownOptions } from './cluster/lifecycle.ts'
 export type { MemberBefore } from './cluster/members/member.ts'
@@ -107,8 +108,10 @@ export {
 } from './errors/errors.ts'
 export type { KeyResult } from './errors/keys.ts'
 export { KeyOperationFailed, RotationStopped } from './errors/keys.ts'
+export { MessageTooLarge, type RemoteError, RequestFailed, type RequestFailure } from './errors/links.ts'
 export { ShareFailed } from './errors/share.ts'
 export type { Candidate, Vetoes } from './gossip/environment.ts'
+export type { LinkInfo, Message, MessageHandler, Reply, RequestOptions, Subscription } from './links/types.ts'
 export type { HistogramValue, Metric, MetricLabels, MetricType, MetricValue } from './metrics/metrics.ts'
 export type { MemberDescription, RejoinOptions, Seed } from './options/addresses.ts'
 export type { AdmitRules } from './options/admission.ts'

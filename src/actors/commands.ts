@@ -42,6 +42,7 @@ interface Answers {
   'user-event': Pick<AcceptedEvent, 'lamportTime'> | AcceptedEvent
   history: HistoryEntry[]
   probe: MemberLife
+  'link-opener': LinkOpener
   query: { lasts: number }
   restore: RestoredState
   fingerprints: string[]
@@ -76,6 +77,8 @@ const ACTOR_OF: { [Name in ActorName as OfOneActor<Name>['type']]: Name } = {
   'resend-events': 'gossip',
   history: 'gossip',
   probe: 'gossip',
+  'link-opener': 'gossip',
+  'retire-links': 'gossip',
   query: 'dispatch',
   'query-close': 'dispatch',
   respond: 'dispatch',
@@ -177,7 +180,16 @@ export type GossipCommand =
   | { type: 'history'; name: string }
   /** Checks at once whether a member lives. */
   | { type: 'probe'; name: string }
+  /** Returns the first bytes of a link to a member. */
+  | { type: 'link-opener'; name: string; offer: Uint8Array }
+  /** Before a hand-over. Answered when the peers have closed their links, after a second at most. */
+  | { type: 'retire-links' }
   | { type: 'metrics' }
+
+export interface LinkOpener {
+  bytes: Uint8Array
+  isEncrypted: boolean
+}
 
 /** The reply of a shared member to `user-event`. `message`: the event as it is broadcast. */
 export interface AcceptedEvent {

@@ -25,7 +25,7 @@ import {
 } from '../cluster/queries.ts'
 import { areCompatible, distance } from '../detector/coordinates/coordinate.ts'
 import { ClientClosed } from '../errors/agent.ts'
-import { InvalidArgument, isFolkmootError, UnknownMember } from '../errors/errors.ts'
+import { FeatureNotSupported, InvalidArgument, isFolkmootError, UnknownMember } from '../errors/errors.ts'
 import {
   assertKnownOptions,
   checkForceLeave,
@@ -237,6 +237,21 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     })
   }
 
+  /** Throws FeatureNotSupported: links need the keys and the port of a member. */
+  subscribe(_topic: string, _handler: unknown): never {
+    throw noLinks('subscribe')
+  }
+
+  /** Throws FeatureNotSupported, as `subscribe()` does. */
+  publish(_topic: string, _payload?: unknown, _filter?: unknown): never {
+    throw noLinks('publish')
+  }
+
+  /** Throws FeatureNotSupported, as `subscribe()` does. */
+  request(_member: unknown, _topic: string, _payload?: unknown, _options?: unknown): never {
+    throw noLinks('request')
+  }
+
   /**
    * Replaces the tags of the agent's member. Resolves when the new tags were sent to the others.
    * Concurrent calls of one client take effect in their order. Rejects with ERR_TAGS_TOO_LARGE.
@@ -429,4 +444,10 @@ function assertPayloadSize(call: string, payload: Uint8Array | null): void {
     throw new InvalidArgument(
       `${call}: the payload has ${payload.length} bytes, and may have ${MAX_PAYLOAD_BYTES}`,
     )
+}
+
+function noLinks(call: string): FeatureNotSupported {
+  return new FeatureNotSupported(
+    `${call}: a client has no links. Use Cluster.create(), with share for several processes`,
+  )
 }

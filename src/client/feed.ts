@@ -8,8 +8,8 @@
  */
 
 import { isMemberEventType } from '../actors/event-records.ts'
+import { withMethods } from '../actors/payload.ts'
 import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
-import { withMethods } from '../cluster/events/payload.ts'
 import type { AgentSession } from './agent-session.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
 import type { CheckedSession } from './link.ts'

@@ -13,6 +13,7 @@ import { Hold } from './hold.ts'
 
 export type { MemberStatus, VersionRange } from '../actors/member.ts'
 export type { NetworkCoordinate } from '../actors/network-types.ts'
+export type { Payload } from '../actors/payload.ts'
 export type {
   ForceLeaveOptions,
   JoinOptions,
@@ -20,7 +21,6 @@ export type {
   MemberFilter,
   UserEventOptions,
 } from '../cluster/event-types.ts'
-export type { Payload } from '../cluster/events/payload.ts'
 export type { MemberSelector, WaitOptions } from '../cluster/members/wait-for.ts'
 export type { QueryAnswer, QueryOptions } from '../cluster/queries.ts'
 export {

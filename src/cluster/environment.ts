@@ -6,10 +6,11 @@
 import type { Reply } from '../actors/actor.ts'
 import type { Command } from '../actors/commands.ts'
 import type { EventPosition } from '../actors/event-position.ts'
-import type { DeliveryControl, ToFacade } from '../actors/mail.ts'
+import type { DeliveryControl, ToFacade, ToRelay } from '../actors/mail.ts'
 import type { Member } from '../actors/member.ts'
-import type { Transport } from '../actors/transport.ts'
+import type { StreamEvents, Transport } from '../actors/transport.ts'
 import type { ActorExited } from '../errors/errors.ts'
+import type { LinkStreams } from '../links/context.ts'
 import type { DiscoverySettings } from '../options/discovery.ts'
 import type { Logger, Settings } from '../options/options.ts'
 import type { ClusterEvents, HandledEvent } from './event-types.ts'
@@ -41,6 +42,14 @@ export interface MainThread extends EventLoop {
     threads: number,
     failed: (error: unknown) => void,
   ): HandlerThreads
+  /** Creates the streams that dial links. Rejects if the module of a transport cannot be loaded. */
+  linkStreams(
+    settings: Settings,
+    transport: Transport | undefined,
+    events: StreamEvents,
+  ): Promise<LinkStreams>
+  /** Starts a timer, and returns a function that cancels it. */
+  timer(milliseconds: number, run: () => void): () => void
   /** Rejects when the signal aborts. */
   sleep(milliseconds: number, signal: AbortSignal | undefined): Promise<void>
   /** A new encryption key of 32 unpredictable bytes. */
@@ -88,6 +97,8 @@ export interface Actors {
   ask(command: Command): Promise<Reply<unknown>>
   /** Tells dispatch what it may deliver next. */
   credit(mail: DeliveryControl): void
+  /** Sends mail to gossip's relay of links. */
+  relay(mail: ToRelay): void
   /**
    * Ends the actors and their threads. Resolves when nothing is left open. A second call
    * returns the same promise. `isRestart`: the watchers are told that the member will be back.

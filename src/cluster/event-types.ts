@@ -13,9 +13,9 @@ import type {
   Notice,
   Restarted,
 } from '../actors/notices.ts'
+import type { Payload, PayloadMethod } from '../actors/payload.ts'
 import type { SchemaIssue } from '../errors/errors.ts'
 import type { HostStallAction } from '../options/options.ts'
-import type { Payload, PayloadMethod } from './events/payload.ts'
 import type { MemberBefore } from './members/member.ts'
 
 export type { MemberEventType }
@@ -30,6 +30,8 @@ export interface ClusterEvents {
   'user-event': [UserEvent]
   /** User events of a member cannot be recovered. */
   'events-lost': [EventsLost]
+  /** Published messages of a member may be missing. */
+  'messages-lost': [MessagesLost]
   query: [QueryEvent]
   lagged: [Lagged]
   /** Two live members claim the same name, possibly this member's. */
@@ -128,8 +130,8 @@ export type HandledKind = 'query' | 'user-event'
  */
 export interface HandlerFailed {
   readonly type: 'handler-failed'
-  readonly kind: HandledKind
-  /** Of the query or user event. */
+  readonly kind: HandledKind | 'message'
+  /** The name of the query or user event, or the topic of the message. */
   readonly name: string
   /** Higher than that of every event that the sender had received. */
   readonly lamportTime: number | undefined
@@ -223,6 +225,16 @@ export interface EventsLost {
   readonly count: number
 }
 
+/**
+ * Published messages of a member may be missing, for example because a link broke or a queue was
+ * full. It is emitted before the next message of that member on the affected topics.
+ */
+export interface MessagesLost {
+  readonly type: 'messages-lost'
+  /** The name of the publisher. */
+  readonly source: string
+}
+
 /** A query from any member, including this one. It is delivered at most once. */
 export interface QueryEvent extends Payload {
   readonly type: 'query'
@@ -296,6 +308,7 @@ export type ClusterEvent =
   | HostStall
   | UserEvent
   | EventsLost
+  | MessagesLost
   | QueryEvent
   | Lagged
   | Members

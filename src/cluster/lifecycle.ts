@@ -9,6 +9,7 @@
 import type { ActorExited } from '../errors/errors.ts'
 import { BroadcastTimeout, HandlerCut, InvalidArgument, TagsTooLarge } from '../errors/errors.ts'
 import { STALL_TAG } from '../gossip/leave/main-thread-stall.ts'
+import type { Links } from '../links/links.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import type { ActorClient } from './actor-client.ts'
@@ -78,6 +79,7 @@ export interface LifecycleContext {
   readonly mirror: Mirror
   readonly listeners: Listeners
   readonly handlers: Handlers
+  readonly links: Links
   readonly queries: StartedQueries
   readonly logger: Logger | undefined
 }
@@ -143,7 +145,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
    * their threads have ended.
    */
   async cutWork(): Promise<void> {
-    const { listeners, handlers } = this.#context
+    const { listeners, handlers, links } = this.#context
+    links.receiver.inbox.cut()
     for (const open of listeners.openQueries) {
       const { type: kind, name, lamportTime } = open.query
       // Handlers report their own queries.
@@ -175,7 +178,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   }
 
   knownMembers(): Uint8Array {
-    const { mirror, listeners } = this.#context
+    const { mirror, listeners, links } = this.#context
+    links.receiver.closeRelayed()
     const members = mirror.pack()
     mirror.keepAcrossRestart()
     listeners.keepAcrossRestart()
@@ -194,7 +198,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   }
 
   async #leaveOnce(): Promise<{ told: number }> {
-    const { actorClient } = this.#context
+    const { actorClient, links } = this.#context
+    if (links.isActive) await links.flush()
     const told = await actorClient.ask('leave', { type: 'leave' })
     // The snapshot must record the leave before the process ends.
     await actorClient.ask('leave', { type: 'sync' })
@@ -281,14 +286,15 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
    * passes first.
    */
   async #workDone(which: 'all' | 'running', { passed, signal }: Deadline): Promise<boolean> {
-    const { listeners, handlers, mainThread } = this.#context
+    const { listeners, handlers, links, mainThread } = this.#context
     const answers = listeners.openQueries
       .filter(({ state }) => which === 'all' || state === 'running')
       .map(({ query, over }) =>
         Promise.race([over, mainThread.sleep(Math.max(0, query.deadline - mainThread.date()), signal)]),
       )
-    if (answers.length === 0 && handlers.isIdle) return true
-    const done = Promise.all([handlers.settled(), ...answers]).then(() => true)
+    const messages = which === 'all' ? links.handled() : links.finish()
+    if (answers.length === 0 && handlers.isIdle && !links.isActive) return true
+    const done = Promise.all([handlers.settled(), messages, ...answers]).then(() => true)
     return Promise.race([done, passed.then(() => false)])
   }
 }

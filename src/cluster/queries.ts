@@ -10,12 +10,12 @@ import type {
   QueryRequest,
   QueryAnswer as SentAnswer,
 } from '../actors/commands.ts'
+import { type Payload, withMethods } from '../actors/payload.ts'
 import { FeatureNotSupported, InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { DropOldestQueue } from '../util/async-queue.ts'
 import { deferred } from '../util/deferred.ts'
 import type { CallSite } from './call-site.ts'
-import { type Payload, withMethods } from './events/payload.ts'
 
 /** By default, a query goes to all members and requests no acks. */
 export interface QueryOptions {

@@ -11,6 +11,8 @@ export interface Stats {
   readonly detector: Readonly<Record<string, number>>
   readonly gossip: Readonly<Record<string, number>>
   readonly dispatch: Readonly<Record<string, number>>
+  /** The links of this process. */
+  readonly links: Readonly<Record<string, number>>
   /**
    * The values of `serf info`, under Serf's names. `coordinate_resets` is there only with
    * coordinates.
@@ -33,8 +35,10 @@ const SERF_STATS = [
 
 export class ClusterStats {
   readonly #ask: Ask
+  readonly #linksReport: () => Report
 
-  constructor(ask: Ask) {
+  constructor(ask: Ask, linksReport: () => Report) {
+    this.#linksReport = linksReport
     this.#ask = ask
   }
 
@@ -45,7 +49,7 @@ export class ClusterStats {
     for (const name of SERF_STATS) serf[name] = gossip[name]
     serf.health_score = detector['memberlist.health.score']
     if ('coordinate_resets' in detector) serf.coordinate_resets = detector.coordinate_resets
-    return { detector, gossip, dispatch, serf }
+    return { detector, gossip, dispatch, links: flatten(this.#linksReport()), serf }
   }
 
   /** The last changes of a member, oldest first; of all members for an empty name. */
@@ -62,7 +66,9 @@ export class ClusterStats {
       ['dispatch', dispatch],
     ])
     const metrics = metricsOf(reports, labels)
-    return isShared ? metrics.map((metric) => ({ ...metric, shared: true })) : metrics
+    const ofMember = isShared ? metrics.map((metric): Metric => ({ ...metric, shared: true })) : metrics
+    const ofProcess = metricsOf(new Map([['main', this.#linksReport()]]), labels)
+    return [...ofMember, ...ofProcess].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   async #reports(call: string): Promise<Record<ActorName, Report>> {

@@ -175,6 +175,8 @@ function noticeOf(event: Notice): Pick<NoticeRecord, 'member' | 'detail'> {
       return { member: null, detail: event.message }
     case 'restarted':
       return { member: null, detail: event.actor }
+    case 'messages-lost':
+      return { member: event.source, detail: '' }
     case 'events-lost':
       return { member: event.source, detail: String(event.count) }
     case 'host-stall':

@@ -117,6 +117,7 @@ const SHOWN_EVENTS: Readonly<Record<ShownType, true>> = {
   'member-reap': true,
   'user-event': true,
   'events-lost': true,
+  'messages-lost': true,
   'name-conflict': true,
   'member-restart': true,
   'member-refused': true,

@@ -103,6 +103,7 @@ export interface NoticeRecord {
     | 'host-recovered'
     | 'restarted'
     | 'events-lost'
+    | 'messages-lost'
     | 'conflict-lost'
     | 'conflict-unresolved'
   readonly at: number

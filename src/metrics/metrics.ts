@@ -92,7 +92,10 @@ const COUNTS_GIVEN_AS_GAUGES = new Set([
 /**
  * The reports of the actors as one list, sorted by name. `common` labels are added to every value.
  */
-export function metricsOf(reports: ReadonlyMap<ActorName, Report>, common: MetricLabels = {}): Metric[] {
+export function metricsOf(
+  reports: ReadonlyMap<ActorName | 'main', Report>,
+  common: MetricLabels = {},
+): Metric[] {
   const numbers = new Map<string, { type: 'counter' | 'gauge'; values: MetricValue[] }>()
   const histograms = new Map<string, HistogramValue[]>()
   for (const [actor, report] of reports) {

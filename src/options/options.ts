@@ -91,6 +91,8 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   threads: Threads
   /** Undefined for a member that no other process shares. */
   share: ShareSettings | undefined
+  /** False for agents and Consul nodes: see `WITHOUT_LINKS`. */
+  acceptsLinks: boolean
   workers: ThreadFileSettings
   /**
    * The module to load in the threads; undefined for UDP and TCP, and for a transport on
@@ -273,6 +275,8 @@ export function checkOptions(options: ClusterOptions, hostName: string): Setting
   return {
     ...numbers,
     ...checked,
+    // Applications can attach to the member of an agent.
+    acceptsLinks: !(WITHOUT_LINKS in options) || checked.share !== undefined,
     bindIp: bind.ip,
     bindPort: bind.port ?? DEFAULT_PORT,
     advertiseIp: advertise.ip,
@@ -434,3 +438,9 @@ function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['
   }
   return { after, action }
 }
+
+/**
+ * An internal key in the options of agents and Consul nodes. They advertise the same protocol
+ * versions as Serf, and so get no links.
+ */
+export const WITHOUT_LINKS = Symbol.for('folkmoot.withoutLinks')

@@ -8,6 +8,7 @@
  */
 
 import type { Member } from '../actors/member.ts'
+import type { Payload } from '../actors/payload.ts'
 import { type Cluster, ignorable } from '../cluster/cluster.ts'
 import type {
   Invalid,
@@ -17,7 +18,6 @@ import type {
   UserEvent,
   UserEventOptions,
 } from '../cluster/event-types.ts'
-import type { Payload } from '../cluster/events/payload.ts'
 import type { QueryAnswer, QueryHandle, QueryOptions, QueryResult } from '../cluster/queries.ts'
 import { InvalidArgument, InvalidPayload, type SchemaIssue } from '../errors/errors.ts'
 import { codecChange } from './codec-changes.ts'

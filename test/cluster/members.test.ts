@@ -51,7 +51,7 @@ test('TestSerf_LocalMember, TestSerfProtocolVersion: own name, tags and version,
   const cluster = await start(t, { nodeName: 'me', tags: { role: 'a' }, protocolVersion: 5 })
   const { name, tags, status, delegate } = cluster.localMember()
   assert.deepEqual({ name, tags: { ...tags }, status }, { name: 'me', tags: { role: 'a' }, status: 'alive' })
-  assert.deepEqual({ ...delegate }, { min: 2, max: 5, current: 5 })
+  assert.deepEqual({ ...delegate }, { min: 1, max: 5, current: 5 })
   await cluster.setTags({ role: 'b' })
   assert.equal(cluster.localMember().tags.role, 'b')
 })

@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test'
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
-import { withMethods } from '../../src/cluster/events/payload.ts'
+import { withMethods } from '../../src/actors/payload.ts'
 import {
   Cluster,
   ClusterClosed,

@@ -217,6 +217,41 @@ const API: Record<ApiName, Row> = {
     },
     expected: ['answered', [`${SUBJECT} asks`], 'ERR_INVALID_ARGUMENT'],
   },
+  subscribe: {
+    play: async ({ cluster, peer }) => {
+      const subscription = cluster.subscribe('who', ({ source }) => source)
+      await subscription.ready
+      const reply = await peer.request(SUBJECT, 'who', '', { timeout: QUERY_TIMEOUT_MS })
+      subscription.close()
+      return [reply.from, reply.text()]
+    },
+    expected: [SUBJECT, 'peer'],
+  },
+  publish: {
+    play: async ({ cluster, peer }) => {
+      const received: string[] = []
+      for (const one of [cluster, peer])
+        await one.subscribe('news', ({ source }) => received.push(source)).ready
+      await cluster.publish('news')
+      return eventually('both messages', () => received.length === 2 && received)
+    },
+    expected: [SUBJECT, SUBJECT],
+  },
+  request: {
+    play: async ({ cluster, peer }) => {
+      peer.subscribe('echo', ({ payload }) => payload)
+      return (await cluster.request('peer', 'echo', 'x', { timeout: QUERY_TIMEOUT_MS })).text()
+    },
+    expected: 'x',
+  },
+  links: {
+    play: async ({ cluster }) => {
+      await cluster.request('peer', 'nothing', '', { timeout: QUERY_TIMEOUT_MS }).catch(() => undefined)
+      return cluster.links().find(({ member, direction }) => member === 'peer' && direction === 'outbound')
+        ?.state
+    },
+    expected: 'open',
+  },
   handle: {
     play: async ({ cluster, peer }) => {
       const handler = cluster.handle('query', 'echo', { module: HANDLERS })
@@ -441,6 +476,18 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
       return [event.text(), event.source, event.coalesce]
     },
     expected: ['x', 'peer', true],
+  },
+  'messages-lost': {
+    play: async ({ cluster, visitor }) => {
+      const sender = await visitor({ transport: losing('never-arrives'), compression: false })
+      cluster.subscribe('lossy', () => undefined)
+      await sender.waitFor({ name: SUBJECT }, 1)
+      const publish = () => sender.publish('lossy', 'never-arrives')
+      const { source } = await eventOf(cluster, 'messages-lost', publish)
+      await sender[Symbol.asyncDispose]()
+      return source === nameOf(sender)
+    },
+    expected: true,
   },
   'events-lost': {
     play: async ({ cluster, visitor }) => {

@@ -34,6 +34,8 @@ const FIELDS: { [One in Command as One['type']]: Omit<One, 'type' | 'of'> } = {
   'resend-events': { events: [] },
   history: { name: '' },
   probe: { name: 'one' },
+  'link-opener': { name: 'one', offer: new Uint8Array(0) },
+  'retire-links': {},
   query: { query: 1, request: queryRequest('load', undefined, {}) },
   'query-close': { query: 1 },
   respond: { lamportTime: 1, queryId: 1, payload: new Uint8Array(0) },

@@ -25,7 +25,16 @@ const PURE_PACKAGES = ['msgpackr', 're2js', 'node:zlib', 'node:util', 'node:even
  * Functions of node:crypto that depend on their arguments alone; the codec seals and opens with
  * them. Chance is not among them.
  */
-const PURE_CRYPTO = new Set(['createCipheriv', 'createDecipheriv', 'createSecretKey'])
+const PURE_CRYPTO = new Set([
+  'createCipheriv',
+  'createDecipheriv',
+  'createSecretKey',
+  'createHash',
+  'createPrivateKey',
+  'createPublicKey',
+  'diffieHellman',
+  'hkdfSync',
+])
 /** The only file of a pure directory that imports from `workers/`, to start the actors. */
 const FACADE = 'src/cluster/cluster.ts'
 /** Globals that tell the time, throw dice, wait, or reach out of the actor. */
@@ -93,7 +102,7 @@ const importsOnlyPureThings: Rule = (source) =>
   scan(source, (node) => {
     const specifier = specifierOf(node)
     if (specifier === undefined || PURE_PACKAGES.includes(specifier)) return undefined
-    if (source.path.startsWith('src/wire/') && isPureCrypto(node)) return undefined
+    if (/^src\/(wire|links)\//.test(source.path) && isPureCrypto(node)) return undefined
     const inside = specifier.startsWith('.') && isPure(join(dirname(source.path), specifier))
     return inside ? undefined : `imports ${specifier}`
   })
@@ -184,7 +193,7 @@ const GOSSIP_LAYERS = [
   ['context.ts'],
   ['streams'],
   ['events', 'membership'],
-  ['push-pull', 'local', 'gossip-tick.ts'],
+  ['push-pull', 'local', 'gossip-tick.ts', 'link-relay.ts'],
   ['failure', 'join'],
   ['leave'],
   ['restore.ts', 'message-router.ts', 'housekeeping.ts'],
@@ -260,6 +269,7 @@ const publicNames = new Set(
  * clocks that test runners cannot stop.
  */
 const SHARED = new Set([
+  'WITHOUT_LINKS',
   'setTimeout',
   'clearTimeout',
   'performance',

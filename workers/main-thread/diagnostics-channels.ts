@@ -15,6 +15,7 @@ const TYPES: Readonly<Record<Exclude<keyof ClusterEvents, 'invalid'>, true>> = {
   'member-restart': true,
   'user-event': true,
   'events-lost': true,
+  'messages-lost': true,
   query: true,
   lagged: true,
   'name-conflict': true,

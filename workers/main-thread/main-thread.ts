@@ -4,12 +4,13 @@ import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { MainThread } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { date, performance, queueMicrotask, sleep } from '../runtime/timers.ts'
+import { clearTimeout, date, performance, queueMicrotask, setTimeout, sleep } from '../runtime/timers.ts'
 import { SharedActors } from '../share/shared-actors.ts'
 import { isTraced, trace } from './diagnostics-channels.ts'
 import { LocalDiscovery } from './discovery.ts'
 import { defer, showWarning, warn } from './event-loop.ts'
 import { startHandlerThreads } from './handler-pool.ts'
+import { linkStreams } from './link-streams.ts'
 import { watchingStalls } from './stall-watch.ts'
 import { startActors } from './start.ts'
 
@@ -37,6 +38,11 @@ export const mainThread: MainThread = {
   now: () => performance.now(),
   date,
   defer,
+  linkStreams,
+  timer: (milliseconds, run) => {
+    const timer = setTimeout(run, milliseconds)
+    return () => clearTimeout(timer)
+  },
   sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
   randomKey: () => Uint8Array.from(randomBytes(KEY_BYTES)),
   isTraced,

@@ -34,6 +34,7 @@ export async function watchingStalls(
   return {
     ask: (command) => actors.ask(command),
     credit: (mail) => actors.credit(mail),
+    relay: (mail) => actors.relay(mail),
     shutdown: (isRestart) => {
       clearInterval(timer)
       return actors.shutdown(isRestart)

@@ -6,6 +6,12 @@ import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { StreamEvents, Streams } from '../../src/actors/transport.ts'
 import { Ipv6Zones } from './ipv6-zones.ts'
 
+/**
+ * A write behind this many unsent bytes closes the connection. A push/pull is a single write, and a
+ * link stays within its window unless the peer sends credit for bytes that it has not read.
+ */
+const MAX_UNSENT_BYTES = 4 * 2 ** 20
+
 export class TcpConnections implements Streams {
   readonly #events: StreamEvents
   readonly #sockets = new Map<number, Socket>()
@@ -40,7 +46,10 @@ export class TcpConnections implements Streams {
   }
 
   write(stream: number, bytes: Uint8Array): void {
-    this.#sockets.get(stream)?.write(bytes)
+    const socket = this.#sockets.get(stream)
+    if (socket === undefined) return
+    if (socket.writableLength > MAX_UNSENT_BYTES) socket.destroy(new Error('the peer does not read'))
+    else socket.write(bytes)
   }
 
   /**

@@ -1,7 +1,7 @@
 /** The actors of a member as the main thread calls them, wherever they run. */
 import type { Reply } from '../../src/actors/actor.ts'
 import { type Command, isFor, type RestoredState } from '../../src/actors/commands.ts'
-import type { Self, ToDispatch } from '../../src/actors/mail.ts'
+import type { Self, ToDispatch, ToRelay } from '../../src/actors/mail.ts'
 import type { Bound } from './actor-runtime.ts'
 import type { DetectorRuntime } from './detector-runtime.ts'
 import type { DispatchRuntime } from './dispatch-runtime.ts'
@@ -12,6 +12,8 @@ export interface Placement {
   ask(command: Command): Promise<Reply<unknown>>
   /** Mail to dispatch, which gets no answer. */
   tell(mail: ToDispatch): void
+  /** Mail to gossip's relay of links. */
+  relay(mail: ToRelay): void
   listen(actor: 'gossip' | 'detector', ip: string, port: number): Promise<Bound>
   /** Closes the TCP listener, so that another port can be tried. */
   unlisten(): Promise<void>
@@ -42,6 +44,7 @@ export function placementOf(runtimes: Runtimes): Placement {
       return isFor('gossip', command) ? here('gossip').command(command) : here('dispatch').command(command)
     },
     tell: (mail) => here('dispatch').receive(mail),
+    relay: (mail) => here('gossip').receive(mail),
     listen: (actor, ip, port) => here(actor).listen(ip, port),
     unlisten: () => here('gossip').unlisten(),
     begin: (actor, self, restored) => here(actor).begin(self, restored),

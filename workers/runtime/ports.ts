@@ -38,6 +38,18 @@ export function transfersOf(mail: Mail): Transferable[] {
   return [...new Set(plain)]
 }
 
+/** Below this size, a copy is faster than a transfer. */
+const MIN_TRANSFER_BYTES = 4_096
+
+/** Posts mail of a link. A view is copied first, since posting it would copy its whole buffer. */
+export function postLinkMail(port: Pick<MessagePort, 'postMessage'>, mail: Mail): void {
+  if (mail.bytes === undefined) return port.postMessage(mail)
+  const isView = mail.bytes.length !== mail.bytes.buffer.byteLength
+  const own = isView ? { ...mail, bytes: new Uint8Array(mail.bytes) } : mail
+  if (mail.bytes.length < MIN_TRANSFER_BYTES) port.postMessage(own)
+  else port.postMessage(own, transfersOf(own))
+}
+
 /** The sender's end of a mailbox to another thread. */
 export class PortMailbox<Sent extends Mail> implements Mailbox<Sent> {
   readonly #port: MessagePort

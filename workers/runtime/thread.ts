@@ -3,7 +3,7 @@
  */
 import { type MessagePort, parentPort } from 'node:worker_threads'
 import { expose } from 'comlink'
-import type { ToDispatch, ToFacade } from '../../src/actors/mail.ts'
+import type { ToDispatch, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { CrashMemory } from '../../src/gossip/crash-memory.ts'
 import type { Settings } from '../../src/options/options.ts'
@@ -11,7 +11,15 @@ import type { Heartbeats } from '../main-thread/heartbeat.ts'
 import { loadTransport } from '../network/custom-transport.ts'
 import type { ThreadContext } from './actor-runtime.ts'
 import { placementOf, type Runtimes } from './placement.ts'
-import { type CommandMail, Crashed, endpointOf, type ReplyMail, readMail, transfersOf } from './ports.ts'
+import {
+  type CommandMail,
+  Crashed,
+  endpointOf,
+  postLinkMail,
+  type ReplyMail,
+  readMail,
+  transfersOf,
+} from './ports.ts'
 import { performance, queueMicrotask, setImmediate } from './timers.ts'
 
 /** One end of the two mailboxes between neighbours in different threads. */
@@ -37,6 +45,7 @@ export interface ThreadData {
 const MAX_LINES_PER_SECOND = 50
 
 function sendToFacade(mail: ToFacade): void {
+  if (mail.type === 'link-data' && parentPort !== null) return postLinkMail(parentPort, mail)
   parentPort?.postMessage(mail, mail.type === 'events' || mail.type === 'mirror' ? transfersOf(mail) : [])
 }
 
@@ -98,6 +107,12 @@ export function serve(data: ThreadData, actors: Runtimes, placement = placementO
   readMail<CommandMail>(commands, async ({ number, command }) => {
     commands.postMessage({ type: 'reply', number, reply: await placement.ask(command) } satisfies ReplyMail)
   })
-  if (actors.dispatch !== undefined) parentPort?.on('message', (mail: ToDispatch) => placement.tell(mail))
+  if (actors.dispatch !== undefined || actors.gossip !== undefined) {
+    parentPort?.on('message', (mail: ToDispatch | ToRelay) => {
+      if (mail.type === 'link-write' || mail.type === 'link-close' || mail.type === 'link-share')
+        placement.relay(mail)
+      else placement.tell(mail)
+    })
+  }
   expose({ ...placement, close: end }, endpointOf(commands))
 }

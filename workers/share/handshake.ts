@@ -23,6 +23,8 @@ export interface Hello {
   /** The package version. 0.3.0 refuses every process with another one. */
   version: string
   pid: number
+  /** Identifies the process to the senders of links. */
+  linkId?: number
   nodeName: string
   label: string
   tags: Tags

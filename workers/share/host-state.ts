@@ -8,7 +8,7 @@
  */
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command, SharedState } from '../../src/actors/commands.ts'
-import type { Self, ToDispatch, ToMainThread } from '../../src/actors/mail.ts'
+import type { Self, ToDispatch, ToMainThread, ToRelay } from '../../src/actors/mail.ts'
 import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'
@@ -45,6 +45,7 @@ export interface HostEnvironment {
   disconnect(id: number): void
   ask(command: Command, done: Done): void
   tell(mail: ToDispatch): void
+  relay(mail: ToRelay): void
 }
 
 export interface HostStart {
@@ -70,7 +71,10 @@ export class HostState {
   readonly #processes = new Processes()
   readonly #tags: MemberTags
   /** The open queries and ping readers of each attached process. */
-  readonly #attached = new Map<number, { queries: Set<number>; readers: Set<number> }>()
+  readonly #attached = new Map<
+    number,
+    { queries: Set<number>; readers: Set<number>; linkId: number | undefined }
+  >()
   readonly #waiting = new Map<number, Hello>()
   /** The number of processes of the previous host process that have not returned yet. */
   #expected: number
@@ -86,6 +90,8 @@ export class HostState {
   #isClosing = false
   #replicated: Replica | undefined
   #seeds: string[] = []
+  /** The processes that gossip's relay was last given, as JSON. */
+  #linkProcesses = ''
 
   constructor(settings: Settings, { self, tags, shared }: HostStart, environment: HostEnvironment) {
     this.#settings = settings
@@ -142,6 +148,9 @@ export class HostState {
         break
       case 'control':
         tell({ ...mail.mail, facade: id })
+        break
+      case 'relay':
+        if (!this.#isClosing) this.#environment.relay(mail.mail)
         break
       case 'beat':
         send(id, { type: 'beat' })
@@ -278,9 +287,10 @@ export class HostState {
     }
     if (hello.hasLeft) processes.leave(id)
     this.#waiting.delete(id)
-    this.#attached.set(id, { queries: new Set(), readers: new Set() })
+    this.#attached.set(id, { queries: new Set(), readers: new Set(), linkId: hello.linkId })
     this.#respond(id, { state: 'welcome' })
     send(id, { type: 'begin', self: this.#self, replica: this.#replica() })
+    this.#updateLinks()
     tell({ type: 'attach', facade: id, received: hello.received })
   }
 
@@ -293,8 +303,21 @@ export class HostState {
       // The tags of processes that have not returned yet stay in force.
       if (this.#expected <= 0) this.#tags.update()
     } else if (this.#ownHasLeft) this.#leaveMember(ignore)
+    this.#updateLinks()
     this.#replicate()
     this.#advanceHandOver()
+  }
+
+  /** Tells gossip's relay which processes accept links. */
+  #updateLinks(): void {
+    const staying = new Set(this.#processes.staying)
+    const all = [[HOST_ID, this.#settings.share] as const, ...this.#attached]
+    const processes = all.flatMap(([facade, one]) =>
+      one?.linkId === undefined ? [] : [{ facade, id: one.linkId, hasLeft: !staying.has(facade) }],
+    )
+    const json = JSON.stringify(processes)
+    if (json !== this.#linkProcesses) this.#environment.relay({ type: 'link-share', processes })
+    this.#linkProcesses = json
   }
 
   #leaveProcess(id: number, done: Done): void {
@@ -338,7 +361,8 @@ export class HostState {
     handOver.successor = choice
     handOver.phase = 'flushing'
     handOver.graceEndsAt = now + GRACE_MS
-    this.#flush(handOver)
+    // The links of all processes end with the port, so their peers finish their requests first.
+    this.#environment.ask({ type: 'retire-links' }, () => this.#flush(handOver))
   }
 
   /** The broadcast queue does not move with the member, so its events have to go out first. */

@@ -74,6 +74,7 @@ export class Host {
         }
         await member.begin(actor, self, restored)
         this.#tickEvery(TICK_INTERVAL_MS)
+        this.#state?.tick()
         await this.#server.listen()
       },
       handOver: () => {
@@ -119,6 +120,7 @@ export class Host {
       disconnect: (id) => this.#connections.get(id)?.socket.end(),
       ask: (command, done) => void member.ask(command).then(done),
       tell: (mail) => member.tell(mail),
+      relay: (mail) => member.relay(mail),
     })
   }
 

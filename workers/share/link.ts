@@ -1,7 +1,7 @@
 /** The connection of an attached process to the host process, after the handshake. */
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { Actors } from '../../src/cluster/environment.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
@@ -87,6 +87,10 @@ export class HostLink implements Actors {
 
   credit(mail: DeliveryControl): void {
     this.#frames.send({ type: 'control', mail })
+  }
+
+  relay(mail: ToRelay): void {
+    this.#frames.send({ type: 'relay', mail })
   }
 
   report(readiness: Readiness): void {

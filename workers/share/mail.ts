@@ -4,7 +4,7 @@
  */
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { SerializedError } from '../../src/errors/serialize.ts'
 import type { Overrides, Tags } from './processes.ts'
 
@@ -14,6 +14,7 @@ export type Readiness = 'preparing' | 'ready' | 'unable'
 export type ToHost =
   | { type: 'command'; number: number; command: Command }
   | { type: 'control'; mail: DeliveryControl }
+  | { type: 'relay'; mail: ToRelay }
   /** Requests a heartbeat. */
   | { type: 'beat' }
   | { type: 'readiness'; readiness: Readiness }

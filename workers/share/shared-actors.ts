@@ -5,9 +5,10 @@
  *               --> hosting
  *               --> waiting: the host process has another protocol, or no process can run the member
  */
+import { randomInt } from 'node:crypto'
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade } from '../../src/actors/mail.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { Connection, Notice } from '../../src/actors/notices.ts'
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
@@ -48,6 +49,8 @@ export class SharedActors implements Actors {
   readonly #accepted = new AcceptedEvents()
   /** The latest message of each type for the actors that are being searched for. */
   readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
+  /** Mail of the links that these actors have accepted already. */
+  #relayed: ToRelay[] = []
   #actors: HostLink | Supervisor | undefined
   /** Undefined until this process attaches for the first time. */
   #received: ReceivedEvents | undefined
@@ -74,7 +77,7 @@ export class SharedActors implements Actors {
     const rendezvous = new Rendezvous(settings.share.location)
     this.#events = events
     this.#rendezvous = rendezvous
-    this.#settings = { ...settings, share: { ...settings.share, id: rendezvous.id, build: BUILD } }
+    this.#settings = { ...settings, share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: randomInt(1, 2 ** 32) } }
     this.#search = new Search({
       settings: this.#settings,
       rendezvous,
@@ -130,6 +133,11 @@ export class SharedActors implements Actors {
     else if (mail.type === 'folding' || mail.number > 0) this.#credits.set(mail.type, mail)
   }
 
+  relay(mail: ToRelay): void {
+    if (this.#actors !== undefined) this.#actors.relay(mail)
+    else this.#relayed.push(mail)
+  }
+
   shutdown(isRestart = false): Promise<void> {
     this.#shutdown ??= this.#close(isRestart)
     return this.#shutdown
@@ -151,6 +159,7 @@ export class SharedActors implements Actors {
     const { nodeName, label, share } = this.#settings
     return {
       ...{ protocol: PROTOCOL, version: VERSION, pid: process.pid, nodeName, label, tags: share.tags },
+      linkId: share.linkId,
       isReturning: this.#started === undefined && !this.#hasLeft,
       hasLeft: this.#hasLeft,
       ...(this.#received && { received: this.#received.summary }),
@@ -262,6 +271,7 @@ export class SharedActors implements Actors {
     this.#waiting = undefined
     for (const mail of this.#credits.values()) actors.credit(mail)
     this.#credits.clear()
+    for (const mail of this.#relayed.splice(0)) actors.relay(mail)
     if (this.#death !== undefined) {
       actors.ask({ type: 'resend-events', events: this.#accepted.all }).catch(() => undefined)
       this.#events.restarted(this.#death)
@@ -286,6 +296,7 @@ export class SharedActors implements Actors {
     }
     const { self, replica } = link
     const knownMembers = this.#events.knownMembers()
+    this.#relayed = []
     const inherited: Inheritance = { self, replica, knownMembers, seeds: [], userEvents: this.#received }
     this.#searchedSince = performance.now()
     this.#startTimer()

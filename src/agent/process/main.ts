@@ -3,11 +3,13 @@
  * exit status. The decisions are in `Agent`. This file has the sockets, the clock and the child
  * processes.
  */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { Cluster } from '../../cluster/cluster.ts'
 import type { ClusterOptions } from '../../options/options.ts'
+import { WITHOUT_LINKS } from '../../options/options.ts'
 import { decodeText } from '../../util/json-text.ts'
 import { Agent } from '../agent.ts'
 import { joinCluster } from '../commands/cluster-commands.ts'
@@ -141,7 +143,7 @@ class AgentProcess {
     let cluster: Cluster
     try {
       // The agent coalesces member events itself, since its log gets them at once.
-      const own = { coalescePeriod: 0, quiescentPeriod: 0, logger: loggerOf(agentLog) }
+      const own = { coalescePeriod: 0, quiescentPeriod: 0, logger: loggerOf(agentLog), [WITHOUT_LINKS]: true }
       cluster = await Cluster.create({ ...(await consulOptions(config)), ...config.cluster, ...own })
     } catch (error) {
       await listening

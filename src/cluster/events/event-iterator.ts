@@ -55,6 +55,7 @@ const ALL_TYPES: Readonly<Record<ClusterEventType, true>> = {
   members: true,
   'user-event': true,
   'events-lost': true,
+  'messages-lost': true,
   query: true,
   lagged: true,
   'name-conflict': true,

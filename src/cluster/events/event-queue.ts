@@ -7,13 +7,13 @@ import { EVENT, EventReader, MEMBER_EVENT_TYPES, type MemberEventType } from '..
 import type { EventDelivery } from '../../actors/mail.ts'
 import { memberOf } from '../../actors/member.ts'
 import type { Notice } from '../../actors/notices.ts'
+import { withMethods } from '../../actors/payload.ts'
 import { readQueryRecord } from '../../actors/query-records.ts'
 import { textOf } from '../../util/bytes.ts'
 import type { EventLoop } from '../environment.ts'
 import type { ClusterEvent, ClusterEventType, EventsLost, QueryEvent, UserEvent } from '../event-types.ts'
 import type { DeliveredMembers, DeliveredRecord } from '../members/delivered-members.ts'
 import { beforeOf } from '../members/member.ts'
-import { withMethods } from './payload.ts'
 
 /** The receiver of all events. */
 export interface EventSink {

@@ -25,6 +25,8 @@ export class Mirror {
   readonly #rowOf = new Map<string, number>()
   /** Rows that `rowOf` lacks. Names are decoded when a member is first looked for by name. */
   readonly #unnamed = new RowSet()
+  /** Counts the records that have changed a member. */
+  changes = 0
   #through = 0
   #isStale = false
   #waiting: { through: number; resolve: () => void }[] = []
@@ -174,6 +176,7 @@ export class Mirror {
     const { row, instance } = reader
     this.#beforeChange(row, reader.kind)
     this.#sorted = undefined
+    this.changes += 1
     if (reader.kind === EVENT.memberReap) {
       this.#remove(row)
       return

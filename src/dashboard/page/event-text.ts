@@ -90,6 +90,7 @@ const NOTICES: Readonly<Record<NoticeRecord['type'], string>> = {
   'host-stall': 'the program is blocked, so far for',
   'host-recovered': 'the program goes on after',
   restarted: 'a thread was started again:',
+  'messages-lost': 'published messages that may be missing here',
   'events-lost': 'sent events that are lost here:',
 }
 

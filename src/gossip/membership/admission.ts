@@ -21,7 +21,7 @@ import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { Throttle, TokenBucket } from '../../util/rate-limits.ts'
-import { formatIp } from '../../wire/address.ts'
+import { formatIp, parseIp } from '../../wire/address.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import { Networks } from '../../wire/networks.ts'
 import { decodeTags, MAX_TAGS_BYTES, tagValues } from '../../wire/tags.ts'
@@ -75,6 +75,16 @@ export class Admission {
     this.#context.counters.add('drop.refused')
     this.#report(claim, reason)
     return false
+  }
+
+  /** Whether `cidrsAllowed` allows a connection from this address. */
+  allowsAddress(ip: string): boolean {
+    return this.#networks.allows(parseIp(ip) ?? new Uint8Array(0))
+  }
+
+  /** Whether this name may open links. If there are rules, only members have passed them. */
+  hasAdmitted(name: Uint8Array): boolean {
+    return this.isOpen || this.#context.members.find(name, 0, name.length) >= 0
   }
 
   /** Whether one more name is accepted from the current source. */

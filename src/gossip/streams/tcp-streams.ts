@@ -4,6 +4,7 @@
  *
  *     accepted --> message --+-- ping ------> ack
  *                            +-- ping that asks to be watched: ack, and the stream stays open (`watched-streams.ts`)
+ *                            +-- ping that opens a link: the stream goes to `link-relay.ts`
  *                            +-- push/pull -> handed on, answered with the state of this node
  *                            '-- user ------> handed on
  *     dialled  --> connected --> request --> answer
@@ -24,7 +25,7 @@ import {
   type StreamStep,
 } from '../../wire/framing/stream-reader.ts'
 import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
-import { readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
+import { type Ping, readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import {
@@ -84,6 +85,15 @@ interface Stream extends InboundStream, StreamEnds {
   isSettled: boolean
 }
 
+/** A ping that asks to turn its stream into a link. */
+export interface LinkRequest {
+  readonly stream: number
+  readonly ip: string
+  readonly source: Uint8Array
+  readonly offer: Uint8Array
+  readonly isEncrypted: boolean
+}
+
 /** A stream that a peer has opened. */
 export type PeerStream = Pick<Stream, 'id' | 'ip'>
 
@@ -101,6 +111,8 @@ export class TcpStreams {
   /** Streams that members keep open. They are in no other list. */
   readonly watched = new WatchedStreams()
   readonly #onWatchedEnded: (name: string, ip: string, end: WatchEnd) => void
+  /** Returns whether it takes over the stream. */
+  onLink: (request: LinkRequest) => boolean = () => false
   #dialled = 0
 
   /**
@@ -330,8 +342,9 @@ export class TcpStreams {
   #settle(stream: Stream, step: StreamStep): void {
     stream.isSettled = true
     this.#checkLength(stream)
+    const isEncrypted = (stream.reader?.sealedLength ?? 0) > 0
     stream.reader = undefined
-    if (stream.request === undefined) this.#serve(stream, step)
+    if (stream.request === undefined) this.#serve(stream, step, isEncrypted)
     else this.#conclude(stream, stream.request, step)
   }
 
@@ -345,7 +358,7 @@ export class TcpStreams {
   }
 
   /** Handles a message on a stream that a peer has opened. */
-  #serve(stream: Stream, step: StreamStep): void {
+  #serve(stream: Stream, step: StreamStep, isEncrypted: boolean): void {
     const { counters, self } = this.#context
     if (self.isMuted && (step.kind === 'push-pull' || step.kind === 'ping')) {
       counters.add('drop.host-stalled')
@@ -355,7 +368,7 @@ export class TcpStreams {
       case 'push-pull':
         return this.#onMessage(step, stream)
       case 'ping':
-        this.#answerPing(stream, step.bytes, step.start, step.end)
+        this.#answerPing(stream, readPing(step.bytes, step.start, step.end), isEncrypted)
         return
       case 'user':
         if (step.payload.length > 0) this.#onMessage(step, stream)
@@ -371,12 +384,15 @@ export class TcpStreams {
     }
   }
 
-  #answerPing(stream: Stream, bytes: Uint8Array, start: number, end: number): void {
+  #answerPing(stream: Stream, ping: Ping | undefined, isEncrypted: boolean): void {
     const { counters, framing, self } = this.#context
-    const ping = readPing(bytes, start, end)
     if (ping === undefined) counters.add('drop.stream-ping')
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
-    else {
+    else if (ping.link !== undefined) {
+      const { id, ip } = stream
+      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, isEncrypted }))
+        return void this.#open.delete(id)
+    } else {
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))
       if (ping.watch && this.#watch(stream, toLatin(ping.sourceNode))) return
     }

@@ -5,7 +5,7 @@
 
 import type { QueryProgress } from '../../actors/commands.ts'
 import { EVENT, EventReader } from '../../actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
+import type { EventDelivery, FromRelay, MirrorUpdate } from '../../actors/mail.ts'
 import { type Member, memberOf } from '../../actors/member.ts'
 import { type QueryRecord, readQueryRecord } from '../../actors/query-records.ts'
 import type { ActorName } from '../../errors/errors.ts'
@@ -15,6 +15,7 @@ import type { LogLevel } from '../../util/log-limiter.ts'
 
 /** Receives what the actors send to the main thread. */
 export interface NodeFacade {
+  link(mail: FromRelay): void
   deliver(delivery: EventDelivery | MirrorUpdate): void
   query(mail: QueryProgress): void
   log(actor: ActorName, level: LogLevel, message: string): void

@@ -4,7 +4,7 @@
  */
 import type { Reply } from '../../actors/actor.ts'
 import { type Command, isFor } from '../../actors/commands.ts'
-import type { DeliveryControl } from '../../actors/mail.ts'
+import type { DeliveryControl, ToRelay } from '../../actors/mail.ts'
 import type { Actors } from '../../cluster/environment.ts'
 import type { Random } from '../../util/random.ts'
 import type { Schedule } from '../schedule.ts'
@@ -92,6 +92,10 @@ export class SimulatedActors implements Actors {
 
   credit(mail: DeliveryControl): void {
     this.#node.mailboxes.dispatch?.send(mail)
+  }
+
+  relay(mail: ToRelay): void {
+    this.#node.mailboxes.gossip?.send(mail)
   }
 
   /** Writes the files, then ends the process. It may have been killed in between. */

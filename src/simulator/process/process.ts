@@ -222,6 +222,7 @@ export class SimulatedProcess {
           const actors = new SimulatedActors(node, thread, world.schedule, delays)
           node.facade = {
             deliver: (delivery) => thread.run(() => events.receive(delivery)),
+            link: (mail) => thread.run(() => events.receive(mail)),
             query: (mail) => thread.run(() => events.receive(mail)),
             log: (actor, level, message) =>
               thread.run(() => events.receive({ type: 'log', actor, level, message })),
@@ -233,6 +234,12 @@ export class SimulatedProcess {
           world.boot(node)
         }),
       startHandlerThreads: (module, name) => simulatedHandlers(module, name, { timers, thread, hold }),
+      linkStreams: async (_settings, _transport, events) =>
+        node.linkStreams(events, (task) => thread.run(task)),
+      timer: (milliseconds, task) => {
+        const timer = timers.start(thread, 'once', milliseconds, task)
+        return () => timers.stop(timer)
+      },
       now: () => world.now,
       date: () => date() + node.clockError,
       defer: (task) => void timers.next(thread, task),

@@ -1,7 +1,7 @@
 /** The options that make a member a node of a Consul datacenter, as Consul's client agents are. */
 import { InvalidOption } from '../../errors/errors.ts'
 import { assertKnownOptions, texts } from '../../options/checks.ts'
-import type { ClusterOptions } from '../../options/options.ts'
+import { type ClusterOptions, WITHOUT_LINKS } from '../../options/options.ts'
 import { VERSION } from '../../util/version.ts'
 import { admissionModule } from './admission-module.ts'
 
@@ -54,6 +54,7 @@ export function consulPoolOptions(
   if (taken !== undefined)
     throw new InvalidOption(`tags.${taken}`, tags[taken], 'left out: Consul reads this tag')
   return {
+    ...{ [WITHOUT_LINKS]: true },
     nodeName,
     tags,
     fixedTags,

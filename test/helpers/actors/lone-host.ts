@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Reply } from '../../../src/actors/actor.ts'
 import type { Command, SharedState } from '../../../src/actors/commands.ts'
-import type { Self, ToDispatch } from '../../../src/actors/mail.ts'
+import type { Self, ToDispatch, ToRelay } from '../../../src/actors/mail.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID, HostState } from '../../../workers/share/host-state.ts'
@@ -27,6 +27,7 @@ export class LoneHost {
   readonly disconnected: number[] = []
   /** `prepared`: the successor was named. `unprepared`: other processes remain. */
   readonly results: ('prepared' | 'unprepared' | 'last')[] = []
+  readonly relayed: ToRelay[] = []
   readonly #unanswered: { command: Command; done(reply: Reply<unknown>): void }[] = []
   readonly #sent: { id: number; message: ToAttached | HelloResponse }[] = []
 
@@ -44,10 +45,13 @@ export class LoneHost {
         send: (id, message) => this.#sent.push({ id, message }),
         disconnect: (id) => this.disconnected.push(id),
         ask: (command, done) => {
+          // This member has no links to wait for.
+          if (command.type === 'retire-links') return done({ ok: true, value: null, after: 0 })
           this.asked.push(command)
           this.#unanswered.push({ command, done })
         },
         tell: (mail) => this.told.push(mail),
+        relay: (mail) => this.relayed.push(mail),
       },
     )
   }

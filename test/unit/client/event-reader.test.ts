@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClientEventIterator, type EventsOptions } from '../../../src/client/event-reader.ts'
 import type { ClientEvent } from '../../../src/client/event-types.ts'
-import { withMethods } from '../../../src/cluster/events/payload.ts'
+import { withMethods } from '../../../src/actors/payload.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
 
 const user = (name: string): ClientEvent =>

@@ -25,6 +25,7 @@ function hostOf(t: TestContext, build = BUILD) {
       return OK
     },
     tell: ({ type }) => void calls.push(type),
+    relay: () => undefined,
     listen: async () => ({ ok: true, port: 1 }),
     unlisten: async () => undefined,
     begin: async (actor) => void calls.push(actor),

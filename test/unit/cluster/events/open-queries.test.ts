@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { QueryEvent } from '../../../../src/cluster/event-types.ts'
 import { OpenQueries } from '../../../../src/cluster/events/open-queries.ts'
-import { withMethods } from '../../../../src/cluster/events/payload.ts'
+import { withMethods } from '../../../../src/actors/payload.ts'
 
 test('forgets a query that nobody has answered when its deadline has passed', async () => {
   let now = 0

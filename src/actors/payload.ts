@@ -2,8 +2,8 @@
  * What a member sent, as bytes, text and JSON. The methods are on the prototype, so an event can
  * still be cloned and posted to a worker. The copy has the bytes alone.
  */
-import { PayloadUnreadable } from '../../errors/errors.ts'
-import { messageOf } from '../../util/error-text.ts'
+import { PayloadUnreadable } from '../errors/errors.ts'
+import { messageOf } from '../util/error-text.ts'
 
 export interface Payload {
   /** A copy that you may keep and change. */
@@ -24,20 +24,22 @@ export interface Payload {
 
 export type PayloadMethod = 'text' | 'json'
 
-/** The fields of a user event, a query or an answer. */
+/** The fields of a user event, a query, a message or a response. */
 interface Fields {
   readonly type?: 'user-event' | 'query' | undefined
   readonly name?: string | undefined
   readonly from?: string | undefined
+  readonly topic?: string | undefined
   readonly payload: Uint8Array
 }
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
 
-class Received implements Payload, Fields {
+export class Received implements Payload, Fields {
   declare readonly type?: Fields['type']
   declare readonly name?: Fields['name']
   declare readonly from?: Fields['from']
+  declare readonly topic?: Fields['topic']
   declare readonly payload: Uint8Array
 
   text(): string {
@@ -63,7 +65,8 @@ export function withMethods<Sent extends Fields>(sent: Sent): Sent & Payload {
   return Object.assign(new Received(), sent)
 }
 
-function whatIs({ type, name, from }: Fields): string {
+function whatIs({ type, name, from, topic }: Fields): string {
+  if (topic !== undefined) return `a message on topic ${topic}`
   if (type === undefined) return `the answer of ${from}`
   return `${type === 'query' ? 'query' : 'user event'} ${name}`
 }

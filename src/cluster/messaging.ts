@@ -1,0 +1,66 @@
+/** Connects the links of this process to the parts of the facade. */
+import type { Member } from '../actors/member.ts'
+import type { Transport } from '../actors/transport.ts'
+import { Links } from '../links/links.ts'
+import type { Logger, Settings } from '../options/options.ts'
+import { messageOf } from '../util/error-text.ts'
+import type { ActorClient } from './actor-client.ts'
+import type { MainThread } from './environment.ts'
+import type { MemberFilter } from './event-types.ts'
+import type { Listeners } from './events/listeners.ts'
+import type { Mirror } from './members/mirror.ts'
+
+export interface MessagingContext {
+  readonly settings: Settings
+  readonly transport: Transport | undefined
+  readonly mainThread: MainThread
+  readonly actorClient: ActorClient
+  readonly mirror: Mirror
+  readonly listeners: Listeners
+  readonly logger: Logger | undefined
+}
+
+export function createLinks(context: MessagingContext): Links {
+  const { settings, transport, mainThread, actorClient, mirror, listeners, logger } = context
+  return new Links({
+    nodeName: settings.nodeName,
+    isShared: settings.share !== undefined,
+    now: mainThread.now,
+    defer: mainThread.defer,
+    timer: mainThread.timer,
+    randomKey: mainThread.randomKey,
+    streams: (events) => mainThread.linkStreams(settings, transport, events),
+    member: (name) => mirror.member(name),
+    opener: (name, offer) => actorClient.ask('link', { type: 'link-opener', name, offer }),
+    relay: (mail) => actorClient.actors?.relay(mail),
+    probe: (name) => void actorClient.ask('link', { type: 'probe', name }).catch(() => undefined),
+    messagesLost: (source) => listeners.emit({ type: 'messages-lost', source }),
+    handlerFailed: (name, reason, error) => {
+      if (listeners.wants('handler-failed'))
+        listeners.emit({
+          type: 'handler-failed',
+          kind: 'message',
+          name,
+          lamportTime: undefined,
+          reason,
+          error,
+        })
+      else if (reason === 'threw')
+        mainThread.warn(
+          error,
+          `a handler of topic ${JSON.stringify(name)} failed: ${messageOf(error)}`,
+          logger,
+        )
+    },
+  })
+}
+
+/**
+ * The receivers of a message: the name in the filter, or the members that match it. A filter with
+ * nothing but a name also reaches a member that has just joined, and is not listed yet.
+ */
+export function receiversOf(filter: MemberFilter, members: readonly Member[]): readonly Member[] | string {
+  const { name, ...rest } = filter
+  if (name === undefined) return members
+  return members.length > 0 || Object.values(rest).every((value) => value === undefined) ? name : members
+}

@@ -1,0 +1,71 @@
+/** The errors of `request()` and `publish()`. */
+import { FolkmootError } from './errors.ts'
+
+/** Why a request has failed. */
+export type RequestFailure =
+  | 'not-alive'
+  | 'no-links'
+  | 'unreachable'
+  | 'full'
+  | 'no-subscriber'
+  | 'broken'
+  | 'timeout'
+  | 'threw'
+
+const EXPLANATIONS: Readonly<Record<RequestFailure, string>> = {
+  'not-alive': 'the member is not alive',
+  'no-links': 'the member is an agent or an older version',
+  unreachable: 'no link could be opened',
+  full: 'a queue is full',
+  'no-subscriber': 'the member does not subscribe to the topic',
+  broken: 'the link was closed',
+  timeout: 'no response in time',
+  threw: 'the handler threw',
+}
+
+/** The error of a handler on another member, without its stack. */
+export type RemoteError = Error & { code?: string | number }
+
+/** A request has no response. */
+export class RequestFailed extends FolkmootError {
+  /** Undefined if the request was for no member, because `owner()` or `pick()` found none. */
+  readonly member: string | undefined
+  readonly topic: string
+  readonly reason: RequestFailure
+  /** If false, no handler has received the request, so it is safe to retry. */
+  readonly mayHaveRun: boolean
+  /** Set if the reason is `threw`. */
+  declare readonly cause?: RemoteError
+
+  constructor(
+    { member, topic }: { member: string | undefined; topic: string },
+    reason: RequestFailure,
+    mayHaveRun: boolean,
+    detail: string | RemoteError = '',
+  ) {
+    const text = typeof detail === 'string' ? detail : detail.message
+    const request = `request ${JSON.stringify(topic)} to ${member === undefined ? 'no member' : JSON.stringify(member)}`
+    super(
+      'ERR_REQUEST_FAILED',
+      `${request} failed (${reason}): ${EXPLANATIONS[reason]}${text && `: ${text}`}`,
+      typeof detail === 'string' ? {} : { cause: detail },
+    )
+    this.member = member
+    this.topic = topic
+    this.reason = reason
+    this.mayHaveRun = mayHaveRun
+  }
+}
+
+/** The payload of a message, a request or a response is too large. It was not sent. */
+export class MessageTooLarge extends FolkmootError {
+  /** The size in bytes; the number of UTF-16 units for a string with more units than the limit. */
+  readonly bytes: number
+  readonly limit: number
+
+  constructor(call: string, bytes: number, limit: number) {
+    super('ERR_MESSAGE_TOO_LARGE', `${call}: a payload of ${bytes} bytes exceeds the limit of ${limit} bytes`)
+    this.bytes = bytes
+    this.limit = limit
+  }
+}

@@ -1,0 +1,198 @@
+/**
+ * The links that other members have dialled. An accepted socket cannot move to another thread, so
+ * gossip checks the opener, and then only passes bytes between the socket and the main thread of a
+ * process. The protocol is in `src/links/`.
+ */
+import type { TimedPart } from '../actors/actor.ts'
+import type { LinkOpener } from '../actors/commands.ts'
+import type { FromRelay, SharedProcess, ToRelay } from '../actors/mail.ts'
+import { isEqual, textOf } from '../util/bytes.ts'
+import { writeStream } from '../wire/framing/stream-writer.ts'
+import { readOffer, SOLE_PROCESS, writeGreeting } from '../wire/messages/link-opener.ts'
+import { writePing } from '../wire/messages/pings.ts'
+import type { GossipContext } from './context.ts'
+import type { GossipEnvironment } from './environment.ts'
+import type { Admission } from './membership/admission.ts'
+import type { LinkRequest } from './streams/tcp-streams.ts'
+
+const MAX_LINKS = 16_384
+/** Bytes that a main thread has not read. The link that exceeds a limit is closed. */
+const MAX_UNREAD_BYTES = { link: 4 * 2 ** 20, all: 256 * 2 ** 20 } as const
+/** The time for links to close by themselves after a change of the keys, and before a hand-over. */
+const KEY_CHANGE_TIMEOUT_MS = 30_000
+const HAND_OVER_TIMEOUT_MS = 1_000
+const NEVER = Number.POSITIVE_INFINITY
+
+interface RelayedLink {
+  readonly facade: number
+  readonly sender: number
+  /** Bytes that were passed to the main thread, and those that it has reported as read. */
+  passed: number
+  read: number
+  closeAt: number
+}
+
+export class LinkRelay implements TimedPart {
+  wakeAt = NEVER
+  readonly #context: GossipContext
+  readonly #environment: GossipEnvironment
+  readonly #admission: Admission
+  readonly #links = new Map<number, RelayedLink>()
+  #processes: readonly SharedProcess[]
+  #unread = 0
+  #isHandingOver = false
+  /** The command `retire-links`, until it is answered. */
+  #handOver: number | undefined
+
+  constructor(context: GossipContext, environment: GossipEnvironment, admission: Admission) {
+    this.#context = context
+    this.#environment = environment
+    this.#admission = admission
+    this.#processes =
+      context.settings.share === undefined ? [{ facade: 0, id: SOLE_PROCESS, hasLeft: false }] : []
+  }
+
+  has(stream: number): boolean {
+    return this.#links.has(stream)
+  }
+
+  /** With keys, the opener is encrypted even while `verifyOutgoing` is off. */
+  opener(name: string, link: Uint8Array): LinkOpener {
+    const { self, framing } = this.#context
+    const ping = {
+      seqNo: 1,
+      node: new TextEncoder().encode(name),
+      sourceAddress: null,
+      sourcePort: 0,
+      sourceNode: self.name,
+      link,
+    }
+    const encryption = { ...framing.encryption, verifyOutgoing: true }
+    const bytes = writeStream(writePing(ping), { ...framing, encryption, compression: false }, 'opener')
+    return { bytes, isEncrypted: this.#hasKeys }
+  }
+
+  /** Returns whether the stream has become a link. */
+  accept({ stream, ip, source, offer: bytes, isEncrypted }: LinkRequest): boolean {
+    const offer = readOffer(bytes)
+    if (offer === undefined || !this.#context.settings.acceptsLinks) return this.#refuse('unsupported')
+    if (!this.#admission.allowsAddress(ip)) return this.#refuse('network')
+    if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', stream)
+    if (!this.#admission.hasAdmitted(source)) return this.#refuse('not-admitted', stream)
+    if (this.#links.size >= MAX_LINKS) return this.#refuse('full', stream)
+    const target = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)
+    const isAccepted = target !== undefined && !this.#isHandingOver
+    const greeting = writeGreeting({ isAccepted, processes: this.#listedIds })
+    this.#environment.write(stream, greeting.slice())
+    if (!isAccepted) return false
+    const { sender } = offer
+    const secret = isEncrypted ? offer.secret : undefined
+    this.#links.set(stream, { facade: target.facade, sender, passed: 0, read: 0, closeAt: NEVER })
+    this.#environment.keep?.(stream)
+    this.#send(
+      { type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting },
+      target.facade,
+    )
+    return true
+  }
+
+  onData(stream: number, bytes: Uint8Array): void {
+    const link = this.#links.get(stream)
+    if (link === undefined) return
+    link.passed += bytes.length
+    this.#unread += bytes.length
+    if (link.passed - link.read <= MAX_UNREAD_BYTES.link && this.#unread <= MAX_UNREAD_BYTES.all)
+      return this.#send({ type: 'link-data', stream, bytes }, link.facade)
+    this.#refuse('unread')
+    this.close(stream)
+  }
+
+  write({ stream, bytes, read }: Extract<ToRelay, { type: 'link-write' }>): void {
+    const link = this.#links.get(stream)
+    if (link === undefined) return
+    this.#unread -= read - link.read
+    link.read = read
+    this.#environment.write(stream, bytes)
+  }
+
+  close(stream: number): void {
+    const link = this.#links.get(stream)
+    if (link === undefined) return
+    this.#links.delete(stream)
+    this.#unread -= link.passed - link.read
+    this.#environment.destroy(stream)
+    this.#send({ type: 'link-closed', stream }, link.facade)
+    this.#finishHandOver()
+  }
+
+  /** The processes of a shared member have changed. */
+  setProcesses(processes: readonly SharedProcess[]): void {
+    const before = new Set(this.#processes.map(({ facade }) => facade))
+    const facades = new Set(processes.map(({ facade }) => facade))
+    const senders = [...new Set([...this.#links.values()].map(({ sender }) => sender))]
+    this.#processes = processes
+    for (const [stream, { facade }] of this.#links) if (!facades.has(facade)) this.close(stream)
+    // Without links there is nobody to tell.
+    if (senders.length === 0) return
+    const mail = { type: 'link-processes', processes: this.#listedIds } as const
+    for (const facade of facades) this.#send(before.has(facade) ? mail : { ...mail, senders }, facade)
+  }
+
+  /** To be called before the keys are replaced. A link must not outlive the key that has let it in. */
+  onKeys(keys: readonly Uint8Array[]): void {
+    const before = this.#context.framing.encryption.keyring.keys
+    const isRemoved = before.some((old) => !keys.some((key) => isEqual(key, old)))
+    if (isRemoved || (before.length === 0 && keys.length > 0)) this.#retire(KEY_CHANGE_TIMEOUT_MS, true)
+  }
+
+  /** Another process is about to take over the port. The reply follows when no link is left. */
+  handOver(command: number): void {
+    this.#isHandingOver = true
+    this.#handOver = command
+    if (this.#links.size > 0) this.#retire(HAND_OVER_TIMEOUT_MS, false)
+    this.#finishHandOver()
+  }
+
+  wake(): void {
+    const { now } = this.#context.clock
+    if (now < this.wakeAt) return
+    this.wakeAt = NEVER
+    for (const [stream, { closeAt }] of this.#links) {
+      if (now >= closeAt) this.close(stream)
+      else this.wakeAt = Math.min(this.wakeAt, closeAt)
+    }
+  }
+
+  get #hasKeys(): boolean {
+    return this.#context.framing.encryption.keyring.size > 0
+  }
+
+  get #listedIds(): number[] {
+    return this.#processes.filter(({ hasLeft }) => !hasLeft).map(({ id }) => id)
+  }
+
+  #retire(timeout: number, includesOutbound: boolean): void {
+    const closeAt = this.#context.clock.now + timeout
+    for (const link of this.#links.values()) link.closeAt = Math.min(link.closeAt, closeAt)
+    if (this.#links.size > 0) this.wakeAt = Math.min(this.wakeAt, closeAt)
+    for (const { facade } of this.#processes) this.#send({ type: 'link-retire', includesOutbound }, facade)
+  }
+
+  #finishHandOver(): void {
+    if (this.#handOver === undefined || this.#links.size > 0) return
+    this.#context.outbox.reply<'retire-links'>(this.#handOver, null, 0)
+    this.#handOver = undefined
+  }
+
+  /** With `stream`, the peer is told to retry, since the reason may pass. */
+  #refuse(reason: string, stream?: number): false {
+    this.#context.counters.add(`drop.link-${reason}`)
+    if (stream !== undefined)
+      this.#environment.write(stream, writeGreeting({ isAccepted: false, processes: [] }))
+    return false
+  }
+
+  #send(mail: FromRelay, facade: number): void {
+    this.#environment.toLinks?.(mail, facade)
+  }
+}

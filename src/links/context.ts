@@ -1,0 +1,48 @@
+/** What links need from the outside world, and what their parts share. */
+import type { LinkOpener } from '../actors/commands.ts'
+import type { ToRelay } from '../actors/mail.ts'
+import type { Member } from '../actors/member.ts'
+import type { StreamEvents, Streams } from '../actors/transport.ts'
+import type { Counters } from '../util/counters.ts'
+
+export type LinkStreams = Pick<Streams, 'dial' | 'write' | 'destroy' | 'close'>
+
+/** The main thread, real or simulated, and the member that runs on it. */
+export interface LinkEnvironment {
+  readonly nodeName: string
+  readonly isShared: boolean
+  /** Milliseconds of a monotonic clock. */
+  now(): number
+  /** Runs a function in a later turn of the event loop. */
+  defer(run: () => void): void
+  /** Starts a timer, and returns a function that cancels it. */
+  timer(milliseconds: number, run: () => void): () => void
+  /** Returns 32 unpredictable bytes. */
+  randomKey(): Uint8Array
+  /** Called before the first link is dialled. */
+  streams(events: StreamEvents): Promise<LinkStreams>
+  member(name: string): Member | undefined
+  /** Asks gossip for the first bytes of a link, since only gossip has the keys. */
+  opener(name: string, offer: Uint8Array): Promise<LinkOpener>
+  relay(mail: ToRelay): void
+  /** Asks the failure detector to check a member now. */
+  probe(name: string): void
+  messagesLost(source: string): void
+  handlerFailed(topic: string, reason: 'threw' | 'cut', error: unknown): void
+}
+
+export interface LinkContext {
+  readonly environment: LinkEnvironment
+  readonly counters: Counters
+  /** The memory of all links of this process. */
+  readonly memory: {
+    /** Frames that wait to be sent. A message for several members counts once. */
+    queuedBytes: number
+    /** Received payloads that are incomplete, wait for a handler, or have a running one. */
+    heldBytes: number
+  }
+  /** Makes sure that the parts are woken at this time or earlier. */
+  wakeAt(time: number): void
+  /** Starts the ticks. They continue while there are links. */
+  keepTicking(): void
+}

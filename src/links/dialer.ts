@@ -1,0 +1,139 @@
+/** Opens the streams of outbound links: the opener, the greeting, and then the link takes over. */
+import type { LinkOpener } from '../actors/commands.ts'
+import type { Member } from '../actors/member.ts'
+import { messageOf } from '../util/error-text.ts'
+import { type Greeting, readGreeting, writeOffer } from '../wire/messages/link-opener.ts'
+import type { LinkContext, LinkStreams } from './context.ts'
+import type { Link, Wire } from './link.ts'
+import { EMPTY } from './protocol.ts'
+
+/** A first `publish()` in a large cluster opens its links in groups, to keep the event loop responsive. */
+const MAX_CONCURRENT_DIALS = 32
+
+export interface Dial {
+  readonly link: Link
+  readonly member: Member
+  readonly process: number
+  onGreeting(greeting: Greeting): void
+}
+
+interface Stream extends Dial {
+  readonly wire: Wire
+  readonly opener: LinkOpener
+  readonly secret: Uint8Array
+  /** The start of the greeting. Undefined when it is complete. */
+  received: Uint8Array | undefined
+}
+
+export class Dialer {
+  readonly #context: LinkContext
+  readonly #connectToSelf: (link: Link) => void
+  readonly #open = new Map<number, Stream>()
+  /** Dials that wait for their turn, and those that have started since the last tick. */
+  readonly #queued = new Map<Link, Dial>()
+  readonly #active = new Set<Link>()
+  #streams: Promise<LinkStreams> | undefined
+  #senderId: number | undefined
+  #lastStream = 0
+
+  constructor(context: LinkContext, connectToSelf: (link: Link) => void) {
+    this.#context = context
+    this.#connectToSelf = connectToSelf
+  }
+
+  dial(dial: Dial): void {
+    const { nodeName, isShared } = this.#context.environment
+    if (dial.member.name === nodeName && !isShared) return this.#connectToSelf(dial.link)
+    this.#queued.set(dial.link, dial)
+    this.#advance()
+  }
+
+  /** Starts a queued dial now. Requests do not wait behind the dials of a `publish()`. */
+  expedite(link: Link): void {
+    const dial = this.#queued.get(link)
+    if (dial === undefined) return
+    this.#queued.delete(link)
+    this.#active.add(link)
+    this.#start(dial).catch((error: unknown) => link.close(messageOf(error)))
+  }
+
+  /** The link is open or closed. */
+  finished(link: Link): void {
+    this.#queued.delete(link)
+    if (this.#active.delete(link)) this.#advance()
+  }
+
+  /** Unresponsive members do not keep their places. */
+  tick(): void {
+    this.#active.clear()
+    this.#advance()
+  }
+
+  async close(): Promise<void> {
+    const streams = await this.#streams?.catch(() => undefined)
+    await streams?.close()
+  }
+
+  #advance(): void {
+    for (const link of this.#queued.keys()) {
+      if (this.#active.size >= MAX_CONCURRENT_DIALS) return
+      this.expedite(link)
+    }
+  }
+
+  async #start(dial: Dial): Promise<void> {
+    const { environment } = this.#context
+    const { link, member } = dial
+    this.#senderId ??= Buffer.from(environment.randomKey()).readUInt32BE()
+    const secret = environment.randomKey()
+    const offer = writeOffer({ receiver: dial.process, sender: this.#senderId, secret })
+    const opener = await environment.opener(member.name, offer)
+    if (link.isClosed) return
+    this.#streams ??= this.#newStreams()
+    const streams = await this.#streams
+    if (link.isClosed) return
+    const id = --this.#lastStream
+    const wire: Wire = {
+      write: (bytes) => streams.write(id, bytes),
+      destroy: () => {
+        this.#open.delete(id)
+        streams.destroy(id)
+      },
+    }
+    link.wire = wire
+    this.#open.set(id, { ...dial, wire, opener, secret, received: EMPTY })
+    streams.dial(id, member.address, member.port)
+  }
+
+  #newStreams(): Promise<LinkStreams> {
+    return this.#context.environment.streams({
+      accepted: () => undefined,
+      connected: (id) => {
+        const stream = this.#open.get(id)
+        stream?.wire.write(stream.opener.bytes)
+      },
+      data: (id, bytes) => {
+        const stream = this.#open.get(id)
+        if (stream?.received === undefined) stream?.link.read(bytes)
+        else if (bytes.length > 0) this.#readGreeting(stream, Buffer.concat([stream.received, bytes]))
+      },
+      closed: (id, error) => this.#open.get(id)?.link.close(error || 'the member has closed the connection'),
+    })
+  }
+
+  #readGreeting(stream: Stream, bytes: Uint8Array): void {
+    const { link, member, opener, secret } = stream
+    const greeting = readGreeting(bytes)
+    stream.received = greeting === 'incomplete' ? bytes : undefined
+    if (greeting === 'incomplete') return
+    if (greeting === 'invalid')
+      return link.close('the member rejects the link, likely because the keys differ')
+    stream.onGreeting(greeting)
+    if (!greeting.isAccepted) link.close('the member does not accept the link now')
+    if (link.isClosed) return
+    const names = { dialer: this.#context.environment.nodeName, acceptor: member.name }
+    const terms = { ...names, secret, greeting: bytes.subarray(0, greeting.length) }
+    link.start('initiator', opener.isEncrypted ? terms : undefined)
+    link.read(bytes.subarray(greeting.length))
+  }
+}

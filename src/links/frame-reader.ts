@@ -1,0 +1,164 @@
+/** Splits the plaintext of a link into frames. Each length is checked before memory is allocated. */
+import type { LinkContext } from './context.ts'
+import {
+  EMPTY,
+  FRAME,
+  FRAME_COST_BYTES,
+  type Frame,
+  HEADER_BYTES,
+  MAX_HELD_BYTES,
+  MAX_PART_BYTES,
+  MAX_PAYLOAD_BYTES,
+} from './protocol.ts'
+
+/**
+ * Small payloads share buffers of this size, as Node's small Buffers do. A buffer for each would be
+ * slow, and a view of the socket's buffer would keep 64 KiB alive.
+ */
+const SLAB_BYTES = 4_096
+
+export interface FrameSink {
+  onFrame(frame: Frame): void
+  /** The peer has violated the protocol. */
+  close(reason: string): void
+}
+
+/** A frame whose payload is incomplete. */
+interface Assembly {
+  readonly frame: Frame
+  filled: number
+}
+
+export class FrameReader {
+  /** The cost of the frames that were read since the owner has reset it. */
+  cost = 0
+  readonly #sink: FrameSink
+  readonly #memory: LinkContext['memory']
+  /** The start of a header that continues in the next chunk. */
+  #carry: Uint8Array | undefined
+  /** Where the next `#missing` bytes of the stream belong. */
+  #current: Assembly | undefined
+  #missing = 0
+  /** The frame that arrives in parts. */
+  #large: Assembly | undefined
+  /** A copy of the current chunk from `#slabStart` on. */
+  #slab = EMPTY
+  #slabStart = 0
+  #lastTopic = ''
+  #lastTopicBytes = EMPTY
+  #isStopped = false
+
+  constructor(sink: FrameSink, memory: LinkContext['memory']) {
+    this.#sink = sink
+    this.#memory = memory
+  }
+
+  read(chunk: Uint8Array): void {
+    const bytes = this.#carry === undefined ? chunk : Buffer.concat([this.#carry, chunk])
+    this.#carry = undefined
+    for (let at = 0; at < bytes.length && !this.#isStopped; ) {
+      at = this.#current === undefined ? this.#readFrame(bytes, at) : this.#fill(this.#current, bytes, at)
+    }
+    this.#slab = EMPTY
+    this.#slabStart = 0
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#current = undefined
+    this.#releaseLarge()
+  }
+
+  /** Returns the offset after the bytes that it has consumed. */
+  #readFrame(bytes: Uint8Array, at: number): number {
+    const start = at + HEADER_BYTES + (at + HEADER_BYTES <= bytes.length ? bytes[at + HEADER_BYTES - 1] : 0)
+    if (start > bytes.length) {
+      this.#carry = new Uint8Array(bytes.subarray(at))
+      return bytes.length
+    }
+    const type = bytes[at]
+    const length = uint32At(bytes, at + 1)
+    const number = uint32At(bytes, at + 5)
+    const topic = this.#topicAt(bytes, at + HEADER_BYTES, start)
+    if (type !== FRAME.credit) this.cost += FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
+    if (type === FRAME.part) this.#beginPart(length)
+    else if (length > MAX_PART_BYTES) this.#beginLarge(type, number, topic, length)
+    else if (start + length > bytes.length) {
+      this.#current = { frame: { type, number, topic, payload: new Uint8Array(length) }, filled: 0 }
+      this.#missing = length
+    } else {
+      this.#sink.onFrame({ type, number, topic, payload: this.#copy(bytes, start, length) })
+      return start + length
+    }
+    return start
+  }
+
+  #beginLarge(type: number, number: number, topic: string, length: number): void {
+    if (length > MAX_PAYLOAD_BYTES) return this.#sink.close('a payload is too large')
+    if (this.#large !== undefined) return this.#sink.close('two large payloads overlap')
+    if (this.#memory.heldBytes + length > MAX_HELD_BYTES.process)
+      return this.#sink.close('too many received bytes are held')
+    this.#memory.heldBytes += length
+    // Every byte is overwritten before the payload is passed on.
+    const payload = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
+    this.#large = { frame: { type, number, topic, payload }, filled: 0 }
+  }
+
+  #beginPart(length: number): void {
+    const large = this.#large
+    if (large === undefined || length > Math.min(MAX_PART_BYTES, large.frame.payload.length - large.filled))
+      return this.#sink.close('a part belongs to no payload')
+    if (length === 0) return this.#releaseLarge()
+    this.#current = large
+    this.#missing = length
+  }
+
+  #fill(assembly: Assembly, bytes: Uint8Array, at: number): number {
+    const { frame } = assembly
+    const length = Math.min(this.#missing, bytes.length - at)
+    frame.payload.set(bytes.subarray(at, at + length), assembly.filled)
+    assembly.filled += length
+    this.#missing -= length
+    if (this.#missing === 0) this.#current = undefined
+    if (assembly.filled === frame.payload.length) {
+      if (assembly === this.#large) this.#releaseLarge()
+      this.#sink.onFrame(frame)
+    }
+    return at + length
+  }
+
+  #releaseLarge(): void {
+    this.#memory.heldBytes -= this.#large?.frame.payload.length ?? 0
+    this.#large = undefined
+  }
+
+  #copy(bytes: Uint8Array, start: number, length: number): Uint8Array {
+    if (length === 0) return EMPTY
+    if (start + length > this.#slabStart + this.#slab.length) {
+      this.#slab = new Uint8Array(
+        bytes.subarray(start, start + (length > SLAB_BYTES / 4 ? length : SLAB_BYTES)),
+      )
+      this.#slabStart = start
+    }
+    return new Uint8Array(this.#slab.buffer, start - this.#slabStart, length)
+  }
+
+  /** Consecutive frames usually have the same topic, and comparing is faster than decoding. */
+  #topicAt(bytes: Uint8Array, start: number, end: number): string {
+    if (start === end) return ''
+    const last = this.#lastTopicBytes
+    let equal = 0
+    if (last.length === end - start)
+      while (equal < last.length && last[equal] === bytes[start + equal]) equal++
+    if (equal < end - start) {
+      const copy = Buffer.from(bytes.subarray(start, end))
+      this.#lastTopicBytes = copy
+      this.#lastTopic = copy.toString()
+    }
+    return this.#lastTopic
+  }
+}
+
+function uint32At(bytes: Uint8Array, at: number): number {
+  return ((bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3]) >>> 0
+}

@@ -1,0 +1,190 @@
+/**
+ * What both ends of a link have in common: encryption, batching, and the window.
+ *
+ * Streams cannot pause, so credit is the backpressure. A frame earns credit as soon as the main
+ * thread has read it, whether or not its handler can run. Slow topics are throttled separately.
+ */
+import { Fifo } from '../util/fifo.ts'
+import type { LinkContext } from './context.ts'
+import { FrameReader, type FrameSink } from './frame-reader.ts'
+import type { Role } from './noise.ts'
+import { Batch, Outgoing } from './outbox.ts'
+import { encodeFrame, FRAME, type Frame, MAX_QUEUED_BYTES, WINDOW_BYTES } from './protocol.ts'
+import { Session, type SessionTerms } from './session.ts'
+
+/** The peer works on one write while the next one is encrypted. */
+const BATCH_BYTES = 256 * 1024
+
+/** The byte stream under a link. */
+export interface Wire {
+  write(bytes: Uint8Array): void
+  destroy(): void
+}
+
+export abstract class Link implements FrameSink {
+  isClosed = false
+  sentBytes = 0
+  receivedBytes = 0
+  /** Undefined until there is a stream. */
+  wire: Wire | undefined
+  protected readonly context: LinkContext
+  /** The cost of all frames that were sent, and of those that the peer has read. */
+  protected sent = 0
+  protected confirmed = 0
+  readonly #reader: FrameReader
+  #isStarted = false
+  #session: Session | undefined
+  /** Control frames go before the frames of topics. */
+  readonly #control = new Fifo<Outgoing>()
+  #controlBytes = 0
+  /** The value of `sent` after the last frame of a topic, and when `sync` was last sent. */
+  #dataThrough = 0
+  #syncedThrough = 0
+  #isCreditDue = false
+  #willFlush = false
+
+  constructor(context: LinkContext) {
+    this.context = context
+    this.#reader = new FrameReader(this, context.memory)
+  }
+
+  /** Handles a frame other than `credit` and `sync`. */
+  protected abstract handle(frame: Frame): void
+  /** Adds frames of topics to a batch. */
+  protected abstract fill(batch: Batch): void
+  /** Called after frames were sent or confirmed. */
+  protected abstract onProgress(): void
+  protected abstract onClosed(reason: string): void
+
+  get isEncrypted(): boolean {
+    return this.#session !== undefined
+  }
+
+  /** Whether the peer has read all frames of topics that were sent. */
+  get isDelivered(): boolean {
+    return this.confirmed >= this.#dataThrough
+  }
+
+  /** Starts the link after the greeting. Without `terms` it is not encrypted. */
+  start(role: Role, terms?: SessionTerms): void {
+    this.#isStarted = true
+    if (terms === undefined) return
+    const seed = this.context.environment.randomKey()
+    this.#session = new Session(role, terms, seed, (pieces) => this.#write(pieces))
+  }
+
+  read(chunk: Uint8Array): void {
+    if (this.isClosed) return
+    this.receivedBytes += chunk.length
+    this.context.counters.add('links.received.bytes', chunk.length)
+    if (this.#session === undefined) this.#reader.read(chunk)
+    else for (const plain of this.#decrypt(this.#session, chunk)) this.#reader.read(plain)
+    if (this.#reader.cost >= WINDOW_BYTES / 4) this.sendCredit()
+  }
+
+  onFrame(frame: Frame): void {
+    if (frame.type === FRAME.sync) return this.sendCredit()
+    if (frame.type !== FRAME.credit) return this.handle(frame)
+    if (frame.number > this.sent - this.confirmed) return this.close('the peer has confirmed too much')
+    if (this.sent - this.confirmed >= WINDOW_BYTES) this.flushSoon()
+    this.confirmed += frame.number
+    this.onProgress()
+  }
+
+  /** Queues a control frame. */
+  send(type: number, number?: number, topic = '', payload?: Uint8Array | string): void {
+    if (this.isClosed) return
+    const item = new Outgoing(encodeFrame(type, number, topic, payload), topic)
+    this.#control.push(item)
+    this.#countControl(item.cost)
+    this.flushSoon()
+  }
+
+  /** Without this, credit waits for other frames, or for a quarter of the window. */
+  sendCredit(): void {
+    this.#isCreditDue = true
+    this.flushSoon()
+  }
+
+  /** Asks the peer to confirm what was sent. */
+  sync(): void {
+    if (this.isDelivered || this.#syncedThrough >= this.#dataThrough) return
+    this.#syncedThrough = this.#dataThrough
+    this.send(FRAME.sync)
+  }
+
+  /** All frames of one turn go into one write. */
+  flushSoon(): void {
+    if (this.#willFlush) return
+    this.#willFlush = true
+    this.context.environment.defer(this.#flushNow)
+  }
+
+  flush(): void {
+    this.#willFlush = false
+    if (this.#isStarted && this.#session?.isEstablished !== false) {
+      while (!this.isClosed && this.#writeBatch());
+    }
+    const isShort = this.context.memory.queuedBytes > MAX_QUEUED_BYTES.process
+    if (this.#controlBytes > (isShort ? WINDOW_BYTES : MAX_QUEUED_BYTES.peer))
+      this.close('the peer does not read')
+    if (!this.isClosed) this.onProgress()
+  }
+
+  close(reason: string): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.#reader.stop()
+    this.#control.clear()
+    this.#countControl(-this.#controlBytes)
+    this.wire?.destroy()
+    this.onClosed(reason)
+  }
+
+  readonly #flushNow = (): void => this.flush()
+
+  /** Returns whether another batch may follow. */
+  #writeBatch(): boolean {
+    const batch = new Batch(Math.min(BATCH_BYTES, WINDOW_BYTES - (this.sent - this.confirmed)))
+    for (let item = this.#control.first; item !== undefined && !batch.isFull; item = this.#control.first) {
+      this.#control.shift()
+      this.#countControl(-item.cost)
+      batch.add(item.frame, item.cost)
+    }
+    const controlCost = batch.cost
+    if (!batch.isFull) this.fill(batch)
+    this.sent += batch.cost
+    if (batch.cost > controlCost) this.#dataThrough = this.sent
+    if (this.#reader.cost > 0 && (batch.cost > 0 || this.#isCreditDue)) {
+      batch.add(encodeFrame(FRAME.credit, this.#reader.cost), 0)
+      this.#reader.cost = 0
+    }
+    this.#isCreditDue = false
+    if (batch.pieces.length === 0) return false
+    if (this.#session === undefined) this.#write(batch.pieces)
+    else this.#session.write(Buffer.concat(batch.pieces))
+    return batch.isFull
+  }
+
+  #write(pieces: Uint8Array[]): void {
+    const bytes = Buffer.concat(pieces)
+    this.sentBytes += bytes.length
+    this.context.counters.add('links.sent.bytes', bytes.length)
+    this.wire?.write(bytes)
+  }
+
+  #decrypt(session: Session, chunk: Uint8Array): Uint8Array[] {
+    if (!session.isEstablished) this.flushSoon()
+    try {
+      return session.read(chunk)
+    } catch {
+      this.close('a record is not authentic')
+      return []
+    }
+  }
+
+  #countControl(bytes: number): void {
+    this.#controlBytes += bytes
+    this.context.memory.queuedBytes += bytes
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Direct messages between members. This state machine runs on the main thread:
+ *
+ *     sender's main thread --TCP--> the member's port --> its gossip thread --bytes--> its main thread
+ *
+ *     Sender > Destination (a member) > Peer (a process) > OutboundLink ... InboundLink > Inbox > handlers
+ */
+import type { FromRelay } from '../actors/mail.ts'
+import { Counters, type Report } from '../util/counters.ts'
+import type { LinkContext, LinkEnvironment } from './context.ts'
+import { Dialer } from './dialer.ts'
+import { TICK_INTERVAL_MS } from './protocol.ts'
+import { Receiver } from './receiver.ts'
+import { Sender } from './sender.ts'
+import type { LinkInfo } from './types.ts'
+
+/** How long a leave waits for queued messages, and a drain for peers to close their links. */
+const FLUSH_TIMEOUT_MS = 1_000
+const POLL_INTERVAL_MS = 5
+const NEVER = Number.POSITIVE_INFINITY
+
+export class Links {
+  readonly sender: Sender
+  readonly receiver: Receiver
+  readonly #context: LinkContext
+  readonly #dialer: Dialer
+  #wakeAt = NEVER
+  #tickAt = NEVER
+  #cancelTimer: (() => void) | undefined
+  #isClosed = false
+
+  constructor(environment: LinkEnvironment) {
+    this.#context = {
+      environment,
+      counters: new Counters(),
+      memory: { queuedBytes: 0, heldBytes: 0 },
+      wakeAt: (time) => this.#plan(time),
+      keepTicking: () => this.#keepTicking(),
+    }
+    this.receiver = new Receiver(this.#context)
+    this.#dialer = new Dialer(this.#context, (link) => this.receiver.acceptLocal(link))
+    this.sender = new Sender(this.#context, this.#dialer, (topic) => this.receiver.isSubscribed(topic))
+  }
+
+  /** Whether there are links, or were any a moment ago. */
+  get isActive(): boolean {
+    return this.sender.isActive || this.receiver.isActive
+  }
+
+  receive(mail: FromRelay): void {
+    if (mail.type !== 'link-retire') return this.receiver.receive(mail)
+    for (const link of this.receiver.links) link.retire()
+    if (mail.includesOutbound) for (const peer of this.sender.peers) peer.retire()
+  }
+
+  membersChanged(): void {
+    this.sender.membersChanged()
+    this.receiver.membersChanged()
+  }
+
+  /** Resolves when the receivers have read all queued messages and responses, or after a second. */
+  flush(): Promise<void> {
+    return this.#until(() => this.#isFlushed(), FLUSH_TIMEOUT_MS)
+  }
+
+  /** Resolves when the handlers are done with all that has arrived until now. */
+  handled(): Promise<void> {
+    const { calls } = this.receiver.inbox
+    return this.#until(() => {
+      while (calls.at(-1)?.isDone) calls.pop()
+      return calls.length === 0
+    })
+  }
+
+  /**
+   * Stops taking work. Peers are asked to close their links after the last response, so no request
+   * is in flight at the shutdown. Resolves when all handlers are done and their output is sent.
+   */
+  async finish(): Promise<void> {
+    const { receiver } = this
+    receiver.stopAccepting()
+    await this.#until(() => receiver.relayedLinks === 0, FLUSH_TIMEOUT_MS)
+    const hasResponses = () => [...receiver.links].some(({ responses }) => responses.bytes > 0)
+    await this.#until(() => receiver.inbox.isIdle && !hasResponses())
+    await this.flush()
+  }
+
+  /** Pending requests reject with `error`. */
+  async close(error: Error): Promise<void> {
+    this.#isClosed = true
+    this.#cancelTimer?.()
+    this.sender.close(error)
+    this.receiver.close()
+    await this.#dialer.close()
+  }
+
+  describe(): LinkInfo[] {
+    const { nodeName, isShared } = this.#context.environment
+    const outbound = this.sender.peers.flatMap((peer) => peer.describe())
+    return [...outbound.filter(({ member }) => isShared || member !== nodeName), ...this.receiver.describe()]
+  }
+
+  report(): Report {
+    const { counters, memory } = this.#context
+    const open = this.describe().filter(({ state }) => state === 'open')
+    const outbound = open.filter(({ direction }) => direction === 'outbound').length
+    return counters.report({
+      'links.open{direction=outbound}': outbound,
+      'links.open{direction=inbound}': open.length - outbound,
+      'links.queued.bytes': memory.queuedBytes,
+      'links.held.bytes': memory.heldBytes,
+      'links.requests.pending': this.sender.requests.size,
+    })
+  }
+
+  #isFlushed(): boolean {
+    const { peers } = this.sender
+    const inbound = [...this.receiver.links]
+    for (const one of [...peers, ...inbound]) one.sync()
+    return (
+      peers.every((peer) => peer.isFlushed) &&
+      inbound.every((link) => link.responses.bytes === 0 && link.isDelivered)
+    )
+  }
+
+  /** Polling keeps these rare waits out of the path of each message. */
+  async #until(isMet: () => boolean, timeout = NEVER): Promise<void> {
+    const { environment } = this.#context
+    const deadline = environment.now() + timeout
+    while (!this.#isClosed && !isMet() && environment.now() < deadline)
+      await new Promise<void>((resolve) => environment.timer(POLL_INTERVAL_MS, resolve))
+  }
+
+  #keepTicking(): void {
+    if (this.#tickAt === NEVER) this.#tickAt = this.#context.environment.now() + TICK_INTERVAL_MS
+    this.#plan(this.#tickAt)
+  }
+
+  /** One timer serves all deadlines. */
+  #plan(time: number): void {
+    if (time >= this.#wakeAt || this.#isClosed) return
+    const { environment } = this.#context
+    this.#wakeAt = time
+    this.#cancelTimer?.()
+    // This thread may have been blocked, so sockets are read once more before anything times out.
+    const delay = Math.min(TICK_INTERVAL_MS, Math.ceil(time - environment.now()))
+    this.#cancelTimer = environment.timer(Math.max(1, delay), () => environment.defer(() => this.#wake()))
+  }
+
+  #wake(): void {
+    if (this.#isClosed) return
+    const now = this.#context.environment.now()
+    this.#wakeAt = NEVER
+    if (now >= this.#tickAt) {
+      this.#tickAt = NEVER
+      this.#dialer.tick()
+      this.sender.tick()
+      this.receiver.tick()
+    }
+    if (this.isActive) this.#keepTicking()
+    this.sender.wake(now)
+  }
+}

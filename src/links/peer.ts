@@ -1,0 +1,263 @@
+/**
+ * Another process, as this one sends to it: its queue, its topics, and the link to it. The opposite
+ * direction has a separate link, so two processes that dial each other at once do not conflict.
+ */
+import type { Member } from '../actors/member.ts'
+import { SOLE_PROCESS } from '../wire/messages/link-opener.ts'
+import type { LinkContext } from './context.ts'
+import type { Dialer } from './dialer.ts'
+import { type LinkOwner, OutboundLink } from './outbound-link.ts'
+import { Outbox, type Outgoing } from './outbox.ts'
+import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+import { Request } from './request.ts'
+import type { LinkInfo } from './types.ts'
+
+const FIRST_RETRY_MS = 50
+const MAX_RETRY_MS = 5_000
+/** After a receiver has asked for a new link, failed dials do not fail requests for this long. */
+const RECONNECT_GRACE_MS = 2_000
+
+/** The member that a peer belongs to. */
+export interface PeerGroup {
+  readonly name: string
+  /** Undefined unless the member is alive and supports links. */
+  readonly member: Member | undefined
+  /** Whether frames may wait for a member that is not alive. */
+  readonly isHolding: boolean
+  /** `from` has learned which processes the member has. */
+  onProcesses(from: Peer, ids: readonly number[]): void
+  /** Passes a request to another process than `from`. Returns false if none qualifies. */
+  reroute(request: Request, from: Peer): boolean
+}
+
+export class Peer implements LinkOwner {
+  readonly processId: number
+  readonly outbox: Outbox
+  hasGap = false
+  /** A message was withheld because of the topics, so a late subscription may have missed it. */
+  hasSkipped = false
+  /** `unlisted`: the shared member lacks this process, which may return. `gone`: it has not. */
+  presence: 'listed' | 'unlisted' | 'gone' = 'listed'
+  /** Consecutive links that have failed. */
+  failures = 0
+  /** As the last open link has reported them. */
+  topics: ReadonlySet<string> | undefined
+  readonly #context: LinkContext
+  readonly #group: PeerGroup
+  readonly #dialer: Dialer
+  #link: OutboundLink | undefined
+  /** Links that only wait for responses. */
+  #retired: OutboundLink[] = []
+  #retryAt = 0
+  #graceEndsAt = 0
+  #error: string | undefined
+
+  constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, processId: number) {
+    this.#context = context
+    this.#dialer = dialer
+    this.#group = group
+    this.processId = processId
+    this.outbox = new Outbox(context.memory)
+  }
+
+  get hasLink(): boolean {
+    return this.#link !== undefined || this.#retired.some(({ isClosed }) => !isClosed)
+  }
+
+  /** Whether the receiver has read everything, or cannot be reached. */
+  get isFlushed(): boolean {
+    return this.failures > 0 || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
+  }
+
+  /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
+  publish(message: Outgoing): Promise<void> | undefined {
+    if (this.#link?.state === 'open' && this.#skips(message)) return undefined
+    if (this.presence === 'gone') this.hasGap = true
+    else if (this.outbox.hasRoomFor(message.topic)) this.outbox.push(message)
+    else {
+      this.#context.counters.add('links.messages.dropped')
+      if (!this.outbox.pushGap(message)) this.hasGap = true
+    }
+    this.advance()
+    return this.outbox.room(message.topic)
+  }
+
+  request(request: Request): void {
+    if (!this.outbox.hasRoomFor(request.topic)) return request.fail('full')
+    this.outbox.push(request)
+    this.#retryAt = 0
+    this.advance()
+    if (this.#link?.state === 'connecting') this.#dialer.expedite(this.#link)
+  }
+
+  /** Sends what is queued, and dials if that needs a link. */
+  advance(): void {
+    if (this.#link !== undefined) {
+      if (this.#link.state === 'open' && (this.outbox.bytes > 0 || this.hasGap)) this.#link.flushSoon()
+      return
+    }
+    const { member, isHolding } = this.#group
+    if (this.presence === 'gone' || (member === undefined && !isHolding)) return this.#discard()
+    // A publisher stays linked, since it must learn of new subscriptions.
+    if (member === undefined || !(this.outbox.bytes > 0 || this.hasGap || this.hasSkipped)) return
+    if (this.#context.environment.now() >= this.#retryAt) this.#dial(member)
+    else this.#context.wakeAt(this.#retryAt)
+  }
+
+  sync(): void {
+    this.#link?.sync()
+  }
+
+  flush(): void {
+    this.#link?.flush()
+  }
+
+  retire(): void {
+    this.#link?.retire()
+  }
+
+  /** Closes all links. */
+  disconnect(reason: string): void {
+    for (const link of [...this.#retired, this.#link]) link?.close(reason)
+    this.failures = 0
+    this.#retryAt = 0
+  }
+
+  tick(): void {
+    const link = this.#link
+    this.outbox.tick()
+    if (this.#retired.length > 0) this.#retired = this.#retired.filter(({ isClosed }) => !isClosed)
+    if (link?.state === 'connecting' && ++link.ticks > HANDSHAKE_TIMEOUT_TICKS)
+      link.close('the handshake timed out')
+    else link?.sync()
+  }
+
+  /** Offers the queued requests to the other processes of the member. */
+  rerouteRequests(matches: (request: Request) => boolean = () => true): void {
+    for (const request of this.#takeRequests(matches))
+      if (!this.#group.reroute(request, this)) this.outbox.push(request)
+  }
+
+  /** Queues the messages of another process of the member, since this one was not known in time. */
+  inherit(from: Peer): void {
+    this.hasGap ||= from.hasGap
+    for (const item of from.outbox) if (!(item instanceof Request)) this.publish(item)
+  }
+
+  onOpen(topics: ReadonlySet<string>): void {
+    const before = this.topics
+    if (before !== undefined && [...topics].some((topic) => !before.has(topic))) this.onOverdue()
+    this.topics = topics
+    this.failures = 0
+    this.#graceEndsAt = 0
+    if (this.#link !== undefined) this.#dialer.finished(this.#link)
+    this.outbox.remove((item) => this.#skips(item))
+    if (this.processId !== SOLE_PROCESS) this.rerouteRequests(({ topic }) => !topics.has(topic))
+  }
+
+  onOverdue(): void {
+    this.hasGap ||= this.hasSkipped
+    this.advance()
+  }
+
+  onProcesses(ids: readonly number[]): void {
+    this.#group.onProcesses(this, ids)
+    if (this.presence !== 'unlisted') return
+    // The process reports that it has left the member.
+    this.presence = 'gone'
+    this.retire()
+  }
+
+  onRetired(): void {
+    if (this.#link !== undefined) this.#retired.push(this.#link)
+    this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
+    this.#unlink()
+    this.advance()
+  }
+
+  onClosed(reason: string): void {
+    const { environment, counters } = this.#context
+    const now = environment.now()
+    const isInGrace = now < this.#graceEndsAt
+    this.#unlink()
+    if (this.#group.member === undefined) return this.advance()
+    counters.add('links.broken')
+    if (this.failures === 0 && !isInGrace) environment.probe(this.#group.name)
+    this.#error = reason
+    this.#retryAt =
+      now + (isInGrace ? FIRST_RETRY_MS : Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** this.failures))
+    if (!isInGrace) {
+      this.failures += 1
+      if (this.presence === 'unlisted') this.presence = 'gone'
+      for (const request of this.#takeRequests(() => true))
+        if (!this.#group.reroute(request, this)) request.fail('unreachable', reason)
+    }
+    this.#context.wakeAt(this.#retryAt)
+  }
+
+  describe(): LinkInfo[] {
+    const info = (link: OutboundLink | undefined, state: LinkInfo['state']): LinkInfo => ({
+      member: this.#group.name,
+      direction: 'outbound',
+      process: this.processId,
+      state,
+      encrypted: link?.isEncrypted ?? false,
+      topics: link?.topics.size ?? 0,
+      queuedBytes: link === this.#link ? this.outbox.bytes : 0,
+      pending: link?.requests.size ?? 0,
+      sentBytes: link?.sentBytes ?? 0,
+      receivedBytes: link?.receivedBytes ?? 0,
+      error: state === 'retrying' ? this.#error : undefined,
+    })
+    const infos = this.#retired.filter(({ isClosed }) => !isClosed).map((link) => info(link, 'closing'))
+    const link = this.#link
+    const isRetrying = this.failures > 0 && this.presence !== 'gone' && this.#group.member !== undefined
+    if (isRetrying) infos.push(info(link, 'retrying'))
+    else if (link?.state === 'connecting' || link?.state === 'open') infos.push(info(link, link.state))
+    else if (link !== undefined) infos.push(info(link, 'closing'))
+    return infos
+  }
+
+  #skips({ topic, isBroadcast }: Outgoing): boolean {
+    if (!isBroadcast || this.topics?.has(topic)) return false
+    this.hasSkipped = true
+    return true
+  }
+
+  #dial(member: Member): void {
+    const link = new OutboundLink(this.#context, this)
+    this.#link = link
+    this.#dialer.dial({
+      link,
+      member,
+      process: this.processId,
+      onGreeting: ({ isAccepted, processes }) => {
+        if (!isAccepted && this.#graceEndsAt === 0)
+          this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
+        if (processes.length > 0) this.#group.onProcesses(this, processes)
+      },
+    })
+  }
+
+  #unlink(): void {
+    if (this.#link !== undefined) this.#dialer.finished(this.#link)
+    this.#link = undefined
+    this.outbox.rewind()
+  }
+
+  #takeRequests(matches: (request: Request) => boolean): Request[] {
+    const taken = this.outbox.remove((item) => item instanceof Request && (item.isCancelled || matches(item)))
+    return taken.filter((item) => item instanceof Request).filter(({ isCancelled }) => !isCancelled)
+  }
+
+  #discard(): void {
+    if (this.outbox.bytes === 0) return
+    for (const item of this.outbox.remove(() => true)) {
+      if (item instanceof Request) item.fail(this.#group.member === undefined ? 'not-alive' : 'unreachable')
+      else {
+        this.#context.counters.add('links.messages.dropped')
+        this.hasGap = true
+      }
+    }
+  }
+}

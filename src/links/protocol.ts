@@ -1,0 +1,167 @@
+/**
+ * The frames of a link, and its limits. All numbers are big-endian.
+ *
+ *     u8 type | u32 payload length | u32 number | u8 topic length | topic | payload
+ *
+ * A payload above `MAX_PART_BYTES` does not follow its header. It is sent in `part` frames, with
+ * other frames in between. A link has one such payload at a time in each direction.
+ */
+import type { Member } from '../actors/member.ts'
+import { InvalidArgument } from '../errors/errors.ts'
+import { MessageTooLarge } from '../errors/links.ts'
+import { LINKS_MARK } from '../wire/messages/link-opener.ts'
+
+/** Frames of other types are ignored, so that later versions can add some. */
+export const FRAME = {
+  // In both directions
+  /** The next bytes of a large payload. An empty part abandons the payload. */
+  part: 1,
+  /** The peer has read frames that cost `number`. Credit itself costs nothing. */
+  credit: 2,
+  /** Asks for credit now. */
+  sync: 3,
+
+  // From the process that has dialled
+  message: 10,
+  request: 11,
+  /** The caller no longer waits for request `number`. */
+  cancel: 12,
+  /** Messages are missing here: on the topic, or without one on any topic. */
+  gap: 13,
+  /** Confirms the `topics` frame with this `number`. */
+  confirm: 14,
+
+  // From the process that has accepted
+  response: 20,
+  /** Request `number` has failed. The topic is the reason, and the payload describes an error. */
+  failure: 21,
+  subscribe: 22,
+  unsubscribe: 23,
+  /** All subscriptions up to version `number` have been sent. */
+  topics: 24,
+  /** A subscription became `ready` without a confirmation. */
+  overdue: 25,
+  /** The topic has a backlog. From now on it may only send what these frames grant in `number`. */
+  throttle: 26,
+  /** The backlog of the topic is gone. */
+  resume: 27,
+  /** The handlers of the topic make no progress, so its queued requests should fail. */
+  saturated: 28,
+  /** Asks the peer to continue on a new link, and to close this one after the last response. */
+  retire: 29,
+  /** The processes of a shared member. */
+  processes: 30,
+} as const
+
+const MiB = 2 ** 20
+
+export const HEADER_BYTES = 10
+export const MAX_TOPIC_BYTES = 255
+export const MAX_TOPICS = 100_000
+export const MAX_PAYLOAD_BYTES = 16 * MiB
+export const MAX_PART_BYTES = 64 * 1024
+/** Windows and queues count this for each frame besides its payload, since small frames take memory too. */
+export const FRAME_COST_BYTES = 64
+/** The cost of the frames that the peer's main thread has not read, per link and direction. */
+export const WINDOW_BYTES = MiB
+/** Queued for one topic of one peer, for one peer, and in the whole process. */
+export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
+/** Received from one process and from all, and not handled yet. */
+export const MAX_HELD_BYTES = { peer: 128 * MiB, process: 512 * MiB } as const
+
+/** Slow timeouts count ticks, so that they do not expire while this process is blocked itself. */
+export const TICK_INTERVAL_MS = 500
+/** A queue that has not moved for this many ticks, 1 to 1.5 s, is stalled. */
+export const STALL_TICKS = 3
+/** The main thread of the peer takes part in a handshake, and may be busy. */
+export const HANDSHAKE_TIMEOUT_TICKS = 60
+
+export interface Frame {
+  readonly type: number
+  readonly number: number
+  readonly topic: string
+  readonly payload: Uint8Array
+}
+
+export const EMPTY = new Uint8Array(0)
+
+/** False for agents of Serf and Folkmoot, for Consul, and for Folkmoot 0.3 and older. */
+export function supportsLinks({ delegate }: Pick<Member, 'delegate'>): boolean {
+  return delegate.min === LINKS_MARK && delegate.max >= 5
+}
+
+/** Copies the payload, so the caller may change it afterwards. */
+export function encodeFrame(
+  type: number,
+  number = 0,
+  topic = '',
+  payload: Uint8Array | string = EMPTY,
+  length = Buffer.byteLength(payload),
+): Buffer {
+  const name = topic === '' ? EMPTY : encodeTopic(topic)
+  const start = HEADER_BYTES + name.length
+  const frame = Buffer.allocUnsafe(start + length)
+  writeHeader(frame, type, length, number, name.length)
+  for (let i = 0; i < name.length; i++) frame[HEADER_BYTES + i] = name[i]
+  if (typeof payload === 'string') frame.write(payload, start)
+  else if (length > 0) frame.set(payload, start)
+  return frame
+}
+
+export function encodePartHeader(length: number): Buffer {
+  const header = Buffer.allocUnsafe(HEADER_BYTES)
+  writeHeader(header, FRAME.part, length, 0, 0)
+  return header
+}
+
+/** The offset of the payload in an encoded frame. */
+export function payloadStart(frame: Uint8Array): number {
+  return HEADER_BYTES + frame[HEADER_BYTES - 1]
+}
+
+/** Encodes a payload of the application. Throws InvalidArgument and MessageTooLarge. */
+export function encodeChecked(
+  call: string,
+  type: number,
+  number: number,
+  topic: string,
+  payload: unknown = EMPTY,
+): Buffer {
+  if (typeof payload !== 'string' && !(payload instanceof Uint8Array))
+    throw new InvalidArgument(`${call}: the payload must be a string or a Uint8Array`)
+  const isMeasured = typeof payload === 'string' && payload.length <= MAX_PAYLOAD_BYTES
+  const length = isMeasured ? Buffer.byteLength(payload) : payload.length
+  if (length > MAX_PAYLOAD_BYTES) throw new MessageTooLarge(call, length, MAX_PAYLOAD_BYTES)
+  return encodeFrame(type, number, topic, payload, length)
+}
+
+export function checkTopic(call: string, topic: unknown): void {
+  if (typeof topic === 'string' && encodedTopics.has(topic)) return
+  if (typeof topic === 'string' && topic !== '' && topic.length <= MAX_TOPIC_BYTES) {
+    const bytes = Buffer.from(topic)
+    // A lone surrogate would arrive as another topic.
+    if (bytes.length <= MAX_TOPIC_BYTES && bytes.toString() === topic) return
+  }
+  throw new InvalidArgument(`${call}: the topic must be a string of 1 to ${MAX_TOPIC_BYTES} bytes in UTF-8`)
+}
+
+const MAX_CACHED_TOPICS = 4_096
+const encodedTopics = new Map<string, Uint8Array>()
+
+function encodeTopic(topic: string): Uint8Array {
+  const cached = encodedTopics.get(topic)
+  if (cached !== undefined) return cached
+  // A peer can send a topic that is not UTF-8, which grows when it is decoded and encoded again.
+  const bytes = Buffer.from(topic)
+  if (bytes.length > MAX_TOPIC_BYTES) return EMPTY
+  if (encodedTopics.size >= MAX_CACHED_TOPICS) encodedTopics.clear()
+  encodedTopics.set(topic, new Uint8Array(bytes))
+  return bytes
+}
+
+function writeHeader(frame: Buffer, type: number, length: number, number: number, topicBytes: number): void {
+  frame[0] = type
+  frame.writeUInt32BE(length, 1)
+  frame.writeUInt32BE(number, 5)
+  frame[9] = topicBytes
+}

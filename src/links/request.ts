@@ -1,0 +1,105 @@
+/** A request of this process, from the call until it is settled. */
+import { Received } from '../actors/payload.ts'
+import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
+import type { LinkContext } from './context.ts'
+import { Outgoing } from './outbox.ts'
+import type { Reply } from './types.ts'
+
+class ReceivedReply extends Received implements Reply {
+  override readonly from: string
+  override readonly payload: Uint8Array
+
+  constructor(from: string, payload: Uint8Array) {
+    super()
+    this.from = from
+    this.payload = payload
+  }
+}
+
+/** The link on which a request was sent. */
+export interface Carrier {
+  /** `isAbandoned`: the request was settled without a word from its receiver. */
+  onSettled(id: number, isAbandoned: boolean): void
+}
+
+export interface RequestCall {
+  readonly member: string
+  readonly topic: string
+  readonly key: string | undefined
+  readonly timeout: number
+  readonly signal: AbortSignal | undefined
+  resolve(reply: Reply): void
+  reject(error: unknown): void
+}
+
+export class Request extends Outgoing {
+  readonly id: number
+  readonly call: RequestCall
+  readonly startedAt: number
+  /** Undefined until its last byte is sent. Until then, no handler can have received it. */
+  carrier: Carrier | undefined
+  readonly #context: LinkContext
+  readonly #pending: Map<number, Request>
+  readonly #onAbort: (() => void) | undefined
+
+  /** The request is in `pending` until it is settled. */
+  constructor(
+    context: LinkContext,
+    pending: Map<number, Request>,
+    id: number,
+    frame: Buffer,
+    call: RequestCall,
+  ) {
+    super(frame, call.topic)
+    this.id = id
+    this.call = call
+    this.startedAt = context.environment.now()
+    this.#context = context
+    this.#pending = pending.set(id, this)
+    const { signal } = call
+    if (signal !== undefined) {
+      this.#onAbort = () => this.abort(signal.reason)
+      signal.addEventListener('abort', this.#onAbort)
+    }
+    context.wakeAt(this.deadline)
+  }
+
+  get deadline(): number {
+    return this.startedAt + this.call.timeout
+  }
+
+  respond(payload: Uint8Array): void {
+    if (!this.#settle(false)) return
+    const { counters, environment } = this.#context
+    counters.observe('links.request.ms', environment.now() - this.startedAt)
+    this.call.resolve(new ReceivedReply(this.call.member, payload))
+  }
+
+  /** Fails the request for a reason that this process has detected. */
+  fail(reason: RequestFailure, detail?: string): void {
+    if (this.#settle(true)) this.#reject(reason, this.carrier !== undefined, detail)
+  }
+
+  /** Fails the request as its receiver has reported. */
+  failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
+    if (this.#settle(false)) this.#reject(reason, mayHaveRun, cause)
+  }
+
+  abort(error: unknown): void {
+    if (this.#settle(true)) this.call.reject(error)
+  }
+
+  #reject(reason: RequestFailure, mayHaveRun: boolean, detail?: string | RemoteError): void {
+    this.#context.counters.add(`links.requests.failed{reason=${reason}}`)
+    this.call.reject(new RequestFailed(this.call, reason, mayHaveRun, detail))
+  }
+
+  #settle(isAbandoned: boolean): boolean {
+    if (this.isCancelled) return false
+    this.isCancelled = true
+    this.#pending.delete(this.id)
+    if (this.#onAbort !== undefined) this.call.signal?.removeEventListener('abort', this.#onAbort)
+    this.carrier?.onSettled(this.id, isAbandoned)
+    return true
+  }
+}

@@ -1,0 +1,69 @@
+/** The types that applications see of links. */
+import type { Payload } from '../actors/payload.ts'
+
+/** A published message or a request, as its handler receives it. */
+export interface Message extends Payload {
+  readonly topic: string
+  /** The name of the member that sent it. */
+  readonly source: string
+  /** Whether the sender waits for the return value of the handler. */
+  readonly isRequest: boolean
+  /**
+   * Aborts when the caller of a request times out, aborts or fails, or when the link closes. It
+   * never aborts for a published message.
+   */
+  readonly signal: AbortSignal
+}
+
+/**
+ * The return value is the response to a request: a string, a Uint8Array or nothing, or a promise of
+ * these. For a published message, a returned promise only counts for backpressure and `drain()`.
+ */
+export type MessageHandler = (message: Message) => unknown
+
+export interface Subscription {
+  /**
+   * Resolves when the members that publish to this one have learned of the subscription, or after
+   * a second. Messages published after that are delivered, or reported by `messages-lost`.
+   */
+  readonly ready: Promise<void>
+  /** Removes the handler. Running calls continue. */
+  close(): void
+}
+
+export interface RequestOptions {
+  /** In milliseconds. Default 5,000. */
+  timeout?: number
+  signal?: AbortSignal
+  /**
+   * For a member with the option `share`: requests with the same key go to the same process.
+   * Default: round-robin.
+   */
+  key?: string
+}
+
+/** The response to a request. */
+export interface Reply extends Payload {
+  /** The name of the member that responded. */
+  readonly from: string
+}
+
+/** A link between this process and a process of another member. */
+export interface LinkInfo {
+  readonly member: string
+  /** An outbound link carries the messages and requests of this process, and their responses. */
+  readonly direction: 'outbound' | 'inbound'
+  /** On an outbound link to a shared member: the ID of the receiving process. Otherwise 0. */
+  readonly process: number
+  readonly state: 'connecting' | 'open' | 'closing' | 'retrying'
+  readonly encrypted: boolean
+  /** The number of topics that the receiving end subscribes to. */
+  readonly topics: number
+  readonly queuedBytes: number
+  /** Requests that were sent on the link and have no response yet. */
+  readonly pending: number
+  readonly sentBytes: number
+  readonly receivedBytes: number
+  /** In the state `retrying`: why the last link was closed, or could not be opened. */
+  readonly error: string | undefined
+}

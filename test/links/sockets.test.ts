@@ -1,0 +1,83 @@
+/** Links on real sockets and threads. Their rules are tested in virtual time, in `test/simulator/links/`. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { type TestContext, test } from 'node:test'
+import { type Cluster, type ClusterOptions, MemoryNetwork } from 'folkmoot'
+import { eventually } from '../helpers/eventually.ts'
+import { addressOf, folderOf } from '../helpers/local.ts'
+import { freeAddress, startLocal } from '../share/local-members.ts'
+
+const KEYS = [Buffer.alloc(32, 1).toString('base64')]
+const PATIENT = { timeout: 120_000 }
+
+async function joined(t: TestContext, seed: Cluster, options: ClusterOptions): Promise<Cluster> {
+  const cluster = await startLocal(t, options)
+  await cluster.join([addressOf(seed)])
+  return cluster
+}
+
+const network = new MemoryNetwork()
+const SETUPS: Record<string, (ip: string) => ClusterOptions> = {
+  'a thread per actor': () => ({ threads: 'per-actor' }),
+  'one thread, keys and a label': () => ({ threads: 'one', encryptionKeys: KEYS, label: 'blue' }),
+  MemoryNetwork: (ip) => ({ transport: network.transport(ip), bind: ip }),
+}
+
+for (const [name, options] of Object.entries(SETUPS)) {
+  test(`carries requests and messages of all sizes with ${name}`, async (t) => {
+    const a = await startLocal(t, { nodeName: 'a', ...options('127.0.0.1') })
+    const b = await joined(t, a, { nodeName: 'b', ...options('127.0.0.2') })
+    const received: number[] = []
+    a.subscribe('echo', ({ payload }) => payload)
+    a.subscribe('count', (message) => received.push(Number(message.text())))
+    for (const size of [0, 1, 5_000, 65_536, 65_537, 16 * 2 ** 20]) {
+      const payload = randomBytes(size)
+      assert.ok(payload.equals((await b.request('a', 'echo', payload, PATIENT)).payload), `${size} bytes`)
+    }
+    const numbers = Array.from({ length: 20_000 }, (_, i) => i)
+    for (const number of numbers) await b.publish('count', String(number))
+    await eventually('all messages', () => received.length >= numbers.length)
+    assert.deepEqual(received, numbers)
+    const encrypted = name.includes('keys')
+    assert.deepEqual(
+      a.links().map((link) => [link.member, link.direction, link.encrypted]),
+      [['b', 'inbound', encrypted]],
+    )
+  })
+}
+
+test('reaches each process of a shared member, also after a hand-over', async (t) => {
+  const options = { nodeName: 'web', share: folderOf(t, 'share-'), bind: await freeAddress() }
+  const received: string[] = []
+  const start = async (name: string) => {
+    const cluster = await startLocal(t, options)
+    cluster.subscribe('who', () => name)
+    await cluster.subscribe('news', (message) => received.push(`${name} ${message.text()}`)).ready
+    return cluster
+  }
+  const host = await start('first')
+  await start('second')
+  const caller = await joined(t, host, { nodeName: 'caller' })
+  const who = async (key?: string) =>
+    (await caller.request('web', 'who', '', { ...PATIENT, ...(key && { key }) })).text()
+  const expect = async (text: string, names: string[]) => {
+    await caller.publish('news', text)
+    await eventually(text, () => received.length >= names.length)
+    assert.deepEqual(
+      received.splice(0).sort(),
+      names.map((name) => `${name} ${text}`),
+    )
+  }
+  await expect('at the first contact', ['first', 'second'])
+  assert.deepEqual([await who(), await who()].sort(), ['first', 'second'])
+  assert.equal(await who('key'), await who('key'))
+  await start('third')
+  await eventually(
+    'a link to each process',
+    () => caller.links().filter(({ state }) => state === 'open').length === 3,
+  )
+  await expect('after a start', ['first', 'second', 'third'])
+  await host.drain()
+  await host.shutdown()
+  await expect('after a hand-over', ['second', 'third'])
+})
