@@ -75,7 +75,7 @@ export class LinkRelay implements TimedPart {
   /** Returns whether the stream has become a link. */
   accept({ stream, ip, source, offer: bytes, isEncrypted }: LinkRequest): boolean {
     const offer = readOffer(bytes)
-    if (offer === undefined || !this.#context.settings.acceptsLinks) return this.#refuse('unsupported')
+    if (offer === undefined || this.#context.settings.withoutLinks) return this.#refuse('unsupported')
     if (!this.#admission.allowsAddress(ip)) return this.#refuse('network')
     if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', stream)
     if (!this.#admission.hasAdmitted(source)) return this.#refuse('not-admitted', stream)

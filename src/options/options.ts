@@ -91,8 +91,8 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   threads: Threads
   /** Undefined for a member that no other process shares. */
   share: ShareSettings | undefined
-  /** False for agents and Consul nodes: see `WITHOUT_LINKS`. */
-  acceptsLinks: boolean
+  /** Set for agents and Consul nodes: see `WITHOUT_LINKS`. */
+  withoutLinks?: true
   workers: ThreadFileSettings
   /**
    * The module to load in the threads; undefined for UDP and TCP, and for a transport on
@@ -276,7 +276,7 @@ export function checkOptions(options: ClusterOptions, hostName: string): Setting
     ...numbers,
     ...checked,
     // Applications can attach to the member of an agent.
-    acceptsLinks: !(WITHOUT_LINKS in options) || checked.share !== undefined,
+    ...(WITHOUT_LINKS in options && checked.share === undefined && { withoutLinks: true }),
     bindIp: bind.ip,
     bindPort: bind.port ?? DEFAULT_PORT,
     advertiseIp: advertise.ip,

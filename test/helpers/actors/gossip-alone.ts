@@ -21,7 +21,7 @@ import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { statsIn } from '../stats.ts'
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
-export const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
+export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
 const KINDS = new Map<number, string>([
   [EVENT.memberJoin, 'join'],
   [EVENT.memberLeave, 'leave'],
