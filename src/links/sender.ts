@@ -2,7 +2,7 @@
 import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { RequestFailed } from '../errors/links.ts'
-import { throwIfAborted, assertKnownOptions } from '../options/checks.ts'
+import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
 import type { LinkContext } from './context.ts'
 import { Destination } from './destination.ts'
 import type { Dialer } from './dialer.ts'

@@ -221,7 +221,7 @@ const API: Record<ApiName, Row> = {
     play: async ({ cluster, peer }) => {
       const subscription = cluster.subscribe('who', ({ source }) => source)
       await subscription.ready
-      const reply = await peer.request(SUBJECT, 'who', '', { timeout: QUERY_TIMEOUT_MS })
+      const reply = await peer.request(nameOf(cluster), 'who', '', { timeout: QUERY_TIMEOUT_MS })
       subscription.close()
       return [reply.from, reply.text()]
     },
@@ -481,7 +481,7 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
     play: async ({ cluster, visitor }) => {
       const sender = await visitor({ transport: losing('never-arrives'), compression: false })
       cluster.subscribe('lossy', () => undefined)
-      await sender.waitFor({ name: SUBJECT }, 1)
+      await sender.waitFor({ name: nameOf(cluster) }, 1)
       const publish = () => sender.publish('lossy', 'never-arrives')
       const { source } = await eventOf(cluster, 'messages-lost', publish)
       await sender[Symbol.asyncDispose]()

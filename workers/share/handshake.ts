@@ -24,7 +24,7 @@ export interface Hello {
   version: string
   pid: number
   /** Identifies the process to the senders of links. */
-  linkId?: number
+  linkId?: number | undefined
   nodeName: string
   label: string
   tags: Tags

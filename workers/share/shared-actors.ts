@@ -77,7 +77,10 @@ export class SharedActors implements Actors {
     const rendezvous = new Rendezvous(settings.share.location)
     this.#events = events
     this.#rendezvous = rendezvous
-    this.#settings = { ...settings, share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: randomInt(1, 2 ** 32) } }
+    this.#settings = {
+      ...settings,
+      share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: randomInt(1, 2 ** 32) },
+    }
     this.#search = new Search({
       settings: this.#settings,
       rendezvous,

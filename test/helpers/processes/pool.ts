@@ -1,7 +1,8 @@
 /** A small mixed cluster: two Serf agents that know each other, and members to add to them. */
-import { LINKS_MARK } from '../../../src/wire/messages/link-opener.ts'
+
 import type { TestContext } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
+import { LINKS_MARK } from '../../../src/wire/messages/link-opener.ts'
 import { eventually } from '../eventually.ts'
 import { addressOf } from '../local.ts'
 import { freshIp } from '../networks/addresses.ts'
@@ -67,7 +68,14 @@ export async function joinAgents(member: Cluster, agents: readonly SerfAgent[]):
 /** A member as `serf members` must print it, with its tags. */
 export function asSerfMember(member: Cluster, status: SerfMember['status'] = 'alive'): SerfMember {
   const { name, port, tags } = member.localMember()
-  return { name, addr: addressOf(member), port, tags: { ...tags }, status, protocol: { ...PROTOCOL, min: LINKS_MARK } }
+  return {
+    name,
+    addr: addressOf(member),
+    port,
+    tags: { ...tags },
+    status,
+    protocol: { ...PROTOCOL, min: LINKS_MARK },
+  }
 }
 
 /** Waits until `member` lists `name` with `status`. */

@@ -57,7 +57,7 @@ test('ignores alive messages with its own old address', () => {
   assert.equal(lone.stats()['folkmoot.stale-address'], 1)
   lone.receive(suspect('self', 9, 'peer'))
   lone.advance(1_000)
-  const versions = Uint8Array.of(1, 5, 2, 2, 5, 5)
+  const versions = Uint8Array.of(1, 5, 2, 1, 5, 5)
   assert.ok(
     lone.hasGossiped(
       alive({
