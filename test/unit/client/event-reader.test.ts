@@ -1,9 +1,9 @@
 /** `events()` of a client: its buffer, and what its reader gets when there is no more room. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { withMethods } from '../../../src/actors/payload.ts'
 import { ClientEventIterator, type EventsOptions } from '../../../src/client/event-reader.ts'
 import type { ClientEvent } from '../../../src/client/event-types.ts'
-import { withMethods } from '../../../src/actors/payload.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
 
 const user = (name: string): ClientEvent =>
