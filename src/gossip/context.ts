@@ -1,6 +1,5 @@
 /**
- * The services that all parts of the gossip actor share. None of them decides anything
- * about members.
+ * The services shared by all parts of the gossip actor. None of them makes decisions about members.
  */
 
 import type { Clock } from '../actors/actor.ts'
@@ -34,7 +33,7 @@ export interface GossipContext {
   readonly members: MemberTable
   /** Messages for all members. */
   readonly broadcasts: Broadcasts
-  /** Messages for the other actors, for the facade, and for single members. */
+  /** Messages for the other actors, the facade and individual members. */
   readonly outbox: Outbox
   readonly framing: Required<Framing>
   /** Work that takes more than one turn. */

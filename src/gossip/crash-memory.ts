@@ -1,15 +1,15 @@
 /**
- * Shared memory that outlives a crash of the actors: incarnation, Lamport clocks, tags and keys of
- * this node. Gossip writes it, and the supervisor reads it when gossip has ended. The facade has
- * everything else that a restart needs.
+ * Shared memory that survives a crash of the actors. It holds this node's incarnation, Lamport
+ * clocks, tags and keys. Gossip writes it, and the supervisor reads it after gossip has stopped.
+ * The facade has everything else that a restart needs.
  *
  *     f64 incarnation | f64 member clock | f64 event clock | f64 query clock | tags | keys | verify
- *     tags            u16 length plus one (0: never written) | meta, as it travels
+ *     tags            u16 length plus one (0: never written) | meta in wire format
  *     keys            u16 count plus one (0: never changed)  | u8 length and bytes of each
- *     verify          u8: 0: never changed; 4, and 1 for incoming, 2 for outgoing
+ *     verify          u8: 0 if never changed; else 4, plus 1 for incoming and 2 for outgoing
  *
- * Each turn of gossip writes the four numbers. Plain stores are enough, since nothing reads
- * them while gossip runs.
+ * Every gossip turn writes the four numbers. No atomics are needed, since nothing reads them while
+ * gossip runs.
  */
 import type { Verification } from '../actors/commands.ts'
 import { MAX_KEYS } from '../wire/framing/keyring.ts'
@@ -24,17 +24,17 @@ const TOTAL_BYTES = VERIFY_OFFSET + 1
 
 /** The state at the end of gossip's last turn. */
 export interface SavedState {
-  /** 0: gossip had not begun. */
+  /** 0 if gossip had not started. */
   incarnation: number
   /** The next times of the clocks. */
   memberTime: number
   eventTime: number
   queryTime: number
-  /** The encoded tags; undefined if they are those of the start. */
+  /** The encoded tags; undefined if unchanged since startup. */
   meta: Uint8Array | undefined
-  /** The keys, the primary one first; undefined if they are those of the start. */
+  /** The keys, the primary first; undefined if unchanged since startup. */
   keys: Uint8Array[] | undefined
-  /** Whether packets must be encrypted; undefined if it is as at the start. */
+  /** Whether packets must be encrypted; undefined if unchanged since startup. */
   verify: Verification | undefined
 }
 

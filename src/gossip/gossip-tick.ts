@@ -1,13 +1,13 @@
 /**
- * The gossip tick, as `memberlist.gossip`: at every interval a few random members get a
- * packet of broadcasts.
+ * The gossip tick, like `memberlist.gossip`: at every interval, a few random members get a packet
+ * of broadcasts.
  *
  * A message is sent as often as in Serf. Most sends go out immediately, to all members if the
  * cluster is small, and the last quarter waits for ticks. The messages of a tick are also
  * piggybacked on the next pings and acks: see `detector/piggyback.ts`.
  *
- * A dead member only hears that it is dead, so that it can refute. Its address may belong to a
- * member of another cluster by now, and news of ours would make both clusters one.
+ * A dead member is told only that it is dead, so that it can refute. Its address may belong to a
+ * member of another cluster by now, and this cluster's broadcasts would merge the two.
  */
 import { addMessage } from '../actors/message-batches.ts'
 import { ByteBuffer } from '../util/byte-buffer.ts'
@@ -43,7 +43,7 @@ export class GossipTicker {
     return Math.min(this.#tickAt, this.#extraRounds.nextAt(this.#context.broadcasts.youngShares()))
   }
 
-  /** To be called at the start of every turn: ticks without anything to send are skipped. */
+  /** Call this at the start of every turn: ticks with nothing to send are skipped. */
   skipIdleTicks(): void {
     if (!this.#context.broadcasts.isEmpty) return
     this.#planNext()
@@ -71,15 +71,15 @@ export class GossipTicker {
     }
   }
 
-  /** One packet for each of a few members. Some may be dead, so that they can refute it. */
+  /** Sends one packet each to a few members. Some may be dead, which lets them refute. */
   #sendPackets(): void {
     const { members, broadcasts, outbox, settings, clock } = this.#context
     const mayRefute = (row: number) =>
       members.state[row] === NODE_STATE.dead &&
       clock.now - members.goneAt(row) <= settings.gossipToTheDeadTime
     for (const [index, row] of this.#chooseReceivers(settings.gossipNodes, mayRefute).entries()) {
-      // Those that go to a dead member count as sent too, as in memberlist. With nobody else left,
-      // they would wait for ever.
+      // As in memberlist, sends to a dead member count too. With no other member left, the messages
+      // would never expire.
       const messages = broadcasts.take()
       if (messages.length === 0) break
       if (index === 0) this.#sendPiggyback(messages)
@@ -92,7 +92,7 @@ export class GossipTicker {
     outbox.sendPackets()
   }
 
-  /** Extra rounds, as many as are due. In each, a few members or all get the same packet. */
+  /** Runs the extra rounds that are due. In each, a few members or all get the same packet. */
   sendYoung(): void {
     const { broadcasts, outbox, clock, counters } = this.#context
     for (;;) {
@@ -113,10 +113,7 @@ export class GossipTicker {
     for (const packet of packets) this.#context.outbox.addPacket(row, packet)
   }
 
-  /**
-   * Tells a member that it is dead. The message in the queue names the member that has
-   * declared it so.
-   */
+  /** Tells a member that it is dead. The queued message names the member that declared it. */
   #tellDeath(row: number): void {
     const { broadcasts, outbox } = this.#context
     const message = broadcasts.membership.message(row)
@@ -134,7 +131,7 @@ export class GossipTicker {
     return rows
   }
 
-  /** `others`: further members beside the active ones. */
+  /** `others` selects further members besides the active ones. */
   #chooseReceivers(count: number, others: (row: number) => boolean = () => false): number[] {
     const { members, random, self } = this.#context
     const isReceiver = (row: number) => row !== self.row && (isActive(members.state[row]) || others(row))

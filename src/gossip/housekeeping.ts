@@ -1,4 +1,4 @@
-/** Every five seconds: drops what is too old to matter, samples the queues, and checks watch connections. */
+/** Every five seconds: drops expired entries, samples the queues, and checks watch connections. */
 import type { GossipContext } from './context.ts'
 import type { Watchers } from './failure/watchers.ts'
 import type { RecentIntents } from './membership/intents.ts'

@@ -1,8 +1,9 @@
 /**
- * All that gossip tells the other actors and the facade, and packets for single members.
+ * Everything that gossip sends to the other actors and the facade, and packets for individual
+ * members.
  *
- * Events for dispatch are gathered. The first event of a burst goes at once; what follows within 5
- * ms goes in one buffer. The events of a large merge go in shared memory, which dispatch and the
+ * Events for dispatch are batched: the first of a burst is sent immediately, and those within the
+ * next 5 ms share one buffer. The events of a large merge use shared memory, which dispatch and the
  * facade read in place.
  */
 
@@ -41,15 +42,15 @@ import type { MemberTable } from './table/member-table.ts'
 import { NODE_STATE } from './table/protocol-rules.ts'
 
 const BATCH_DELAY_MS = 5
-/** A buffer of this length is sent at once. */
+/** A batch of this size is sent immediately. */
 const FLUSH_BYTES = 256 * 1024
 /**
- * Most weight that dispatch may have waiting. Beyond it new user events and queries are dropped and
- * counted. Each 256 bytes weigh 1, so this is 16 MiB. Member events are never dropped.
+ * The limit for dispatch's backlog, in units of 256 bytes (16 MiB). Beyond it, new user events and
+ * queries are dropped and counted. Member events are never dropped.
  */
 const MAX_QUEUED_WEIGHT = 65_536
 const WEIGHT_SHIFT = 8
-/** From so many member events in one turn on, they go in shared memory. */
+/** This many member events in one turn are sent in shared memory. */
 const MIN_SHARED_EVENTS = 512
 
 const ZERO_LENGTHS = { address: 0, name: 0 }
@@ -74,25 +75,25 @@ export class Outbox {
   /** Whether the buffer has user events or queries. */
   #hasPayloads = false
   #sentAt = Number.NEGATIVE_INFINITY
-  /** Rows whose change the detector must be told, in the order in which they changed. */
+  /** Changed rows to report to the detector, in order. */
   #changedPeers: number[] = []
   readonly #isChanged = new RowSet()
   readonly #peers = new ByteBuffer()
   readonly #packets = new ByteBuffer()
   /**
-   * Whether join events are held back. A peer's state names all members first and their Lamport
-   * times later. Without this, each member would be reported twice.
+   * Whether join events are held back. A peer's state lists all members first and their Lamport
+   * times later, so each member would otherwise be reported twice.
    */
   holdsJoins = false
   readonly #heldJoins = new RowSet()
   /**
-   * Expected number of members, set when a large merge begins. The detector allocates its arrays
-   * for that many at once.
+   * The expected number of members, set when a large merge starts, so that the detector can
+   * preallocate.
    */
   expected = 0
   /** Number of the last event that changes the mirror of the facade. */
   lastEvent = 0
-  /** When the gathered events are to be sent; `Infinity` when there are none. */
+  /** When the batch of events is due; `Infinity` if it is empty. */
   wakeAt = Number.POSITIVE_INFINITY
 
   constructor(
@@ -116,13 +117,13 @@ export class Outbox {
   }
 
   /**
-   * Answers a command. The facade resolves its promise when it has seen the event numbered `after`.
+   * Replies to a command. The facade resolves its promise once it has seen event number `after`.
    */
   reply<Type extends CommandType = never>(id: number, value: Answer<Type>, after = this.lastEvent): void {
     this.#reply<Type>(id, { ok: true, value, after })
   }
 
-  /** Answers a command with an error. */
+  /** Replies to a command with an error. */
   replyError(id: number, error: Error): void {
     this.#reply(id, { ok: false, error: serializeError(error) })
   }
@@ -135,7 +136,7 @@ export class Outbox {
     addOutgoing(this.#packets, message, ip, members.port[row], checksumFor(protocolMax))
   }
 
-  /** Adds a packet without a checksum, which every version reads. */
+  /** Adds a packet without a checksum, which every version accepts. */
   addPlainPacket(ip: string, port: number, message: Uint8Array): void {
     addOutgoing(this.#packets, message, ip, port, 'plain')
   }
@@ -145,7 +146,7 @@ export class Outbox {
     if (!this.#packets.isEmpty) this.toDetector({ type: 'send', bytes: this.#packets.take() })
   }
 
-  /** Something happened to a member. `before` is what its new tags replaced. */
+  /** Adds a member event. `before` has the fields that an update replaced. */
   memberEvent(kind: MemberEventKind, row: number, before?: PreviousFields): void {
     if (kind === EVENT.memberJoin && this.holdsJoins) return this.#heldJoins.add(row)
     if (!this.#heldJoins.delete(row)) return this.#writeMember(kind, row, this.#members.status[row], before)
@@ -183,7 +184,7 @@ export class Outbox {
     return this.#dispatch.backlog('others') + this.#weight <= MAX_QUEUED_WEIGHT
   }
 
-  /** A user event for the application. False when dispatch is too far behind to take it. */
+  /** Adds a user event for the application. Returns false if dispatch is too far behind. */
   userEvent(event: SeenEvent, lamportTime: number, source: EventSource): boolean {
     if (!this.hasRoom) return false
     this.#weight +=
@@ -193,14 +194,14 @@ export class Outbox {
     return true
   }
 
-  /** User events of a member are lost. The application hears of it in their place. */
+  /** Reports lost user events of a member, at their position in the event order. */
   eventsLost(sender: Uint8Array, count: number): void {
     this.#weight += 1
     this.#hasPayloads = true
     writeEventsLost(this.#events, sender, count)
   }
 
-  /** A query for dispatch. False when dispatch is too far behind to take it. */
+  /** Adds a query for dispatch. Returns false if dispatch is too far behind. */
   query(query: QueryCursor): boolean {
     if (!this.hasRoom) return false
     this.#weight += 1 + (query.bytes.length >> WEIGHT_SHIFT)
@@ -210,8 +211,7 @@ export class Outbox {
   }
 
   /**
-   * A response to a query of this node, as it came. False when dispatch is too far behind
-   * to take it.
+   * Forwards a response to a local query unchanged. Returns false if dispatch is too far behind.
    */
   queryResponse(bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#dispatch.backlog('others') + this.#responseWeight > MAX_QUEUED_WEIGHT) return false
@@ -220,20 +220,20 @@ export class Outbox {
     return true
   }
 
-  /** The detector must be told of this row. It is told once, at the end of the turn. */
+  /** Marks a row to be reported to the detector, once, at the end of the turn. */
   peerChanged(row: number): void {
     if (row === this.#self.row || this.#isChanged.has(row)) return
     this.#isChanged.add(row)
     this.#changedPeers.push(row)
   }
 
-  /** Sends what is due. To be called at the end of every turn. */
+  /** Sends what is due. Call this at the end of every turn. */
   flush(): void {
     if (this.#changedPeers.length > 0) this.#sendPeers()
     if (!this.#responses.isEmpty) this.#sendResponses()
     if (this.#events.isEmpty) return
-    // Compared in the form in which `wakeAt` is computed: a difference might be rounded
-    // to less than 5.
+    // Compared in the same form as `wakeAt`: a difference of times might round to less than the
+    // delay.
     if (this.#clock.now >= this.#sentAt + BATCH_DELAY_MS || this.#events.length >= FLUSH_BYTES)
       this.#sendEvents()
     else this.wakeAt = this.#sentAt + BATCH_DELAY_MS
@@ -263,7 +263,7 @@ export class Outbox {
     const members = this.#members
     this.#isChanged.delete(row)
     const state = peerState(members, row)
-    // The table has no address and name any more of a member that it has forgotten.
+    // The table no longer has the address and name of a forgotten member.
     const { address, name } = state === 'forgotten' ? ZERO_LENGTHS : members.fieldLengths(row)
     const numbers = {
       row,
@@ -318,10 +318,9 @@ function peerState(members: MemberTable, row: number): PeerState {
 const CLOCK_REPORT_INTERVAL_MS = 500
 
 /**
- * Reports the Lamport time of the member clock to dispatch, which writes it to the
- * snapshot. Dispatch sees the other two clocks by the events and queries themselves. User
- * events from before the first join are ignored, so their time is reported too: after a
- * restart they must stay ignored.
+ * Reports the member clock to dispatch, which writes it to the snapshot. Dispatch reads the other
+ * two clocks from the events and queries themselves. The time before which user events are ignored
+ * is reported too, because they must stay ignored after a restart.
  */
 export class ClockReport {
   readonly #clock: Clock
@@ -362,8 +361,8 @@ export class ClockReport {
   }
 
   /**
-   * To be called before a leave takes effect. The time of the leave is reported at once: a lone
-   * node is gone within half a second.
+   * Call this before a leave takes effect. Its time is reported immediately, since a lone node is
+   * gone within half a second.
    */
   leaving(): void {
     if (!this.#hasSnapshot) return
@@ -373,9 +372,9 @@ export class ClockReport {
 }
 
 /**
- * Reports when this node enters or loses its cluster. It is checked at the end of each turn,
- * so changes within a turn are not reported. Nothing is reported before the node has begun,
- * nor after it has left.
+ * Reports when this node joins or loses its cluster. It is checked at the end of each turn, so
+ * changes within a turn are not reported. Nothing is reported before the node has started, or after
+ * it has left.
  */
 export class ConnectionReport {
   readonly #self: LocalNode
@@ -394,15 +393,15 @@ export class ConnectionReport {
   }
 
   /**
-   * An application starts with `isolated`. After a crash of an actor it knows the state from before.
-   * The processes of a share can each know another state, so a shared member always reports it.
+   * An application starts as `isolated`, and keeps its state across an actor's crash. The processes
+   * of a share can each have a different state, so a shared member always reports it.
    */
   begin(crash: StateBeforeCrash | undefined, isShared: boolean): void {
     this.#reported = crash === undefined ? 'isolated' : this.#joins.connection
     if (isShared) this.#report('isolated')
   }
 
-  /** To be called at the end of every turn. */
+  /** Call this at the end of every turn. */
   check(): void {
     const previous = this.#reported
     if (previous === undefined || this.#self.phase === 'left') return

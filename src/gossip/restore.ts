@@ -1,12 +1,13 @@
 /**
  * Restores members from before a restart.
  *
- * A snapshot names failed members, which Serf forgets. Here they are listed as failed again, and
- * are tried until they return or are removed. Only their name and address are known. memberlist's
- * layer does not have them, so peers are not told about them.
+ * A snapshot lists failed members, which Serf would drop. Here they are listed as failed again, and
+ * are retried until they return or are reaped. Only their name and address are known. They are not
+ * in memberlist's layer, so peers are not told about them.
  *
- * After a crash of an actor the table begins with the members that the application knows, and there
- * are no join events. Probes find the members that failed meanwhile, and push/pulls the new ones.
+ * After an actor's crash, the table starts with the members that the application knows, without
+ * join events. Probes find the members that failed in the meantime, and push/pulls find the new
+ * ones.
  */
 
 import type { RestoredState, SnapshotMember, StateBeforeCrash } from '../actors/commands.ts'
@@ -22,10 +23,10 @@ import type { Membership } from './membership/membership.ts'
 import type { AntiEntropy } from './push-pull/anti-entropy.ts'
 import { NODE_STATE } from './table/protocol-rules.ts'
 
-/** From this protocol version on, no tags are encoded as no tags and not as an empty role. */
+/** From this protocol version on, empty tags are encoded as such and not as an empty role. */
 const MIN_TAGS_PROTOCOL = 3
 
-/** The state in memberlist of a member with a status in Serf. */
+/** The memberlist state for each Serf status. */
 const STATE_OF: Record<number, number> = {
   [STATUS.alive]: NODE_STATE.alive,
   [STATUS.leaving]: NODE_STATE.alive,
@@ -57,7 +58,7 @@ export class Restore {
     this.#antiEntropy = antiEntropy
   }
 
-  /** To be called once this node is in the table. */
+  /** Call this once this node is in the table. */
   begin(restored: RestoredState | undefined): void {
     if (restored?.crash !== undefined) this.#continueAfter(restored.crash)
     else for (const member of restored?.members ?? []) if (member.status === 'failed') this.#addFailed(member)
@@ -75,7 +76,7 @@ export class Restore {
   }
 
   #continueAfter(crash: StateBeforeCrash): void {
-    // The actors have crashed before the facade heard of this member, and it still waits for that.
+    // The actors crashed before the facade saw this member, which it is still waiting for.
     if (crash.knownMembers.length === 0) this.#statuses.onAlive(this.#context.self.row)
     for (const reader = new EventReader(crash.knownMembers); !reader.atEnd; reader.next()) {
       if (reader.isMember) this.#addKnown(reader)
@@ -103,10 +104,7 @@ export class Restore {
     outbox.peerChanged(row)
   }
 
-  /**
-   * Writes incarnation and clocks to the memory that outlives a crash. To be called at
-   * the end of every turn.
-   */
+  /** Writes incarnation and clocks to the crash memory. Call this at the end of every turn. */
   save(): void {
     const { memory } = this.#environment
     const { self, members, lamport } = this.#context

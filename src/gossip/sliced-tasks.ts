@@ -1,12 +1,12 @@
 /**
- * Long work in slices, so that a push/pull of a hundred thousand members does not delay other mail.
- * A task is a generator that yields where it can be interrupted, after a few milliseconds of work.
- * The length of a slice is counted in work, since actors read no clock.
+ * Runs long work in slices, so that a push/pull of 100,000 members does not delay other mail. A
+ * task is a generator that yields after a few milliseconds of work. Slices are measured in units of
+ * work, since actors do not read a clock.
  */
 export class SlicedTasks {
   readonly #tasks: Generator<void, void>[] = []
 
-  /** At once while there is work: other mail may come between two slices. */
+  /** Now, while there is work. Other mail is handled between slices. */
   get wakeAt(): number {
     return this.#tasks.length > 0 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
   }

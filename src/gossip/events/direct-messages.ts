@@ -1,9 +1,9 @@
 /**
- * Serf messages for a single address: responses to queries, and messages that this node relays for
- * another member (`Serf.relayResponse`). Each goes in a packet of its own, without broadcasts.
+ * Serf messages for a single address: query responses, and messages that this node relays for
+ * another member (`Serf.relayResponse`). Each is sent in its own packet, without broadcasts.
  *
- * Every member relays for any sender, so relays are limited: one packet out for each one in, to one
- * host address, and at most 1,000 a second.
+ * Every member relays for any sender, so relaying is limited: one packet out per packet in, to a
+ * unicast address, and at most 1,000 a second.
  */
 import { PacketTooLarge } from '../../errors/errors.ts'
 import { maxDirectMessageBytes } from '../../options/encryption.ts'
@@ -13,11 +13,11 @@ import { MESSAGE, SERF } from '../../wire/message-types.ts'
 import { RelayCursor, readRelay } from '../../wire/messages/queries.ts'
 import type { GossipContext } from '../context.ts'
 
-/** Relays at once, and in a second. More are dropped and counted. */
+/** Also the burst size. Further relays are dropped and counted. */
 const MAX_RELAYS_PER_SECOND = 1_000
 
 export class DirectMessages {
-  /** Messages of this node to itself. They are routed at the end of the turn. */
+  /** Messages from this node to itself. They are routed at the end of the turn. */
   readonly toSelf: Uint8Array[] = []
   readonly #context: GossipContext
   readonly #maxBytes: number
@@ -30,8 +30,8 @@ export class DirectMessages {
   }
 
   /**
-   * Sends a message, memberlist's type byte included. One that does not fit in a packet is dropped
-   * and counted, and its error is returned.
+   * Sends a message that includes memberlist's type byte. If it does not fit in a packet, it is
+   * dropped and counted, and the error is returned.
    */
   send(ip: string, port: number, message: Uint8Array): PacketTooLarge | undefined {
     const { counters, outbox, self } = this.#context
@@ -44,20 +44,21 @@ export class DirectMessages {
       this.toSelf.push(message)
       return undefined
     }
-    // The receiver may be no known member, so the packet has no checksum, which every
-    // version reads.
+    // The receiver's version may be unknown, so omit the checksum, which every version accepts.
     outbox.addPlainPacket(ip, port, message)
     outbox.sendPackets()
     return undefined
   }
 
-  /** Sends a message to several addresses; nothing if there is no message any more. */
+  /** Sends a message to several addresses. Does nothing if the message is undefined. */
   sendToAll(addresses: readonly { ip: string; port: number }[], message: Uint8Array | undefined): void {
     if (message === undefined) return
     for (const { ip, port } of addresses) this.send(ip, port, message)
   }
 
-  /** Relays the message inside of another one: memberlist's type byte at `start`, then Serf's. */
+  /**
+   * Forwards the message inside a relay. memberlist's type byte is at `start`, followed by Serf's.
+   */
   relay(bytes: Uint8Array, start: number, end: number): void {
     const { counters, self, settings, clock } = this.#context
     const cursor = this.#cursor
@@ -67,7 +68,7 @@ export class DirectMessages {
     }
     const ip = formatIp(bytes, cursor.addressStart, cursor.addressEnd)
     const isToSelf = ip === self.ip && cursor.port === self.port
-    // A relay to this node with another relay inside would be handled once for each layer.
+    // Nested relays to this node would be handled once per layer.
     const isNested = isToSelf && bytes[cursor.innerStart] === SERF.relay
     if (cursor.port === 0 || !isUnicast(ip) || isNested) {
       counters.add('drop.relay-destination')

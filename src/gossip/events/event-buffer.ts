@@ -1,10 +1,10 @@
 /**
- * Recent user events and queries, as `eventBuffer` and `queryBuffer` of Serf: one slot per Lamport
- * time modulo the length of the buffer. They recognise messages that were received before. User
- * events are also part of every push/pull.
+ * Recent user events and queries, like Serf's `eventBuffer` and `queryBuffer`: one slot per Lamport
+ * time, modulo the buffer length. They deduplicate messages. The user events are also part of every
+ * push/pull.
  *
- * Serf scans the list of a slot, which is quadratic when many events have one Lamport time. Here a
- * long slot has an index by hash.
+ * Serf scans a slot's list, which is quadratic when many events share a Lamport time. Here a long
+ * slot has a hash index.
  */
 import type { SeenEvent } from '../../actors/event-records.ts'
 import { isEqualRange } from '../../util/bytes.ts'
@@ -19,19 +19,18 @@ interface Slot {
 /** Longer slots have an index. */
 const MAX_SCAN_LENGTH = 8
 /**
- * Most events or queries per slot, on average. Beyond it new ones are refused, which only
- * happens in a flood.
+ * The average over all slots. Beyond it, new entries are rejected, which happens only in a flood.
  */
 const MAX_EVENTS_PER_SLOT = 64
 const MEBIBYTE = 1024 * 1024
 /**
- * From so many bytes on, a slot with events accepts no more. Otherwise a flood with one Lamport
- * time would push out older events.
+ * Beyond this total, a non-empty slot accepts no more events. Otherwise a flood with one Lamport
+ * time would evict older events.
  */
 const CROWDED_BYTES = 8 * MEBIBYTE
 /**
- * Most bytes of all events in a push/pull. Beyond it the oldest ones are dropped, as if the buffer
- * were shorter. Peers accept 20 MiB of events, names and times together.
+ * The size limit for all events in a push/pull. Beyond it the oldest are dropped, as if the buffer
+ * were shorter. Peers accept 20 MiB of events, names and times in total.
  */
 const MAX_BYTES = 12 * MEBIBYTE
 /** Bytes that a push/pull adds to each event, and to each slot. */
@@ -46,12 +45,12 @@ export class SeenEvents {
   readonly #slots: (Slot | undefined)[] = []
   #held = 0
   #bytes = 0
-  /**
-   * Events before this time were dropped for lack of room. They count as old when they come again.
-   */
+  /** Events before this time were evicted. They count as old if they arrive again. */
   #droppedBefore = 0
   #newest = 0
-  /** Events before this time are refused. Set by joins that ignore old events, and by snapshots. */
+  /**
+   * Events before this time are rejected. Set by snapshots, and by joins that ignore old events.
+   */
   minTime = 0
 
   constructor(length: number) {
@@ -63,9 +62,9 @@ export class SeenEvents {
   }
 
   /**
-   * Whether an event is to be delivered. `clock` is the event clock after it has witnessed
-   * `lamportTime`. For Serf, events of one time with the same name and payload are one event. Their
-   * numbers tell them apart, and decide instead of `minTime` whether they are old.
+   * Whether an event should be delivered. `clock` is the event clock after witnessing
+   * `lamportTime`. To Serf, events with the same time, name and payload are one event. Sequence
+   * numbers tell them apart, and replace `minTime` in deciding whether they are old.
    */
   statusOf(
     lamportTime: number,
@@ -83,7 +82,7 @@ export class SeenEvents {
     return this.#held >= MAX_EVENTS_PER_SLOT * length || this.#bytes >= CROWDED_BYTES ? 'full' : 'new'
   }
 
-  /** Adds a new event. A slot with another Lamport time is emptied for it. */
+  /** Adds a new event. If its slot holds another Lamport time, the slot is cleared first. */
   add(lamportTime: number, event: SeenEvent): void {
     const { length } = this
     const slot = this.#slots[lamportTime % length]
@@ -95,7 +94,7 @@ export class SeenEvents {
     if (this.stateBytes > MAX_BYTES) this.#dropOldest()
   }
 
-  /** Most bytes that all events take in a push/pull. */
+  /** An upper bound of the size of all events in a push/pull. */
   get stateBytes(): number {
     return this.#bytes + (this.#held + this.#slots.length) * EVENT_OVERHEAD_BYTES + this.#length
   }
@@ -127,7 +126,7 @@ export class SeenEvents {
       this.#slots[index] = { lamportTime, events: [event], bytes, index: undefined }
       return
     }
-    // The slot and its list are reused. Otherwise each event would leave three objects as garbage.
+    // Reuse the slot and its list. Otherwise each event would leave three objects as garbage.
     this.#held -= slot.events.length
     this.#bytes -= slot.bytes
     slot.bytes = bytes
@@ -191,15 +190,15 @@ interface QuerySlot {
 }
 
 /**
- * Recent queries. Their ids are found by hash, so a flood with one Lamport time is not
- * slower than other queries.
+ * Recent queries. IDs are hashed, so a flood with one Lamport time costs no more than other
+ * queries.
  */
 export class SeenQueries {
   readonly #length: number
   /** Only as long as the highest slot in use, since most buffers are never full. */
   readonly #slots: (QuerySlot | undefined)[] = []
   #held = 0
-  /** Queries before this time are refused. Set by snapshots. */
+  /** Queries before this time are rejected. Set by snapshots. */
   minTime = 0
 
   constructor(length: number) {
@@ -207,8 +206,8 @@ export class SeenQueries {
   }
 
   /**
-   * Whether a query is to be handled. If so, it is added. `clock` is the query clock after it has
-   * witnessed `lamportTime`.
+   * Whether a query should be handled. If so, it is added. `clock` is the query clock after
+   * witnessing `lamportTime`.
    */
   add(lamportTime: number, clock: number, id: number): SeenStatus {
     const length = this.#length

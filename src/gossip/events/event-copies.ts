@@ -1,35 +1,32 @@
 /**
- * Events that came with the state of a Serf agent, which has only their name and payload. The event
- * itself may still come, with its sender and number. So a copy waits for it for a moment, and
- * counts as the same event afterwards.
+ * Events from the state of a Serf agent, which has only their name and payload. The original may
+ * still arrive, with its sender and sequence number. A copy therefore waits briefly for it, and
+ * afterwards counts as the same event.
  */
 import type { SeenEvent } from '../../actors/event-records.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { isSame } from './event-buffer.ts'
 
 /**
- * Milliseconds for which a copy waits. After a cut, most events came within 5 s. States come every
- * half a minute, so this is little.
+ * After a partition, most originals arrived within 5 s. That is little next to the 30 s between
+ * states.
  */
 const HOLD_MS = 5_000
-/**
- * Copies that are remembered. Beyond it the oldest is forgotten. If it still waits, it is
- * delivered.
- */
+/** Beyond this, the oldest copy is evicted, and delivered if it is still waiting. */
 const MAX_COPIES = 4_096
 
 export interface EventCopy {
   readonly event: SeenEvent
   readonly lamportTime: number
   readonly until: number
-  /** `claimed`: the event itself has come. */
+  /** `claimed`: the original has arrived. */
   state: 'waiting' | 'delivered' | 'claimed'
 }
 
 export class EventCopies {
   readonly #all = new Fifo<EventCopy>()
   readonly #byTime = new Map<number, EventCopy[]>()
-  /** Those of `#all` that may still wait, in their order. */
+  /** The entries of `#all` that may still be waiting, in order. */
   readonly #waiting = new Fifo<EventCopy>()
 
   add(event: SeenEvent, lamportTime: number, now: number, state: 'waiting' | 'delivered'): void {
@@ -43,7 +40,7 @@ export class EventCopies {
   }
 
   /**
-   * The event itself has come. Returns whether the application has it already; undefined if there
+   * The original has arrived. Returns whether the application already has it; undefined if there
    * was no copy.
    */
   claim(event: SeenEvent, lamportTime: number): 'waiting' | 'delivered' | undefined {
@@ -60,7 +57,7 @@ export class EventCopies {
     return this.#waiting.first?.until ?? Number.POSITIVE_INFINITY
   }
 
-  /** Takes the next copy whose event did not come. */
+  /** Takes the next copy whose original did not arrive. */
   take(now: number): EventCopy | undefined {
     for (
       let copy = this.#waiting.first;

@@ -1,54 +1,56 @@
 /**
- * Decides when the missing events of one stream are requested, and when they are given up.
+ * Decides when the missing events of one stream are requested, and when they count as lost.
  *
  * A missing event is left to gossip for a moment and then requested once. If it does not arrive,
- * the request or its response was lost, or the other member is merely slow. Repeating the request
- * would add to an overload. So a probe follows, whose response carries no events. Responses keep
- * their order, so what is still missing when a probe returns was lost, and is requested again.
+ * either a packet was lost or the peer is merely slow, and repeating the request would add to an
+ * overload. So a probe follows, whose response carries no events. Responses keep their order, so
+ * anything that is still missing when a probe returns was lost, and is requested again.
  *
  *     request 5-8 ........ probe .... probe ........ response to a probe, request 5-8
  *
- * On a lossy network that takes two round trips in a row, which rarely succeed. So once a probe has
- * shown loss, a small request is repeated with each further probe.
+ * On a lossy network this takes two consecutive round trips, which rarely both succeed. Once a
+ * probe has shown loss, a small request is therefore repeated with each further probe.
  *
- * Each missing event has its own deadline, counted from when it was detected. One after the other,
- * the gaps of a long partition would take hours.
+ * Each missing event has its own deadline, counted from when it was detected. Timing out one after
+ * another, the gaps of a long partition would take hours.
  */
 import { backoffDelay } from '../../util/backoff.ts'
 import type { SenderStream } from './sender-stream.ts'
 
 /** How long a gap is left to gossip, which closes nearly all of them. */
 const HOLD_MS = 80
-/** The same once so many later events wait behind the gap. */
+/** A shorter hold once this many later events are waiting behind the gap. */
 const OVERTAKEN = { by: 8, holdMs: 50 }
-/** The time until a probe. It doubles once `PROBES_BEFORE_BACKOFF` have had no response. */
+/** The delay before a probe. It doubles after `PROBES_BEFORE_BACKOFF` probes without a response. */
 const PROBE_AFTER_MS = 100
 const PROBES_BEFORE_BACKOFF = 4
 const MAX_PROBE_AFTER_MS = 1_600
 /** The time between two requests for different events. */
 const PACE_MS = 20
-/** When a gap is given up. */
+/** After this time, the missing events count as lost. */
 const TIMEOUT_MS = 10_000
-/** The same if the sender has exited, or if no member responds while events wait behind the gap. */
+/**
+ * The timeout if the sender has exited, or if no member responds while events wait behind the gap.
+ */
 const SHORT_TIMEOUT_MS = 2_000
-/** Each timeout grows by so many round trips. */
+/** Each timeout is extended by this many round trips. */
 const TIMEOUT_ROUND_TRIPS = 4
-/** A response with events postpones giving up by this time. */
+/** A response with events extends the timeout by this much. */
 const RESPONDING_MS = 1_000
-/** Numbers that are detected within this time share a deadline. */
+/** Gaps that are detected within this time share a deadline. */
 const DEADLINE_BATCH_MS = 10
 /** Events that are requested and have not arrived. More would overflow this member's queues. */
 const MAX_IN_FLIGHT = 512
 /** Ranges in a request, so that it fits in a packet. */
 const MAX_RANGES = 200
-/** Probes whose response is still accepted. Beyond it the oldest is forgotten. */
+/** Probes whose response is still accepted. Beyond this, the oldest is evicted. */
 const MAX_PROBES = 24
 /** One slow response must not delay all repair for long. */
 const MAX_ROUND_TRIP_MS = 2_000
-/** The weight of a round trip that is below the estimate. A longer one counts fully. */
+/** The smoothing weight of a round trip below the estimate. A longer one counts fully. */
 const RECOVERY_WEIGHT = 0.25
 
-/** The way to a member that can send the missing events. */
+/** The route to a member that can send the missing events. */
 export interface Route {
   /** Name of the member. */
   readonly peer: Uint8Array
@@ -60,7 +62,7 @@ export interface Route {
 export interface RepairLink {
   /** The recent round-trip time of probes. It grows when members are overloaded. */
   roundTripMs: number
-  /** Whether a peer's state was merged, by this process or by the one that it continues. */
+  /** Whether a peer's state was merged, by this process or by the one that it took over from. */
   hasState: boolean
 }
 
@@ -73,7 +75,7 @@ interface Probe {
 }
 
 export class EventGap {
-  /** Where requests go; undefined for the direct way to the sender. */
+  /** Where requests go; undefined for directly to the sender. */
   route: Route | undefined
   /** Rounds of probes since the last response. */
   silentProbes = 0
@@ -81,7 +83,7 @@ export class EventGap {
   hasSeenLoss = false
   readonly #stream: SenderStream
   readonly #link: RepairLink
-  /** The highest known numbers, with the times at which they were detected. */
+  /** The highest known sequence numbers, with the times at which they were detected. */
   readonly #detected: { seq: number; at: number }[] = []
   /** How many of them have waited for gossip. */
   #due = 0
@@ -96,7 +98,7 @@ export class EventGap {
     this.#link = link
   }
 
-  /** Events up to `series.newest` exist. */
+  /** Events up to `stream.newest` exist. */
   extend(now: number): void {
     const { newest: seq, next } = this.#stream
     this.#forget(next - 1)
@@ -118,7 +120,7 @@ export class EventGap {
     )
   }
 
-  /** The number up to which missing events are given up now; 0 if none is. */
+  /** The sequence number up to which missing events have timed out; 0 if none has. */
   expiredUntil(now: number): number {
     if (now < this.#expiresAt) return 0
     const timeout = this.#timeoutMs
@@ -143,7 +145,7 @@ export class EventGap {
   }
 
   /**
-   * The events that a round of probes names, if one is due. While the start of the stream is
+   * The events to name in a round of probes, if one is due. While the start of the stream is
    * unknown, probes ask for it.
    */
   probe(now: number): number[] {
@@ -183,7 +185,7 @@ export class EventGap {
     this.#probeAt = now + this.#probeAfterMs
   }
 
-  /** Before the first state nobody is asked where a stream begins, since that state will tell. */
+  /** Before the first state, no peer is asked where a stream starts: that state will say so. */
   get #isWaitingForResponse(): boolean {
     const { next } = this.#stream
     return next === 0 ? this.#link.hasState : this.#requestedUntil >= next
@@ -200,7 +202,7 @@ export class EventGap {
     return this.#due === 0 ? 0 : this.#detected[this.#due - 1].seq
   }
 
-  /** Gossip is as slow as responses are. */
+  /** If responses are slow, so is gossip. */
   get #holdMs(): number {
     return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
   }

@@ -1,8 +1,9 @@
 /**
- * Delivers the events of each sender once and in order. An event waits only while an earlier one of
- * the same sender is missing. Events that cannot be recovered are reported in their place.
+ * Delivers the events of each sender once and in order. An event waits only while an earlier one
+ * from the same sender is missing, so head-of-line blocking is per sender. Events that cannot be
+ * recovered are reported at their position.
  *
- * `stream-starts.ts` decides where each stream begins. Until then its events are parked.
+ * `stream-starts.ts` decides where each stream starts. Until then its events are parked.
  */
 import { toLatin } from '../../util/bytes.ts'
 import type { GossipContext } from '../context.ts'
@@ -11,7 +12,7 @@ import type { ParkedEvent, SenderStream, SequencedEvent } from './sender-stream.
 import { MAX_STREAMS, StreamTable } from './stream-table.ts'
 
 /**
- * Events that are held or parked: for each stream, and in all. Further ones are dropped, and
+ * Limits for held or parked events, per stream and in total. Further ones are dropped, and
  * requested later.
  */
 const MAX_HELD = 8_192
@@ -22,9 +23,9 @@ const ALWAYS_HELD_AHEAD = 512
 const PREDECESSOR_TIMEOUT_MS = 2_500
 
 export interface OrderListener {
-  /** Gets the events in order. */
+  /** Receives the events in order. */
   deliver(event: SequencedEvent): void
-  /** So many events of a sender are missing before the next one. */
+  /** `count` events of a sender were lost before the next one. */
   lose(stream: SenderStream, count: number): void
 }
 
@@ -37,7 +38,7 @@ export class EventOrder {
   readonly latest = new Map<string, SenderStream>()
   /** Streams whose start is known now, and whose parked events are to be applied. */
   readonly started = new Set<SenderStream>()
-  /** The time of the last event of any stream that was forgotten. */
+  /** The time of the last event of any evicted stream. */
   forgottenAt = Number.NEGATIVE_INFINITY
   /** Events that are held or parked. */
   held = 0
@@ -80,7 +81,7 @@ export class EventOrder {
   begin(stream: SenderStream, first: number): void {
     if (stream.first > 0) return
     stream.first = stream.next = first
-    // The requests for events get their own deadlines.
+    // Requests for events get fresh deadlines.
     this.gaps.delete(stream)
     if (stream.parked.size > 0) this.started.add(stream)
     this.#check(stream)
@@ -109,7 +110,7 @@ export class EventOrder {
     return events
   }
 
-  /** A new event of a stream whose start is known. */
+  /** Accepts a new event of a stream whose start is known. */
   take(event: SequencedEvent): void {
     const { stream, seq } = event
     this.#extend(stream, seq)
@@ -121,7 +122,7 @@ export class EventOrder {
     this.#drain(stream)
   }
 
-  /** The event with this number exists. */
+  /** Records that the event with this sequence number exists. */
   noteNewest(stream: SenderStream, seq: number): void {
     this.#extend(stream, seq)
     this.#check(stream)
@@ -157,7 +158,7 @@ export class EventOrder {
     const { stream, lamportTime } = event
     stream.next += 1
     stream.deliveredTime = lamportTime
-    // If a later process of the sender has delivered a later event, this one would be out of order.
+    // If a later process of the sender has delivered a newer event, this one would be out of order.
     let later = stream.successor
     while (later !== undefined && later.deliveredTime <= lamportTime) later = later.successor
     const isTooLate = later !== undefined && event.source !== 'known'
@@ -187,7 +188,7 @@ export class EventOrder {
     this.#check(stream)
   }
 
-  /** To be called after each change of a stream. */
+  /** Call this after each change of a stream. */
   #check(stream: SenderStream): void {
     if (stream.hasGap) {
       const gap = this.gaps.get(stream) ?? new EventGap(stream, this.link)
@@ -198,7 +199,7 @@ export class EventOrder {
     if (stream.successor?.predecessor === stream) this.#drain(stream.successor)
   }
 
-  /** Puts a new stream among the known ones of its sender, by the times of their events. */
+  /** Orders a new stream among its sender's known streams, by the times of their events. */
   #linkProcesses(stream: SenderStream): void {
     const name = toLatin(stream.source)
     let earlier = this.latest.get(name)
@@ -220,7 +221,7 @@ export class EventOrder {
   #link(earlier: SenderStream, later: SenderStream): void {
     earlier.hasEnded = true
     earlier.successor = later
-    // Own events wait for nothing.
+    // Local events never wait.
     if (this.isOwn(later)) return
     later.predecessor = earlier
     later.waitsUntil = this.#context.clock.now + PREDECESSOR_TIMEOUT_MS
@@ -236,7 +237,7 @@ export class EventOrder {
     return false
   }
 
-  /** Gives up all that is missing of a stream, if its start is known. */
+  /** Reports everything that a stream is missing as lost, if its start is known. */
   #close(stream: SenderStream): void {
     if (stream.first > 0) this.giveUp(stream, stream.newest + 1)
   }
@@ -252,7 +253,7 @@ export class EventOrder {
     this.gaps.delete(oldest)
     this.table.remove(oldest)
     this.forgottenAt = Math.max(this.forgottenAt, oldest.history.lastAt)
-    // A chain of processes would keep forgotten streams in memory.
+    // A chain of processes would keep evicted streams in memory.
     oldest.predecessor = undefined
     const name = toLatin(oldest.source)
     if (this.latest.get(name) === oldest) this.latest.delete(name)

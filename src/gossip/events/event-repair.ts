@@ -1,6 +1,7 @@
 /**
- * Recovers events that gossip has not brought. Their sender is asked first, then also through a
- * relay, and other members, which keep the last events of all senders. `event-gap.ts` decides when.
+ * Recovers events that gossip did not deliver, by negative acknowledgement. Their sender is asked
+ * first, then also through a relay, and then other members, which keep the recent events of all
+ * senders. `event-gap.ts` decides when.
  */
 
 import type { TimedPart } from '../../actors/actor.ts'
@@ -24,11 +25,11 @@ const RELAY_AFTER_PROBES = 2
 const MAX_REPEATED_EVENTS = 16
 
 export interface RepairedEvents {
-  /** Takes an event that was requested. */
+  /** Accepts an event that was requested. */
   take(message: Uint8Array): void
   /** The Lamport time of the join, for members of version 0.3. */
   joinTime(): number
-  /** Takes the response to a probe about the stream of this process. */
+  /** Handles the response to a probe about this process's stream. */
   confirm(probe: number): void
 }
 
@@ -98,7 +99,7 @@ export class EventRepair implements TimedPart {
     if (!this.#starts.hasState) return
     for (const [index, { source, processNumber, seq }] of newest.entries()) {
       if (seq === 0) continue
-      // An unknown stream would be taken for the newest one. A state will list it with its age.
+      // An unknown stream would be mistaken for the newest one. A state will list it with its age.
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const stream = order.findOrAdd(source, 0, source.length, processNumber)

@@ -1,7 +1,7 @@
 /**
- * Responds to members that miss events: with the events that this member keeps, within a budget so
- * that a flood does not get worse. A probe gets no events, but the history of the stream if the
- * other member asks where it begins.
+ * Responds to retransmission requests with the events that this member keeps, within a budget so
+ * that it does not worsen a flood. A probe gets no events, but the stream's history if it asks
+ * where the stream starts.
  */
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
@@ -17,7 +17,7 @@ import type { KeptEvents } from './kept-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
 import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 
-/** Events that this member sends again. Further ones are requested again. */
+/** The rate limit for retransmitted events. The peer requests the rest again. */
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
 const MAX_EVENTS_PER_REQUEST = 1_024
 /** Bytes that a relay adds to a message, besides a name. */
@@ -28,7 +28,7 @@ export class EventResponder {
   readonly #order: EventOrder
   readonly #kept: KeptEvents
   readonly #routes: RepairRoutes
-  /** Gets the first own event that another member lacks. */
+  /** Receives the first local event that another member lacks. */
   readonly #onRequest: (seq: number) => void
   readonly #budget = new TokenBucket(BUDGET.burst, BUDGET.perSecond)
 
@@ -67,13 +67,15 @@ export class EventResponder {
     this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
-  /** A response to a probe attracts the next request, so only a member that is of use responds. */
+  /** A response to a probe attracts the next request, so only a member that can help responds. */
   #canHelp({ from, source, ranges, since }: RepairRequest, stream: SenderStream | undefined): boolean {
     const isFlowControl = isEqual(from, source)
     return isFlowControl || since > 0 || this.#kept.othersWithin(stream, ranges).next().done !== true
   }
 
-  /** The first own event that is kept. Members of version 0.3 ask for it from a Lamport time on. */
+  /**
+   * The first local event that is kept. Members of version 0.3 ask for it from a Lamport time on.
+   */
   #firstOwn(since: number): number {
     for (const { seq, lamportTime } of this.#kept.own.events) if (lamportTime >= since) return seq
     return this.#order.own.next

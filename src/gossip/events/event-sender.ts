@@ -1,9 +1,9 @@
 /**
- * Sends the events of the application, with backpressure. A call is answered when its event is
- * accepted: numbered, delivered here, queued for gossip and kept for repair. Calls wait in order
- * while gossip or a receiver is behind.
+ * Sends the application's events, with backpressure. A call resolves when its event is accepted:
+ * given a sequence number, delivered locally, queued for gossip and kept for repair. Calls wait in
+ * order while gossip or a receiver is behind.
  *
- * Each process bounds the calls that it has waiting here: see `cluster/events/event-calls.ts`.
+ * Each process bounds its own pending calls: see `cluster/events/event-calls.ts`.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import type { GossipCommand } from '../../actors/commands.ts'
@@ -18,26 +18,28 @@ import { MAX_OWN_EVENTS } from './kept-events.ts'
 import type { SendWindow } from './send-window.ts'
 
 /**
- * Largest event that any configuration allows (`UserEventSizeLimit` of Serf). Serf checks only
- * events that it sends itself. A longer one can arrive on a stream and would stay in the buffer of
- * every member, which makes their states too long.
+ * The largest event that any configuration allows (Serf's `UserEventSizeLimit`). Serf checks only
+ * the events that it sends. A larger one can arrive on a stream, and would stay in every member's
+ * buffer and make their states too large.
  */
 export const MAX_EVENT_BYTES = 9216
 /** Calls wait while more packets of events than this have never been sent. */
 const MAX_UNSENT_PACKETS = 4
-/** One call is accepted after this time in any case, so that no member can stop this one. */
+/** One call is accepted after this time regardless, so that no member can block this one. */
 const MAX_STARVATION_MS = 100
-/** Calls wait while a receiver requests an event that is so far behind the newest one. */
+/** Calls wait while a receiver requests an event that is this far behind the newest one. */
 const MAX_RECEIVER_LAG = MAX_OWN_EVENTS / 4
 /** How long one such request holds calls back. */
 const LAG_PAUSE_MS = 500
 /** How often waiting calls and flushes are checked. */
 const POLL_MS = 10
-/** The longest flush. In its second half no calls are accepted, since they might not be sent. */
+/** In the second half of a flush no calls are accepted, since they might not be sent. */
 const FLUSH_TIMEOUT_MS = 1_000
-/** A flush lasts so long after the last send or request, so that receivers can request a gap. */
+/**
+ * A flush continues this long after the last send or request, so that receivers can request a gap.
+ */
 const LINGER_MS = 120
-/** After this time, queued events are those of other senders, for which a flush does not wait. */
+/** After this time, queued events belong to other senders, and a flush does not wait for them. */
 const QUEUED_FOR_MS = 10_000
 
 type EventCommand = GossipCommand & { type: 'user-event' }
@@ -62,7 +64,7 @@ export class EventSender implements TimedPart {
   readonly #flushes = new Fifo<{ id: number; until: number }>()
   #acceptedAt = Number.NEGATIVE_INFINITY
   #pausedUntil = Number.NEGATIVE_INFINITY
-  /** When an own event was last accepted, requested, or seen waiting for its first sends. */
+  /** When a local event was last accepted, requested, or seen waiting for its first sends. */
   #busyAt = Number.NEGATIVE_INFINITY
   #polledAt = 0
 
@@ -114,7 +116,7 @@ export class EventSender implements TimedPart {
     this.wake()
   }
 
-  /** Another member lacks own events from this number on. */
+  /** Another member lacks local events from this sequence number on. */
   onRequest(seq: number): void {
     const { now } = this.#context.clock
     this.#busyAt = now
@@ -156,7 +158,8 @@ export class EventSender implements TimedPart {
     const lamportTime = lamport.events.time
     const { source, processNumber, next } = this.#order.own
     const sequenced = this.#write(call, { source, processNumber, seq: next })
-    // An event that fills a packet alone goes without its number, like those of Serf agents.
+    // An event that fills a whole packet is sent without a sequence number, like those of Serf
+    // agents.
     const fits = broadcasts.fits(sequenced.length) && sequenced.length <= MAX_EVENT_BYTES
     const message = fits ? sequenced : this.#write(call)
     lamport.events.increment()

@@ -1,11 +1,11 @@
-/** The last events, kept for members that miss them. Beyond either bound the oldest is dropped. */
+/** Recent events, kept for retransmission. Beyond either limit the oldest is dropped. */
 import { Fifo } from '../../util/fifo.ts'
 import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 
 /** At 200 events a second, a partition of half a minute needs 6,000. */
 export const MAX_OWN_EVENTS = 8_192
 /**
- * Events of all other senders together. They matter only when a sender is unreachable, and more
+ * The total for all other senders. These matter only when a sender is unreachable, and keeping more
  * would cost as much as everything else that gossip does for an event.
  */
 const MAX_OTHER_EVENTS = 1_024
@@ -32,12 +32,12 @@ export class KeptEvents {
   readonly own = new EventWindow(MAX_OWN_EVENTS)
   readonly others = new EventWindow(MAX_OTHER_EVENTS)
 
-  /** The number of the oldest own event that is kept; 0 if there is none. */
+  /** The sequence number of the oldest kept local event; 0 if there is none. */
   get firstOwn(): number {
     return this.own.events.first?.seq ?? 0
   }
 
-  /** Own events within ranges, which are pairs of a first and a last number. */
+  /** Local events within ranges, which are pairs of a first and a last sequence number. */
   *ownWithin(ranges: readonly number[]): Generator<SequencedEvent> {
     const { events } = this.own
     const first = this.firstOwn

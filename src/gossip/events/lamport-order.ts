@@ -1,10 +1,10 @@
 /**
- * Sorts user events and queries that arrived together by their Lamport times, so that they are
- * delivered in the order in which they were sent.
+ * Sorts user events and queries that arrived together by Lamport time, so that they are delivered
+ * in the order in which they were sent.
  *
- * Serf agents get this order by another way: a sender puts its newest message first into a packet,
- * and memberlist reads a packet from its end. Sorting works for every packet, also where the
- * longest message stands first or a burst comes in several packets.
+ * Serf agents get this order differently: a sender puts its newest message first, and memberlist
+ * reads a packet from its end. Sorting works for every packet, even if the longest message comes
+ * first or a burst spans several packets.
  */
 import { SERF } from '../../wire/message-types.ts'
 import { QueryCursor, readQuery } from '../../wire/messages/queries.ts'
@@ -13,8 +13,7 @@ import { lamportTimeOfEvent } from '../../wire/messages/user-events.ts'
 const EMPTY = new Uint8Array(0)
 
 /**
- * Positions of messages in a batch. The arrays are reused for the next batch, so that
- * events leave no garbage.
+ * The positions of messages in a batch. The arrays are reused, so that events produce no garbage.
  */
 class Messages {
   readonly #starts: number[] = []

@@ -1,7 +1,7 @@
 /**
- * The last event of a stream leaves no gap behind it. So pings carry the newest sequence numbers:
- * that of this process always, and those of other senders for a while after their last event. A
- * process that continues a member also lists the streams of the member's previous processes.
+ * Detects tail loss: a lost last event leaves no gap behind it. Pings therefore carry the newest
+ * sequence numbers: always that of this process, and those of other senders for a while after their
+ * last event. A process that took over a member also lists the streams of its predecessors.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -12,7 +12,7 @@ import type { EventOrder } from './event-order.ts'
 /** The time from an event to the next update of the list, and between further updates. */
 const FIRST_UPDATE_MS = 250
 const UPDATE_INTERVAL_MS = 1_000
-/** How long pings carry the number of another sender: the longer of these two. */
+/** Pings carry another sender's sequence number for the longer of these two periods. */
 const RECENT_MS = 10_000
 const RECENT_PROBES = 10
 /** Bytes of an entry besides the name, and of all entries in a ping. */
@@ -42,7 +42,7 @@ export class NewestSeqs implements TimedPart {
     this.wakeAt = Math.min(this.wakeAt, this.#context.clock.now + FIRST_UPDATE_MS)
   }
 
-  /** Gives the detector the list: a different part each time if there are many senders. */
+  /** Sends the list to the detector. With many senders, it sends a different part each time. */
   wake(): void {
     const { clock, outbox, random, settings } = this.#context
     if (clock.now < this.wakeAt) return

@@ -20,7 +20,7 @@ export class OldEventLimit {
   /** Whether old events are held back only until the application asks for them. */
   #isHeld = false
   #firstStateTime = 0
-  /** The Lamport time at which the process that this one continues had joined. */
+  /** The Lamport time at which the previous process of this member joined. */
   #continuedFrom: number | undefined
 
   constructor(context: GossipContext, seen: SeenEvents) {
@@ -41,7 +41,7 @@ export class OldEventLimit {
     return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
   }
 
-  /** Events before this Lamport time are ignored for good; 0 for none. */
+  /** Events before this Lamport time are ignored permanently; 0 for none. */
   get ignoredBefore(): number {
     return this.#isHeld ? 0 : this.#seen.minTime
   }
@@ -56,11 +56,11 @@ export class OldEventLimit {
   }
 
   /**
-   * Notes the event clock of a peer's state. Returns false if its events must not be merged, because
-   * old ones are to be ignored and the clock is not valid.
+   * Records the event clock of a peer's state. Returns false if its events must not be merged,
+   * because old ones are to be ignored and the clock is invalid.
    *
-   * A peer may push its state before the application has called `join()` and said whether it wants
-   * old events. These events are held back, and delivered after a join that wants them.
+   * A peer may push its state before the application has called `join()` and chosen whether it
+   * wants old events. Those events are held back, and delivered after a join that wants them.
    */
   onState(oldEvents: OldEvents, eventTime: number): boolean {
     const isValid = this.#context.lamport.events.admits(eventTime)

@@ -1,7 +1,8 @@
 /**
- * Queries on their way, as `Serf.Query`, `handleQuery` and `handleQueryResponse`. Queries of this
- * node get their Lamport time and id here. Queries of other members are passed on in their original
- * bytes. Dispatch answers them, and takes the responses.
+ * Spreads queries and receives responses, like `Serf.Query`, `handleQuery` and
+ * `handleQueryResponse`. Local queries get their Lamport time and ID here. Queries from other
+ * members are rebroadcast in their original bytes. Dispatch answers them, and collects the
+ * responses.
  */
 
 import type { NewQuery, StartedQuery } from '../../actors/mail.ts'
@@ -22,9 +23,9 @@ import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import { SeenQueries } from './event-buffer.ts'
 
-/** Serf draws ids of 31 bits. */
+/** Serf's IDs have 31 bits. */
 const ID_RANGE = 2 ** 31
-/** Queries of this node that accept responses. Beyond it the oldest accepts none any more. */
+/** Local queries that accept responses. Beyond this, the oldest is closed. */
 const MAX_OPEN_QUERIES = 4_096
 const EMPTY = new Uint8Array(0)
 
@@ -41,7 +42,7 @@ export class Queries {
   readonly #response = new ResponseCursor()
   readonly #writer = new Writer()
   readonly #names: CappedNames
-  /** Queries of this node that accept responses, by Lamport time, oldest first. */
+  /** Local queries that accept responses, by Lamport time, oldest first. */
   readonly #open = new Map<number, OpenQuery>()
 
   constructor(context: GossipContext) {
@@ -51,8 +52,7 @@ export class Queries {
   }
 
   /**
-   * Starts a query of this node. Dispatch gets `query-started` before any response, its own one
-   * included.
+   * Starts a local query. Dispatch receives `query-started` before any response, including its own.
    */
   start(id: number, request: NewQuery): void {
     const { outbox } = this.#context
@@ -64,14 +64,12 @@ export class Queries {
     outbox.toDispatch({ type: 'query-started', number: id, outcome: reply })
   }
 
-  /**
-   * The message of a query of this node that still accepts responses, with memberlist's type byte.
-   */
+  /** The message of a local query that is still open, with memberlist's type byte. */
   messageOf(lamportTime: number): Uint8Array | undefined {
     return this.#open.get(lamportTime)?.message
   }
 
-  /** Refuses queries before this Lamport time. */
+  /** Rejects queries before this Lamport time. */
   ignoreBefore(lamportTime: number): void {
     this.#seen.minTime = Math.max(this.#seen.minTime, lamportTime)
   }

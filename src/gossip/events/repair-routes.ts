@@ -1,4 +1,4 @@
-/** Sends the messages of event repair, and knows which members understand them. */
+/** Sends the messages of event repair, and tracks which members support them. */
 
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -9,7 +9,7 @@ import type { GossipContext } from '../context.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive } from '../table/protocol-rules.ts'
 
-/** Members that are known to run Folkmoot. Beyond it the oldest entry is forgotten. */
+/** Members that are known to run Folkmoot. Beyond this, the oldest entry is evicted. */
 const MAX_PEERS = 1_024
 /** Attempts to draw one of them that is still running. */
 const MAX_DRAWS = 8
@@ -22,7 +22,7 @@ export class RepairRoutes {
     this.#context = context
   }
 
-  /** This member has sent sequence numbers. Returns a copy of its name. */
+  /** Records that a member has sent sequence numbers. Returns a copy of its name. */
   addPeer(name: Uint8Array): Uint8Array {
     const key = toLatin(name)
     const kept = this.#peers.get(key) ?? name.slice()
@@ -59,9 +59,9 @@ export class RepairRoutes {
   }
 
   /**
-   * Sends a message, also to a member that counts as failed: after a partition its events arrive
-   * before it is alive again. Serf agents relay messages that they do not know, so a relayed
-   * message gets through where there is no direct route.
+   * Sends a message, even to a member that counts as failed: after a partition, its events arrive
+   * before it is alive again. Serf agents relay unknown messages, so a relayed message gets through
+   * where there is no direct route.
    */
   send(name: Uint8Array, message: Uint8Array, isRelayed: boolean): void {
     const { members, random, self } = this.#context

@@ -7,7 +7,7 @@
  */
 import type { AgedMark } from '../../wire/messages/event-repair.ts'
 
-/** Beyond it, the mark whose removal loses the least precision is dropped. */
+/** Beyond this, the mark whose removal loses the least precision is dropped. */
 const MAX_MARKS = 32
 /** Marks closer than this are merged, so that a burst costs no search. */
 const RESOLUTION_MS = 10
@@ -35,7 +35,7 @@ export class SendHistory {
     return this.#marks.at(-1)?.at ?? Number.NEGATIVE_INFINITY
   }
 
-  /** This member learns now that the event with this number exists. */
+  /** Records that the event with this sequence number exists now. */
   add(seq: number, now: number): void {
     const marks = this.#marks
     if (seq <= (marks.at(-1)?.seq ?? 0)) return

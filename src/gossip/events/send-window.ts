@@ -15,7 +15,7 @@ import type { SenderStream } from './sender-stream.ts'
 
 const WINDOW_EVENTS = 512
 const PROBE_EVERY_EVENTS = WINDOW_EVENTS / 4
-/** Members that are probed. In a larger cluster they stand for the others. */
+/** Members that are probed. In a larger cluster they are a sample. */
 const MAX_RECEIVERS = 16
 /** While the window is full, probes are repeated at this interval. */
 const RETRY_MS = 100
@@ -33,7 +33,7 @@ interface Receiver {
 export class SendWindow {
   readonly #context: GossipContext
   readonly #routes: RepairRoutes
-  /** The id of a probe is made of a sequence number and an index into this list. */
+  /** A probe's ID combines a sequence number and an index into this list. */
   readonly #receivers: Receiver[] = []
   #retryAt = 0
 
@@ -84,7 +84,7 @@ export class SendWindow {
     }
   }
 
-  /** Fills free places, and those of members that are gone. */
+  /** Fills free slots, and those of members that are gone. */
   #addReceivers(): void {
     const receivers = this.#receivers
     for (const name of this.#routes.runningPeers()) {

@@ -18,7 +18,7 @@ export interface SequencedEvent {
   readonly seq: number
   readonly event: SeenEvent
   readonly lamportTime: number
-  /** `known`: it fills its place, but the application already has it. */
+  /** `known`: it fills its position, but the application already has it. */
   readonly source: EventSource | 'known'
 }
 
@@ -40,7 +40,7 @@ export class SenderStream {
   readonly parked = new Map<number, ParkedEvent>()
   /** The first event that this member must deliver or report; 0 while that is unknown. */
   first = 0
-  /** The next event to deliver; 0 while `first` is. */
+  /** The next event to deliver; 0 while `first` is unknown. */
   next = 0
   /** The highest number that is known to exist. */
   newest = 0

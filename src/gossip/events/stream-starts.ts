@@ -22,18 +22,18 @@ import { MAX_STREAMS } from './stream-table.ts'
 
 /** A state for a join has the history of this time, which covers the start of the other member. */
 const JOIN_HISTORY_MS = 10_000
-/** States leave out streams that have been silent for longer. */
+/** States omit streams that have been idle for longer. */
 const MAX_SILENCE_MS = 24 * 3_600_000
 /** After this time, gossip no longer carries events from before the join. */
 const GOSSIP_LIFETIME_MS = 10_000
-/** Other members may have received the last event of a forgotten stream so much later. */
+/** Other members may have received the last event of an evicted stream this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
 
 /** How a peer's state came about. */
 export interface StateOrigin {
   /** Whether this member started the push/pull. */
   readonly isResponse: boolean
-  /** Whether the state has several members, so that its writer is no newcomer itself. */
+  /** Whether the state has several members, so that its writer is not a newcomer itself. */
   readonly isOfCluster: boolean
   /** How the state lists this member's name. */
   readonly listing: 'alive' | 'gone' | 'absent'
@@ -56,7 +56,7 @@ export class StreamStarts {
     return this.#order.link.hasState
   }
 
-  /** The process starts. With a position, it continues where another one stopped. */
+  /** The process starts. With a position, it resumes where another one stopped. */
   begin(position?: EventPosition): void {
     const order = this.#order
     this.#joinedAt = this.#context.clock.now - (position?.ageMs ?? 0)
@@ -85,8 +85,8 @@ export class StreamStarts {
   }
 
   /**
-   * Notes a peer's state, and returns whether all events that it lists are old. That is certain if
-   * the peer wrote the state before any member could list this one.
+   * Records a peer's state, and returns whether all events that it lists are old. That is certain
+   * if the peer wrote the state before any member could list this one.
    */
   onState({ isResponse, isOfCluster, listing }: StateOrigin): boolean {
     // A cluster can also find a member that is looking for it.
@@ -132,8 +132,8 @@ export class StreamStarts {
   }
 
   /**
-   * No member has told where a stream begins. Members of version 0.3 send events instead of a
-   * history. Of those, the ones before the Lamport time of the join are taken for old.
+   * The fallback if no member has reported where a stream starts. Members of version 0.3 send
+   * events instead of a history, and those before the Lamport time of the join are treated as old.
    */
   guess(stream: SenderStream, joinTime: number): void {
     if (!this.hasState) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
@@ -144,7 +144,7 @@ export class StreamStarts {
   }
 
   /**
-   * Events that were sent from this time on count. A forgotten stream can return, and its events
+   * Events that were sent from this time on count. An evicted stream can return, and its events
    * must not be delivered twice.
    */
   get #countsFrom(): number {

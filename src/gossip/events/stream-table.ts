@@ -2,14 +2,14 @@
 import { isEqualRange } from '../../util/bytes.ts'
 import { SenderStream } from './sender-stream.ts'
 
-/** Beyond it, the stream that has been silent for longest is forgotten. */
+/** Beyond this, the least recently active stream is evicted. */
 export const MAX_STREAMS = 4_096
 
 export class StreamTable {
   /** By process number, which two senders can share. */
   readonly #byProcess = new Map<number, SenderStream[]>()
   readonly all = new Set<SenderStream>()
-  /** The stream that was found last: most events arrive in bursts of one sender. */
+  /** A cache of the last lookup: most events arrive in bursts from one sender. */
   #found: SenderStream | undefined
 
   find(bytes: Uint8Array, start: number, end: number, processNumber: number): SenderStream | undefined {

@@ -1,14 +1,14 @@
 /**
- * User events: received, and merged from a peer's state. Each is delivered at most once, and passed
- * on in its original bytes. See `Serf.handleUserEvent`.
+ * Handles user events that are received or merged from a peer's state. Each is delivered at most
+ * once, and rebroadcast in its original bytes. See `Serf.handleUserEvent`.
  *
  *     from a Folkmoot member    has a sequence number. `event-order.ts` delivers it in order, and
  *                               `event-repair.ts` requests what is missing
  *     from a Serf agent, or     delivered immediately, unless its Lamport time is too old
  *     from before the join
  *
- * This code runs more often than any other. A new event costs one copy, which the queue and the
- * buffer share, and one record for the application. A known event costs one lookup.
+ * This is the hottest path. A new event costs one copy, which the queue and the buffer share, and
+ * one record for the application. A duplicate costs one lookup.
  */
 
 import { firstWake, type TimedPart } from '../../actors/actor.ts'
@@ -71,8 +71,8 @@ export class UserEvents implements TimedPart {
   readonly #kept = new KeptEvents()
   readonly #copies = new EventCopies()
   /**
-   * Numbers of events that dispatch was too far behind to take. They are reported when it has room
-   * again.
+   * Counts of events that were dropped because dispatch was behind. They are reported when it has
+   * room again.
    */
   readonly #dropped = new Map<SenderStream, number>()
   readonly #context: GossipContext
@@ -156,7 +156,7 @@ export class UserEvents implements TimedPart {
     else this.#applyAsSerf(start, end, arrival)
   }
 
-  /** A message of repair: memberlist's type byte at `start`, then Serf's. */
+  /** A repair message: memberlist's type byte at `start`, then Serf's. */
   applyRepair(bytes: Uint8Array, start: number, end: number): void {
     const type = bytes[start + 1]
     if (type === SERF.eventQuestion) {
@@ -279,7 +279,7 @@ export class UserEvents implements TimedPart {
     this.#dropped.set(stream, (this.#dropped.get(stream) ?? 0) + 1)
   }
 
-  /** Events of a sender are lost: the application hears of it before the next one. */
+  /** Events of a sender were lost. The application is notified before the next one. */
   #lose(stream: SenderStream, count: number): void {
     const { counters, outbox } = this.#context
     counters.add('events.lost', count)
@@ -313,7 +313,7 @@ export class UserEvents implements TimedPart {
     if (!outbox.userEvent(cursor, lamportTime, 'replayed')) counters.add('drop.event-dispatch')
   }
 
-  /** Most events of a state are known. The others become the message that they were. */
+  /** Most events of a state are duplicates. The others are re-encoded as their original message. */
   #applySequencedFromState(event: SlotEvent): void {
     const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, seq } = event
     const stream = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)

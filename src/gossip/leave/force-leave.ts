@@ -1,18 +1,18 @@
 /**
- * Makes another member leave, as `Serf.RemoveFailedNode`: broadcasts a leave intent in its name.
- * The command is answered when the broadcast is done, or after `broadcastTimeout`. Unknown names
- * are refused; Serf accepts them.
+ * Forces another member to leave, like `Serf.RemoveFailedNode`, by broadcasting a leave intent in
+ * its name. The command completes when the broadcast is done, or after `broadcastTimeout`. Unlike
+ * in Serf, unknown names are rejected.
  *
- * A prune makes every member remove the entry and report it, so thousands of prunes could
- * overload a cluster. 64 are sent at once and then one a second. The others wait, and beyond a
- * limit they are refused.
+ * A prune makes every member remove the entry and report it, so thousands of prunes could overload
+ * a cluster. They are rate-limited to a burst of 64 and then one a second. The others are queued,
+ * and rejected beyond a limit.
  */
 import { BroadcastTimeout, InvalidArgument, TooManyPrunes, UnknownMember } from '../../errors/errors.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
 import type { LeaveAction, MemberStatuses } from '../membership/member-status.ts'
 
-/** Prunes at once, and in a second. */
+/** The rate limit for prunes. */
 const PRUNE_BURST = 64
 const PRUNES_PER_SECOND = 1
 const MAX_QUEUED_PRUNES = 4_096
@@ -29,7 +29,7 @@ interface ForceLeave {
 export class ForceLeaves {
   readonly #context: GossipContext
   readonly #statuses: MemberStatuses
-  /** Their broadcasts are under way. */
+  /** Those whose broadcasts are in flight. */
   #running: ForceLeave[] = []
   readonly #waiting: ForceLeave[] = []
   readonly #prunes = new TokenBucket(PRUNE_BURST, PRUNES_PER_SECOND)
@@ -79,7 +79,7 @@ export class ForceLeaves {
   #broadcast(leave: ForceLeave): void {
     const { clock, settings } = this.#context
     const row = this.#statuses.find(leave.name)
-    // Another member has pruned it while this prune waited.
+    // Another member pruned it while this prune was queued.
     if (row < 0) {
       leave.isSent = true
       this.#answer(leave)

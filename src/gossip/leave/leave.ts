@@ -1,11 +1,11 @@
 /**
- * The graceful leave, as `Serf.Leave` and `memberlist.Leave`:
+ * The graceful leave, like `Serf.Leave` and `memberlist.Leave`:
  *
- *     1. broadcasts the leave intent, and sends it directly to the peers, which acknowledge it
- *     2. broadcasts the death of this node in its own name
- *     3. stays for `leavePropagateDelay`, so that peers can still probe it while the messages spread
+ * 1. Broadcast the leave intent, and send it directly to the peers, which acknowledge it.
+ * 2. Broadcast this node's death in its own name.
+ * 3. Stay for `leavePropagateDelay`, so that peers can still probe it while the messages spread.
  *
- * Everything else goes on meanwhile. Serf does not send the intent directly.
+ * Everything else continues meanwhile. Serf does not send the intent directly.
  */
 import type { GossipContext } from '../context.ts'
 import type { Joins } from '../join/join.ts'
@@ -21,7 +21,7 @@ export class GracefulLeave {
   readonly #statuses: MemberStatuses
   readonly #joins: Joins
   readonly #clockReport: ClockReport
-  /** Commands that are answered when this node has left. */
+  /** Commands that complete when this node has left. */
   #commands: number[] = []
   #step: LeaveStep = 'none'
   #hasPeers = false
@@ -30,7 +30,7 @@ export class GracefulLeave {
   /** Peers that may still acknowledge it. The detector reports their number. */
   #awaited = Number.POSITIVE_INFINITY
   #isIntentSent = false
-  /** When the step ends at the latest. */
+  /** The deadline of the current step. */
   wakeAt = Number.POSITIVE_INFINITY
 
   constructor(
@@ -47,7 +47,7 @@ export class GracefulLeave {
     this.#clockReport = clockReport
   }
 
-  /** The command `leave`. A second one is answered together with the first. */
+  /** The command `leave`. A second one completes together with the first. */
   leave(id: number): void {
     this.#commands.push(id)
     if (this.#step === 'done') this.#answer()
@@ -71,8 +71,8 @@ export class GracefulLeave {
   }
 
   /**
-   * The detector has sent the intent directly: so many peers have acknowledged it, and so
-   * many more may.
+   * The detector has sent the intent directly: `count` peers acknowledged it, and `awaited` are
+   * pending.
    */
   onAcknowledged(count: number, awaited: number): void {
     this.#told = count
@@ -86,7 +86,7 @@ export class GracefulLeave {
 
   wake(): void {
     const { clock, settings } = this.#context
-    // Each step follows even if the broadcast of the one before was not finished in time.
+    // Each step follows even if the previous step's broadcast timed out.
     while (clock.now >= this.wakeAt) {
       if (this.#step === 'intent') {
         this.#enter('death')

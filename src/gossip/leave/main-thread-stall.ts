@@ -1,8 +1,8 @@
 /**
- * The answer of gossip when the application's main thread hangs (option `hostStall`), and when it
- * runs again. The detector notices both.
+ * Gossip's reaction when the application's main thread stalls (option `hostStall`), and when it
+ * recovers. The detector reports both.
  *
- *     action   main thread hangs                                   main thread runs again
+ *     action   on a stall                                          on recovery
  *     report   nothing                                             nothing
  *     tag      a tag tells all peers                               the tag is removed
  *     fail     no refutations, no push/pulls, no acks over TCP     suspicions are refuted
@@ -14,7 +14,7 @@ import type { LocalTags } from '../local/local-tags.ts'
 import type { Refutation } from '../membership/refutation.ts'
 import type { GracefulLeave } from './leave.ts'
 
-/** The tag that peers see while the main thread hangs. Its value is `true`. */
+/** The tag that peers see while the main thread is stalled. Its value is `true`. */
 export const STALL_TAG = 'host-stalled'
 
 export class MainThreadStall {

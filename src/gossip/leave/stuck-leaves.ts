@@ -1,10 +1,10 @@
 /**
- * Finds members that stay in the status leaving. A leave takes seconds. A member that is leaving at
- * two checks in a row is alive, and its join intent was lost, or has the same Lamport time as the
- * leave intent. No other member sends the join intent again.
+ * Finds members that are stuck in the status `leaving`. A leave takes seconds, so a member that is
+ * leaving at two consecutive checks is alive: its join intent was lost, or has the same Lamport
+ * time as the leave intent. No other member would resend the join intent.
  *
- * Such a member gets a new leave intent, which is sent to it alone. A member that stays contradicts
- * it with a join intent that beats both. Serf shows such a member as leaving until it restarts.
+ * Such a member is sent a new leave intent directly. If it is staying, it refutes that with a join
+ * intent that overrides both. Serf shows such a member as leaving until it restarts.
  */
 import { STATUS } from '../../actors/event-records.ts'
 import { formatIp } from '../../wire/address.ts'

@@ -1,19 +1,19 @@
 /**
- * The address that this node tells its peers, where it was configured by name or left to
- * the system.
+ * The address that this node advertises, if it was configured by name or chosen automatically.
  *
- * While no peer knows this node, the address is looked up again with every automatic join, and a
- * new one is used at once. The first peer gets the address for packets from it, by the routes of
- * this machine. In a cluster the address stays until this machine no longer has it, for example
- * after a DHCP change or when a laptop moves to another network.
+ * While no peer knows this node, the address is looked up again at every automatic join, and a new
+ * one takes effect immediately. The first peer is given the source address of the route to it. In a
+ * cluster, the address stays until this host loses it, for example after a DHCP change or when a
+ * laptop moves to another network.
  *
- * memberlist accepts a new address only from a member that has left. Everything else is a name
- * conflict. Folkmoot members cannot be told from Serf agents. So this node first ends its entry at
- * the old address, by a dead message in its own name. Each message is sent to all peers directly,
- * three times, since a peer that misses the end would see a conflict:
+ * memberlist accepts a new address only from a member that has left; anything else is a name
+ * conflict. Since Folkmoot members cannot be told from Serf agents, this node first ends its entry
+ * at the old address with a dead message in its own name. Each message is sent directly to all
+ * peers, three times, because a peer that misses the death would see a conflict:
  *
- *     returning   alive, old address         only if peers may have declared this node dead: otherwise they would ignore the end
- *     ending      dead, in its own name      suspicions are not refuted, since a refutation would undo it
+ *     returning   alive, old address      only if peers may have declared this node dead, in
+ *                                         which case they would ignore the next message
+ *     ending      dead, in its own name   suspicions are not refuted, since that would undo it
  *     arriving    alive, new address
  */
 
@@ -41,22 +41,18 @@ type MoveStep = 'settled' | 'apart' | 'returning' | 'ending' | 'arriving'
 const STEP_MS = 1_000
 const SENDS_PER_STEP = 3
 const SEND_INTERVAL_MS = 250
-/**
- * Peers that get the messages directly. In a larger cluster the others get them by
- * gossip, which takes longer.
- */
+/** Peers that are notified directly. The others are reached by gossip, which takes longer. */
 const MAX_DIRECT_PEERS = 1_024
 const GOSSIP_STEP_MS = 4_000
 /**
- * After so long without an address, peers may have declared this node dead: memberlist's shortest
- * suspicion takes that long.
+ * After this long without an address, peers may have declared this node dead: it is memberlist's
+ * shortest suspicion timeout.
  */
 const MAYBE_DEAD_AFTER_MS = 3_000
-/** Least time that is assumed until every peer has declared an unreachable member dead. */
+/** The minimum assumed time until every peer has declared an unreachable member dead. */
 const MIN_SUSPICION_MS = 30_000
 /**
- * An address that was chosen for one peer stays so long, in milliseconds, while the state that
- * has it is on its way.
+ * An address that was chosen for one peer is kept this long, while the state with it is in flight.
  */
 const PEER_ADDRESS_HOLD_MS = 1_000
 
@@ -72,7 +68,7 @@ export class AdvertisedAddress {
   #isLookingUp = false
   /** Until then a peer may have this node at its address. */
   #knownUntil = Number.NEGATIVE_INFINITY
-  /** Until then the address stays that of the last peer. */
+  /** Until then, the address chosen for the last peer is kept. */
   #heldUntil = Number.NEGATIVE_INFINITY
   #step: MoveStep = 'settled'
   #stepEndsAt = Number.POSITIVE_INFINITY
@@ -102,7 +98,7 @@ export class AdvertisedAddress {
     return Math.min(this.#sendAt, this.#stepEndsAt)
   }
 
-  /** Finds the current address. To be called by a node that is alone, before it tries to join. */
+  /** Looks up the current address. A node that is alone calls this before it tries to join. */
   lookUp(): void {
     if (this.#isFixed || this.#isLookingUp || this.#isInactive) return
     if (this.#environment.advertise === undefined) return
@@ -123,9 +119,9 @@ export class AdvertisedAddress {
   }
 
   /**
-   * A stream connects this node with a peer, which will see its address. While nobody knows this
-   * node, the peer gets the one that it can answer to: a machine may have networks without any
-   * member, and a peer may have only one IP family.
+   * A stream connects this node to a peer, which will see its address. While no member knows this
+   * node, the peer is given an address that it can reach: a host may have networks without members,
+   * and a peer may have only one IP family.
    */
   onStream(peer: string): void {
     const { self, clock, log } = this.#context
@@ -144,8 +140,8 @@ export class AdvertisedAddress {
   }
 
   /**
-   * This machine has another address, or its old one again. Can be repeated until the address is
-   * used. If this node is alone and may reach others now, returns the members to join.
+   * This host has a new address, or its old one again. May be called repeatedly until the address
+   * is used. If this node is alone and may reach others now, returns the members to join.
    */
   change(change: AddressChange): readonly RememberedMember[] | undefined {
     const { self, outbox, members, clock } = this.#context
@@ -155,7 +151,7 @@ export class AdvertisedAddress {
       outbox.toDetector({ type: 'self', self: self.identity })
     }
     const { boundIps = [] } = self.identity
-    // Addresses beside it may have changed alone.
+    // Only the other addresses may have changed.
     if (change.ip === self.ip) self.identity = { ...self.identity, boundIps: change.boundIps }
     this.#noteKnown()
     if (this.#step !== 'settled' && this.#step !== 'arriving') {
@@ -194,7 +190,7 @@ export class AdvertisedAddress {
     if (clock.now >= this.#stepEndsAt) this.#advance()
   }
 
-  /** Before this node has begun, and after it has left, its address does not change. */
+  /** The address does not change before this node has started, or after it has left. */
   get #isInactive(): boolean {
     const { self } = this.#context
     return self.row < 0 || self.phase === 'left'
@@ -207,7 +203,7 @@ export class AdvertisedAddress {
     this.#stepEndsAt = Number.POSITIVE_INFINITY
   }
 
-  /** Alive members know this node, and forget it some time after they have lost it. */
+  /** Live members know this node, and reap it some time after it becomes unreachable. */
   #noteKnown(): void {
     const { members, clock } = this.#context
     if (members.aliveCount > 1) this.#knownUntil = clock.now + this.#forgottenAfter
@@ -287,7 +283,7 @@ export class AdvertisedAddress {
     outbox.sendPackets()
   }
 
-  /** All other members, if none is alive for this node: they may all live. */
+  /** All other members if none is alive in this node's view: they may all be running. */
   #membersToJoin(): readonly RememberedMember[] | undefined {
     const { members, self } = this.#context
     if (members.aliveCount > 1) return undefined

@@ -1,6 +1,6 @@
 /**
- * Changes the tags of this node, as `Serf.SetTags`. New tags are in the own table at once. The
- * command is answered when their broadcast is done, or after `broadcastTimeout`.
+ * Changes this node's tags, like `Serf.SetTags`. The local table is updated immediately. The
+ * command completes when the broadcast is done, or after `broadcastTimeout`.
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
 import { maxTagsBytes } from '../../options/encryption.ts'
@@ -25,7 +25,7 @@ export class LocalTags {
   readonly #environment: GossipEnvironment
   readonly #membership: Membership
   readonly #statuses: MemberStatuses
-  /** Longest encoded tags. */
+  /** The size limit for encoded tags. */
   readonly #maxBytes: number
   #changes: PendingChange[] = []
   /** Tags of the application. */
@@ -52,17 +52,16 @@ export class LocalTags {
     return next
   }
 
-  /** The tags with which this node has begun. */
+  /** Sets the initial tags. */
   begin(tags: Tags): void {
     this.#keep(tags)
   }
 
   /**
-   * Adds tags to those of the application, in the place of those added before. Returns false when
-   * they are too long together.
+   * Replaces the tags that are added to the application's. Returns false if the total is too large.
    */
   setAdded(tags: Tags): boolean {
-    // New tags would be the message of a live member, and peers would add this node again.
+    // New tags need an alive message, which would make peers add this node again.
     if (this.#context.self.phase === 'left') return true
     const meta = this.#encode({ ...this.#tags, ...tags })
     if (meta.length > this.#maxBytes) return false

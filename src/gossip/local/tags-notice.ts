@@ -1,5 +1,5 @@
 /**
- * Sends the tags of this node directly to all live peers, for a drain that must know when they have
+ * Sends this node's tags directly to all live peers, for a drain that must know when they have
  * them. The detector counts their acks.
  */
 import { writeAlive } from '../../wire/messages/claim.ts'
@@ -16,7 +16,7 @@ export class TagsNotice {
     this.#context = context
   }
 
-  /** The command `tell-tags`. It is answered when no more acks are awaited. */
+  /** The command `tell-tags`. It completes when no acks are pending. */
   start(id: number): void {
     const { members, self, outbox } = this.#context
     this.#commands.push(id)

@@ -1,19 +1,19 @@
 /**
- * Answers outdated messages with one packet to the member concerned. memberlist stays silent in
- * these cases, so a member can keep a wrong state until its next push/pull. All messages are
- * ordinary ones of the protocol.
+ * Responds to outdated messages with one packet to the affected member. memberlist stays silent in
+ * these cases, so a member can keep a wrong state until its next push/pull. All responses are
+ * ordinary protocol messages.
  *
- *     received                             state here         sent
- *     X alive, incarnation not newer       X suspect or dead  to X: its state here, so that it refutes
- *     X alive, older incarnation           X alive            to X: the newer incarnation, so that it continues above it
- *     Y suspects X at an older incarnation X alive            to Y: X is alive, and its incarnation
- *     Y suspects X                         X unknown          to X: the suspicion, as soon as X is added
- *     X suspect                            X alive            to X: the suspicion
- *     X left, in its own name              X alive            to X: that it left, in case another member forged it
+ *     received                           local state        sent
+ *     X alive, incarnation not newer     X suspect or dead  to X: that state, so that it refutes
+ *     X alive, older incarnation         X alive            to X: the newer incarnation, to exceed
+ *     Y suspects X, older incarnation    X alive            to Y: X is alive, and its incarnation
+ *     Y suspects X                       X unknown          to X: the suspicion, once X is added
+ *     X suspect                          X alive            to X: the suspicion
+ *     X left, in its own name            X alive            to X: that it left, in case of forgery
  *
- * Rows 2, 5 and 6 are answered by about eight members of the cluster, whatever its size. The member
- * whose own probe failed always answers. Each member gets one packet per second at most, so a flood
- * of outdated messages causes no flood of answers.
+ * In rows 2, 5 and 6, about eight members respond, whatever the size of the cluster. The member
+ * whose own probe failed always responds. Each member gets at most one packet a second, so a flood
+ * of outdated messages does not cause a flood of responses.
  */
 
 import { toLatin } from '../../util/bytes.ts'
@@ -23,13 +23,13 @@ import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 import type { Announcer, DownType } from './announcer.ts'
 
-/** Milliseconds between two answers to one member. */
+/** The minimum time between two responses to one member. */
 const RESPONSE_INTERVAL_MS = 1_000
 const MAX_THROTTLED_MEMBERS = 4_096
-/** Suspicions of unknown members: beyond this number new ones are dropped. */
+/** Suspicions of unknown members. Further ones are dropped. */
 const MAX_EARLY_SUSPICIONS = 1_024
 const EARLY_SUSPICION_TTL_MS = 30_000
-/** Expected number of members that answer where all members could. */
+/** The expected number of members that respond when all could. */
 const EXPECTED_RESPONDERS = 8
 const MAX_NAME_BYTES = 256
 
@@ -44,7 +44,7 @@ interface EarlyMessage {
 export class Corrections {
   readonly #context: GossipContext
   readonly #announcer: Announcer
-  /** By twice the row, plus 1 for answers to the member that suspects. */
+  /** Keyed by twice the row, plus 1 for responses to the suspecting member. */
   readonly #answers = new Throttle<number>(RESPONSE_INTERVAL_MS, MAX_THROTTLED_MEMBERS)
   readonly #early = new Map<string, EarlyMessage>()
 
@@ -58,7 +58,7 @@ export class Corrections {
     return this.#early.size
   }
 
-  /** An alive message was not newer than the state here. */
+  /** An alive message was not newer than the local state. */
   onOutdatedAlive(row: number, incarnation: number): void {
     const { members, counters } = this.#context
     const state = members.state[row]
@@ -150,7 +150,7 @@ export class Corrections {
       if (this.#context.clock.now - receivedAt > EARLY_SUSPICION_TTL_MS) this.#early.delete(name)
   }
 
-  /** Draws whether this node is one of the members that answer. */
+  /** Decides at random whether this node is one of the responders. */
   #isAmongAnswering(): boolean {
     const { random, members } = this.#context
     return random.next() * members.nodeCount <= EXPECTED_RESPONDERS

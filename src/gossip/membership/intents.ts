@@ -1,7 +1,7 @@
 /**
- * Join and leave intents about members that Serf does not know yet, since an intent can arrive
- * before its member. See `upsertIntent` and `recentIntent` of Serf. For each name the intent with
- * the highest Lamport time is kept, until the member is added or `recentIntentTimeout` is over.
+ * Buffers join and leave intents about members that Serf does not know yet, since an intent can
+ * arrive before its member. See Serf's `upsertIntent` and `recentIntent`. For each name, the intent
+ * with the highest Lamport time is kept until the member is added or `recentIntentTimeout` expires.
  */
 
 export interface Intent {
@@ -10,15 +10,12 @@ export interface Intent {
   receivedAt: number
 }
 
-/** Names that are kept. Beyond it new names are refused, since only invented names are so many. */
+/** Further names are rejected: only forged names are this numerous. */
 const MAX_NAMES = 65_536
-/**
- * Longest name that is kept, which is also the longest name of a member. An intent on a
- * stream can have megabytes.
- */
+/** The same limit as for members. An intent on a stream can be megabytes long. */
 const MAX_NAME_BYTES = 1024
 
-/** Which of two intents with the same Lamport time counts: see `MemberStatuses.applyJoinIntent`. */
+/** Which of two intents with the same Lamport time wins: see `MemberStatuses.applyJoinIntent`. */
 export type TieBreak = 'to the first' | 'to the join'
 
 export class RecentIntents {
@@ -29,8 +26,8 @@ export class RecentIntents {
   }
 
   /**
-   * Keeps an intent, unless a newer one is known. Returns whether it was kept, and so is
-   * worth a broadcast.
+   * Keeps an intent unless a newer one is known. Returns whether it was kept, and so should be
+   * rebroadcast.
    */
   keep(name: string, intent: Intent, ties: TieBreak = 'to the first'): boolean {
     const known = this.#byName.get(name)

@@ -13,8 +13,7 @@ const MAX_ADDRESSES = 8_192
 export class LeftAddresses {
   readonly #members: MemberTable
   /**
-   * `seen`: the leave happened since the actors started. `restored`: it was known before an actor
-   * crashed.
+   * `seen`: the leave happened since the actors started. `restored`: it predates an actor's crash.
    */
   readonly #addresses = new BoundedMap<string, 'seen' | 'restored'>(MAX_ADDRESSES)
 
@@ -38,7 +37,7 @@ export class LeftAddresses {
   has(ip: string, port: number): boolean {
     const address = formatAddress(ip, port)
     const known = this.#addresses.get(address)
-    // Members of a snapshot come in no order, so another one may have been there later.
+    // Restored members come in no particular order, so another one may have had the address later.
     return known === 'seen' || (known === 'restored' && !this.#isInUse(address))
   }
 

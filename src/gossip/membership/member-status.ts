@@ -1,6 +1,6 @@
 /**
- * Status of each member in Serf: alive, leaving, left or failed. memberlist says which members
- * answer. Whether a member that stopped answering left or failed depends on its leave intent.
+ * Each member's status in Serf: alive, leaving, left or failed. memberlist decides which members
+ * respond. Whether a member that stopped responding has left or failed depends on its leave intent.
  *
  *     status     memberlist: alive   memberlist: gone   newer leave intent   newer join intent
  *     unknown    alive, join         (nothing)          kept for later       kept for later
@@ -11,8 +11,8 @@
  *
  * (1) left, if it was declared dead in its own name: then only the intent was lost.
  *
- * See `handleNodeJoin`, `handleNodeLeave`, `handleNodeLeaveIntent` and
- * `handleNodeJoinIntent` of Serf.
+ * See Serf's `handleNodeJoin`, `handleNodeLeave`, `handleNodeLeaveIntent` and
+ * `handleNodeJoinIntent`.
  */
 import type { ForcedStatus } from '../../actors/commands.ts'
 import { EVENT, type MemberEventKind, type PreviousFields, STATUS } from '../../actors/event-records.ts'
@@ -27,7 +27,7 @@ import type { LeftAddresses } from './left-addresses.ts'
 import type { Reaper } from './reaper.ts'
 import { RestartDetection } from './restart-detection.ts'
 
-/** Whether a member that is made to leave is also removed. */
+/** Whether a member that is forced to leave is also removed. */
 export type LeaveAction = 'keep' | 'prune'
 
 const STATUS_NAMES: readonly ForcedStatus[] = ['erased', 'alive', 'leaving', 'left', 'failed']
@@ -61,7 +61,7 @@ export class MemberStatuses {
     this.#restarts = new RestartDetection(context)
   }
 
-  /** Whether nothing is known about members that are not in the table. */
+  /** Whether there are no buffered intents about members outside the table. */
   get isUntold(): boolean {
     return this.#intents.size === 0 && this.#leftAddresses.size === 0
   }
@@ -83,8 +83,8 @@ export class MemberStatuses {
   onGone(row: number): void {
     const { members, counters, clock } = this.#context
     const { status, state } = members
-    // Without the intent Serf says failed, even if the member declared itself dead. But only a
-    // graceful leave does that.
+    // Without the intent, Serf reports a failure even if the member declared itself dead. But only
+    // a graceful leave does that.
     if (status[row] === STATUS.leaving || (status[row] === STATUS.alive && state[row] === NODE_STATE.left)) {
       status[row] = STATUS.left
       counters.add('serf.member.left')
@@ -113,8 +113,7 @@ export class MemberStatuses {
   }
 
   /**
-   * A member has a new incarnation or address. This changes the facade's mirror and is no event
-   * for the application.
+   * A member has a new incarnation or address. This updates the mirror without emitting an event.
    */
   onChange(row: number): void {
     this.#restarts.afterNewIncarnation(row)
@@ -137,13 +136,13 @@ export class MemberStatuses {
     return row >= 0 && members.status[row] !== STATUS.none ? row : -1
   }
 
-  /** Status of a member that was made to leave. */
+  /** The status of a member that was forced to leave. */
   statusOf(name: Uint8Array): ForcedStatus {
     const row = this.find(name)
     return row < 0 ? 'erased' : STATUS_NAMES[this.#context.members.status[row]]
   }
 
-  /** A leave intent: received, merged, or of this node. */
+  /** Applies a leave intent that was received, merged or created locally. */
   applyLeaveIntent(
     bytes: Uint8Array,
     start: number,
@@ -156,15 +155,15 @@ export class MemberStatuses {
     const row = members.find(bytes, start, end)
     if (row < 0 || members.status[row] === STATUS.none)
       return this.#keepIntent('leave', bytes, start, end, lamportTime)
-    // A leave with the time of the own join is refuted as well: members that got the leave first
-    // ignore a join of the same time.
+    // A leave with the same time as this node's join is refuted too: members that received the
+    // leave first ignore a join with that time.
     if (row === self.row && self.phase === 'alive' && lamportTime >= members.statusTime(row)) {
       this.announceJoin()
       return 'stop'
     }
     if (lamportTime <= members.statusTime(row)) return 'stop'
-    // The time is stored even if the status stays. Otherwise two members would pass the
-    // same leave on for ever.
+    // Store the time even if the status is unchanged, or two members would rebroadcast the leave
+    // forever.
     members.setStatusTime(row, lamportTime)
     if (members.status[row] === STATUS.alive) {
       members.status[row] = STATUS.leaving
@@ -178,11 +177,11 @@ export class MemberStatuses {
   }
 
   /**
-   * A peer's state has a member among those that left. The peer may have missed its return. So a
-   * member that is alive here stays alive. If it does die, the next push/pull says that it left.
+   * A peer's state lists a member as left. The peer may have missed its return, so a member that is
+   * alive here stays alive. If it does die, the next push/pull marks it as left.
    *
-   * Serf sets such a member to leaving until it restarts: no message about it is sent, so the
-   * member cannot contradict.
+   * Serf shows such a member as leaving until it restarts: no message about it is sent, so it
+   * cannot refute.
    */
   applyLeftInState(bytes: Uint8Array, start: number, end: number, lamportTime: number): void {
     const { members, lamport, counters, self } = this.#context
@@ -195,18 +194,18 @@ export class MemberStatuses {
     }
     lamport.members.witness(lamportTime)
     counters.add('folkmoot.left-by-rumour')
-    // The time is a guess, one above the peer's. It may be the time of the join with which the
-    // member returns, and must not beat that.
+    // The time is a guess, one above the peer's. It may equal the time of the member's next join,
+    // and must not override that.
     if (isUnknown) this.#keepIntent('join', bytes, start, end, lamportTime - 1)
   }
 
   /**
-   * A join intent, received or of this node, or the Lamport time of a member in a peer's `state`.
+   * Applies a received or local join intent, or a member's Lamport time from a peer's `state`.
    *
-   * A leave and a join with the same time mean that a member was made to leave and has
-   * contradicted. The join counts, in whatever order they come. In Serf the first one counts, and
-   * the sender of the forced leave may show the member as leaving for ever. The time in a state may
-   * be that of a leave, so there the first one counts.
+   * A leave and a join with the same time mean that a member was forced to leave and refuted it.
+   * The join wins in either order. In Serf the first one wins, so the sender of the forced leave
+   * may show the member as leaving forever. A time in a state may be that of a leave, so there the
+   * first one wins.
    */
   applyJoinIntent(
     bytes: Uint8Array,
@@ -226,8 +225,8 @@ export class MemberStatuses {
     const isContradicted = isTie && members.status[row] === STATUS.leaving
     if (lamportTime <= members.statusTime(row) && !isContradicted) return 'stop'
     if (row === self.row && self.phase === 'alive' && lamportTime !== this.#joinTime) {
-      // The time is not from this node. It may be that of a forced leave which this node has
-      // missed, and which it must contradict.
+      // The time is not from this node. It may belong to a forced leave that this node missed and
+      // must refute.
       this.announceJoin()
       return 'stop'
     }
@@ -239,10 +238,7 @@ export class MemberStatuses {
     return 'rebroadcast'
   }
 
-  /**
-   * Broadcasts a join intent of this node: after a join, and against a leave intent about
-   * this node.
-   */
+  /** Broadcasts this node's join intent: after a join, and to refute a leave intent. */
   announceJoin(): void {
     const { lamport, broadcasts, self } = this.#context
     const { name } = self
@@ -270,8 +266,8 @@ export class MemberStatuses {
   }
 
   /**
-   * A new leave intent for its member alone. A member that stays contradicts it. The status
-   * here does not change.
+   * A new leave intent to send only to its member, which refutes it if it is staying. The local
+   * status does not change.
    */
   leaveIntentFor(row: number): Uint8Array {
     const { members, counters } = this.#context
@@ -303,7 +299,7 @@ export class MemberStatuses {
   }
 
   /**
-   * The Lamport time of a new leave intent. The clock moves on, so that the next intent is newer.
+   * The Lamport time of a new leave intent. The clock advances, so that the next intent is newer.
    */
   #nextTime(): number {
     const { members: clock } = this.#context.lamport

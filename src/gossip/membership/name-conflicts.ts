@@ -1,17 +1,19 @@
 /**
- * Alive messages that incarnations alone cannot decide: a known name at another address, and a dead
- * member that returns without a newer incarnation. The members concerned are asked by a ping over
- * TCP, which names the member that must answer.
+ * Resolves alive messages that incarnations alone cannot decide: a known name at another address,
+ * and a dead member that returns without a newer incarnation. The members involved get a TCP ping,
+ * which names the member that must respond.
  *
- *     state here                                  alive message from another address
- *     left                                        accepted
- *     dead longer than `deadNodeReclaimTime`      accepted
- *     otherwise, `deadNodeReclaimTime` is set     the owner is pinged: silent, accepted; if both answer, a conflict
- *     otherwise                                   a conflict, as in memberlist
+ *     local state                               alive message from another address
+ *     left                                      accepted
+ *     dead longer than `deadNodeReclaimTime`    accepted
+ *     otherwise, `deadNodeReclaimTime` is set   the owner is pinged: accepted if it is silent,
+ *                                               a conflict if both respond
+ *     otherwise                                 a conflict, as in memberlist
  *
- *     forgotten after it was dead                 same address, incarnation not newer: accepted if the member answers
+ * For a member that was forgotten after its death, a message with the same address and no newer
+ * incarnation is accepted if the member responds.
  *
- * A message with the address that a member has just moved away from is late, and no conflict.
+ * A message with an address that a member has just moved away from is stale, not a conflict.
  */
 
 import { BoundedMap } from '../../util/bounded-map.ts'
@@ -25,12 +27,12 @@ import type { TcpStreams } from '../streams/tcp-streams.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 
 /**
- * What pings have shown about an alive message: the known owner of the name is silent, or the
- * member in the message answers.
+ * What pings proved about an alive message: the name's current owner is silent, or the claimed
+ * member responds.
  */
 export type Proof = 'none' | 'owner-silent' | 'answers'
 
-/** Applies an alive message again, with what pings have shown. */
+/** Applies an alive message again, with the result of the pings. */
 export type Retry = (claim: Claim, proof: Proof) => void
 
 interface Address {
@@ -44,19 +46,18 @@ interface Move extends Address {
 }
 
 /**
- * Milliseconds after a move in which messages with the old address are late. For this
- * node they always are.
+ * How long after a move messages with the old address count as stale. For this node they always do.
  */
 const MOVE_GRACE_MS = 60_000
 const MAX_MOVES = 1_024
-/** Milliseconds for which a name is contested. Push/pulls renew that while both members run. */
+/** How long a name stays contested. Push/pulls renew this while both members run. */
 const CONTESTED_MS = 60_000
-/** Milliseconds between two reports of a conflict over one name. */
+/** The minimum time between two reports of a conflict over one name. */
 const REPORT_INTERVAL_MS = 10_000
 const MAX_REPORTED_NAMES = 1_024
-/** Pings at once. Beyond it the message is dropped; it comes again. */
+/** Beyond this, the message is dropped; it will arrive again. */
 const MAX_CONCURRENT_PINGS = 32
-/** Milliseconds between two equal pings. */
+/** The minimum time between two identical pings. */
 const PING_INTERVAL_MS = 1_000
 const MAX_THROTTLED_PINGS = 4_096
 /** A ping over TCP takes two round trips, one over UDP takes one. */
@@ -71,7 +72,7 @@ export class NameConflicts {
   readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, MAX_REPORTED_NAMES)
   readonly #pings = new Throttle<string>(PING_INTERVAL_MS, MAX_THROTTLED_PINGS)
   readonly #writer = new Writer()
-  /** Pings that wait for their answer. */
+  /** In-flight pings. */
   running = 0
 
   constructor(context: GossipContext, streams: TcpStreams) {
@@ -80,7 +81,7 @@ export class NameConflicts {
   }
 
   /**
-   * Whether a member may take the address of an alive message. If pings must show it, `retry` is
+   * Whether a member may take the address of an alive message. If pings must decide, `retry` is
    * called in a later turn.
    */
   mayMove(row: number, claim: Claim, port: number, proof: Proof, retry: Retry): boolean {
@@ -105,8 +106,8 @@ export class NameConflicts {
   }
 
   /**
-   * Whether two processes may have the name of this member. Suspect and dead messages have no
-   * address, so what is said of one of them hits the other one too.
+   * Whether two processes may have this member's name. Suspect and dead messages carry no address,
+   * so a claim about one of them also hits the other.
    */
   isContested(row: number): boolean {
     const { members, clock } = this.#context
@@ -121,9 +122,7 @@ export class NameConflicts {
     this.#moves.set(row, { ip, port: members.port[row], instance: members.instance.get(row), at: clock.now })
   }
 
-  /**
-   * Pings a member that was dead and is said to be alive again. If it answers, `retry` is called.
-   */
+  /** Pings a dead member that is claimed to be alive again. If it responds, `retry` is called. */
   confirmReturn(claim: Claim, port: number, retry: Retry): void {
     const { counters } = this.#context
     const ip = formatIp(claim.bytes, claim.addressStart, claim.addressEnd)
@@ -173,8 +172,8 @@ export class NameConflicts {
   }
 
   /**
-   * Pings the member `name` at an address, unless the same was asked a moment ago. `done` is
-   * called in a later turn.
+   * Pings the member `name` at an address, unless an identical ping was just sent. `done` is called
+   * in a later turn.
    */
   #ping(name: Uint8Array, ip: string, port: number, done: (answers: boolean) => void): void {
     const { counters, settings, clock } = this.#context
@@ -206,10 +205,7 @@ export class NameConflicts {
     if (row === self.row) self.contestedBy = formatAddress(other.ip, other.port)
   }
 
-  /**
-   * The claim as an alive message of its own, since the packet with it is gone when it is
-   * applied again.
-   */
+  /** Copies the claim as an alive message, because its packet is gone by the time of the retry. */
   #copyOf(claim: Claim, port: number): Uint8Array {
     const { bytes } = claim
     writeAlive(this.#writer.reset(), {

@@ -1,18 +1,18 @@
 /**
- * Removes members that are gone, as `Serf.reap` and `Serf.handlePrune` do:
+ * Removes members that are gone, like `Serf.reap` and `Serf.handlePrune`:
  *
  *     failed    `reconnectTimeout` after it failed
  *     left      `tombstoneTimeout` after it left
  *     pruned    as soon as it is gone
  *
- * Serf waits six seconds with its lock held before it removes a pruned member that was alive,
- * and then removes it even if it still lives. Here a timer waits as long, and a member that is
- * alive by then is kept.
+ * Before Serf removes a pruned member that was alive, it waits six seconds with its lock held, and
+ * then removes it even if it is still running. Here a timer waits as long, and a member that is
+ * still alive is kept.
  *
- * A late message must not bring a removed member back. So the time of its last intent stays
- * with the recent intents, and memberlist's entry stays until `gossipToTheDeadTime` is over.
- * The entry refuses old alive messages. A push/pull shows it to the member, which can then
- * answer with a newer one.
+ * A late message must not resurrect a removed member. The time of its last intent therefore stays
+ * among the recent intents, and memberlist's entry stays as a tombstone for `gossipToTheDeadTime`.
+ * The tombstone rejects old alive messages. A push/pull shows it to the member, which can then send
+ * a newer one.
  */
 import { EVENT, STATUS } from '../../actors/event-records.ts'
 import { ruledTimeout } from '../../options/reap-rules.ts'
@@ -23,8 +23,8 @@ import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 import type { RecentIntents } from './intents.ts'
 
 /**
- * Prunes that are carried out at once, and in a second. One member sends 64 and then one a second.
- * A prune above it counts as a leave.
+ * The rate limit for applying prunes; one member sends a burst of 64 and then one a second. A prune
+ * above the limit counts as a leave.
  */
 const PRUNE_BURST = 256
 const PRUNES_PER_SECOND = 16
@@ -32,7 +32,7 @@ const WARN_INTERVAL_MS = 60_000
 
 /** A member that is to be removed when it is gone. */
 interface Pruning {
-  /** Recognises the member if another one has got its row. */
+  /** Detects that the row was reused for another member. */
   instance: number
   at: number
 }
@@ -61,8 +61,7 @@ export class Reaper {
   }
 
   /**
-   * A leave intent asks to remove this member. One that is not known to be gone gets the
-   * time that a leave takes.
+   * A leave intent asks to prune this member. If it is not known to be gone, it gets time to leave.
    */
   prune(row: number): void {
     const { members, self, counters, settings, clock } = this.#context
@@ -99,7 +98,7 @@ export class Reaper {
   }
 
   /**
-   * Forgets the members in memberlist's layer to which nothing is gossiped any more
+   * Removes members that no longer receive gossip from memberlist's layer
    * (`memberlist.resetNodes`).
    */
   forgetDead(): void {
@@ -170,8 +169,7 @@ export class Reaper {
     outbox.memberEvent(EVENT.memberReap, row)
     members.status[row] = STATUS.none
     members.setStatusTime(row, 0)
-    // If memberlist has forgotten it already, its entry comes back for a while, to refuse
-    // old alive messages.
+    // If memberlist has already forgotten it, a tombstone is restored to reject old alive messages.
     if (members.state[row] === NODE_STATE.forgotten) members.setState(row, NODE_STATE.left, clock.now)
   }
 }

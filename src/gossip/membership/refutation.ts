@@ -1,9 +1,8 @@
 /**
- * Refutes suspicion of this node, as `memberlist.refute` does: with an incarnation above the one of
- * the suspicion, broadcast to all members.
+ * Refutes suspicions of this node, like `memberlist.refute`, by broadcasting a higher incarnation.
  *
- * Nothing is refuted while a stalled main thread mutes this node, or while it changes its address.
- * The highest incarnation that was suspected meanwhile is kept and refuted later.
+ * Nothing is refuted while a stalled main thread mutes this node, or while its address changes. The
+ * highest incarnation that was suspected in the meantime is refuted afterwards.
  */
 import type { GossipContext } from '../context.ts'
 import { FORBIDDEN_INCARNATION, refutingIncarnation } from '../table/protocol-rules.ts'
@@ -30,7 +29,7 @@ export class Refutation {
     return this.#context.self.isMuted || this.#isHeld
   }
 
-  /** This node may speak again: refutes what was suspected meanwhile. */
+  /** Ends the muting, and refutes what was suspected in the meantime. */
   unmute(): void {
     const suspected = this.#unanswered
     this.#context.self.isMuted = false

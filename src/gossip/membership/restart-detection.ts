@@ -1,9 +1,10 @@
 /**
- * Detects members that restart so fast that they are never suspected. Two signs within five
- * seconds, in any order, mean a restart:
+ * Detects members that restart too fast to be suspected. Both of these hints within five seconds,
+ * in either order, mean a restart:
  *
- *     its incarnation grew while it was alive      also caused by a refutation and by new tags
- *     it sent a join intent, and not its first     also an answer to a forced leave, which is recognised by its status
+ * - Its incarnation grew while it was alive. A refutation or new tags also cause this.
+ * - It sent a join intent other than its first. A refutation of a forced leave also causes this,
+ *   but is recognised by the member's status.
  *
  * A member that changes its tags and joins again within five seconds looks the same. A restart
  * without a join intent, such as Serf's rejoin from a snapshot, is not detected.
@@ -15,11 +16,11 @@ import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 
 const WINDOW_MS = 5_000
-/** Signs of each kind that are remembered. */
+/** The limit for each kind of hint. */
 const MAX_HINTS = 1_024
 
 interface Hint {
-  /** Recognises the member if another one has got its row. */
+  /** Detects that the row was reused for another member. */
   instance: number
   at: number
 }
@@ -60,7 +61,7 @@ export class RestartDetection {
     if (this.#joined.size > 0) this.#check(row)
   }
 
-  /** An alive member has sent a join intent, and not its first. */
+  /** A live member has sent a join intent other than its first. */
   onJoinIntent(row: number): void {
     const { members, clock } = this.#context
     this.#joined.set(row, { instance: members.instance.get(row), at: clock.now })

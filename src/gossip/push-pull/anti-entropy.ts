@@ -1,13 +1,13 @@
 /**
- * The periodic push/pull with a random alive member, as `memberlist.pushPull`. It finds what gossip
- * has missed. The interval grows with the cluster.
+ * Anti-entropy: the periodic push/pull with a random live member, like `memberlist.pushPull`. It
+ * repairs what gossip has missed. The interval grows with the cluster.
  *
- * When many nodes join at once, each broadcast misses some of them. memberlist leaves these gaps
- * until the next periodic push/pull. Here a few more push/pulls follow after many joins.
+ * When many nodes join concurrently, each broadcast misses some of them. memberlist leaves these
+ * gaps until the next periodic push/pull. Here a burst of joins triggers a few extra ones.
  *
- * Probes need UDP alone, so nothing else notices that TCP is blocked: a member stays alive, nobody
- * can join through it, and missed events do not arrive. So a member that is still alive some time
- * after a push/pull with it has failed is reported.
+ * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
+ * join through it and missed events do not arrive. A member that is still alive some time after a
+ * failed push/pull is therefore reported.
  */
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
@@ -17,22 +17,17 @@ import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 import type { PushPull } from './push-pull.ts'
 
-/**
- * Number of new members that cause extra push/pulls, if they come within this many milliseconds.
- */
+/** This many new members within the window trigger extra push/pulls. */
 const JOIN_BURST_MEMBERS = 4
 const JOIN_BURST_WINDOW_MS = 2_000
-/**
- * Number of extra push/pulls, and the milliseconds between two of them. Gossip takes about this
- * time to reach all members.
- */
+/** Their interval is about the time that gossip takes to reach all members. */
 const EXTRA_PUSH_PULLS = 3
 const EXTRA_INTERVAL_MS = 800
-/** After so many probe intervals, a member that has died is no longer alive for this node. */
+/** A member that has died is detected within this many probe intervals. */
 const DETECTION_INTERVALS = 5
-/** Milliseconds between two reports, and until a failed push/pull is forgotten. */
+/** The minimum time between two reports, and how long a failed push/pull is remembered. */
 const REPORT_INTERVAL_MS = 600_000
-/** Members with a failed push/pull that are remembered. Beyond it further ones are not reported. */
+/** Further members with a failed push/pull are not reported. */
 const MAX_FAILED_PEERS = 64
 
 /** A push/pull that has failed. */
@@ -78,15 +73,15 @@ export class AntiEntropy {
     return next
   }
 
-  /** Starts a few push/pulls, the first at once. For a node that may have missed much. */
+  /** Starts a few push/pulls, the first immediately, for a node that may have missed a lot. */
   runSoon(): void {
     this.#extras = EXTRA_PUSH_PULLS
     this.#extraAt = this.#context.clock.now
   }
 
   /**
-   * This node has joined. It counts as many joins at once, since it may be one of them: the last
-   * ones get nearly the whole list with their join, and would not notice the others.
+   * This node has joined. That counts as a burst of joins, since it may be part of one: the last
+   * nodes receive nearly the whole list when they join, and would not notice the others.
    */
   onJoined(): void {
     this.#joinsSince = this.#context.clock.now
@@ -132,7 +127,7 @@ export class AntiEntropy {
     const [name, ip, port] = [members.name(row).slice(), formatIp(members.address(row)), members.port[row]]
     const ended: Exchange['done'] = (error, { overload }) => {
       const address = formatAddress(ip, port)
-      // A member that is too busy was reached.
+      // An overloaded member is still reachable.
       if (error !== '' && overload === undefined) this.#noteFailure(address, name, error)
       else if (this.#failures.delete(address)) this.#countFailures()
       done()
@@ -149,10 +144,7 @@ export class AntiEntropy {
     this.#failures.set(address, { name, error, failedAt: clock.now, reportAt })
   }
 
-  /**
-   * Reports members that are alive although a push/pull with them has failed, and forgets
-   * the others.
-   */
+  /** Reports members that are alive despite a failed push/pull, and forgets the others. */
   #reportFailures(): void {
     const { clock, members, log } = this.#context
     if (this.#failures.size === 0) return
@@ -179,7 +171,7 @@ export class AntiEntropy {
     this.#context.counters.set('paths.without-tcp', certain.length)
   }
 
-  /** Milliseconds; 0 switches the periodic push/pull off. */
+  /** In milliseconds; 0 disables the periodic push/pull. */
   get #interval(): number {
     return this.#context.settings.pushPullInterval
   }
@@ -192,9 +184,7 @@ export class AntiEntropy {
     this.#periodicAt = from + this.#period
   }
 
-  /**
-   * The random part keeps members that noticed the joins together from exchanging states together.
-   */
+  /** The jitter keeps members that saw the joins together from exchanging states in lockstep. */
   #planExtra(): void {
     const { clock, random } = this.#context
     const wait = EXTRA_INTERVAL_MS * (0.5 + random.next() / 2)
@@ -204,8 +194,7 @@ export class AntiEntropy {
   // Simulator
 
   /**
-   * Plans the next push/pull at a random time within a period, as if this node had been in
-   * the cluster for long.
+   * Schedules the next push/pull at a random time within a period, as in a long-running cluster.
    */
   spreadPeriodic(now: number): void {
     if (this.#interval > 0) this.#periodicAt = now + this.#context.random.next() * this.#period

@@ -1,7 +1,7 @@
 /**
- * The members of the first state that a new node gets from a large cluster. Nothing else is known
- * about most of them, so each only needs a row. Those that need a closer look go through
- * `Membership.applyAlive`, which would do the same for all.
+ * A fast path for the first state that a new node receives from a large cluster. Most of its
+ * members are entirely unknown, so each only needs a row. The others go through
+ * `Membership.applyAlive`, which would give the same result for all.
  */
 import { STATE } from '../../wire/message-types.ts'
 import { Claim } from '../../wire/messages/claim.ts'
@@ -34,8 +34,8 @@ export class Newcomers {
   }
 
   /**
-   * Adds the members from index `from` on, up to `to` or to the first one that needs a closer
-   * look. Returns its index.
+   * Adds the members from index `from` up to `to`, or up to the first that needs the slow path.
+   * Returns the index at which it stopped.
    */
   add(claims: ClaimList, from: number, to: number): number {
     if (!this.#areUnquestioned) return from
@@ -52,7 +52,7 @@ export class Newcomers {
     return index
   }
 
-  /** Returns false for a member that needs a closer look. */
+  /** Returns false for a member that needs the slow path. */
   #addOne(claims: ClaimList, index: number): boolean {
     const { members, self, outbox } = this.#context
     const claim = this.#claim
@@ -66,8 +66,8 @@ export class Newcomers {
   }
 
   /**
-   * Whether new members are let in without a question, nothing is known about them in Serf, and
-   * each gets a row that no other had.
+   * Whether the fast path applies: there is no admission check, Serf knows nothing about new
+   * members, and each gets a row that was never used.
    */
   get #areUnquestioned(): boolean {
     const { members } = this.#context

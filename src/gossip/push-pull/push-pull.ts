@@ -19,8 +19,8 @@ import { type MergeResult, StateMerger } from './state-merger.ts'
 import { StateWriter, type WrittenState } from './state-writer.ts'
 
 /**
- * Push/pulls of peers at once, waiting ones included, from which on new ones are refused.
- * memberlist has the same limit, and closes the connection without an answer.
+ * Includes queued ones. memberlist has the same limit, and closes further connections without a
+ * response.
  */
 const MAX_INBOUND_PUSH_PULLS = 128
 
@@ -30,11 +30,11 @@ export class PushPull {
   readonly #writer: StateWriter
   readonly #merger: StateMerger
   readonly #membership: Membership
-  /** Push/pulls of peers that are not finished. */
+  /** In-flight push/pulls that peers have started. */
   #served = 0
   /**
-   * Push/pulls with known members, by number: the stream, or undefined while the member
-   * is asked for its name.
+   * Push/pulls with known members, by ID: the stream, or undefined while the member's name is
+   * verified.
    */
   readonly #withKnown = new Map<number, number | undefined>()
   #lastKnown = 0
@@ -55,7 +55,7 @@ export class PushPull {
     this.#merger = new StateMerger(context, membership, statuses, events, admission)
   }
 
-  /** Starts a push/pull with the member at an address. Returns a number for `cancel`. */
+  /** Starts a push/pull with the member at an address. Returns an ID for `cancel`. */
   start(ip: string, port: number, exchange: Exchange): number {
     const { clock, counters, tasks } = this.#context
     const startedAt = clock.now
@@ -72,9 +72,9 @@ export class PushPull {
   }
 
   /**
-   * Starts a push/pull with a known member, if it still answers to its name at this address.
-   * Otherwise the address was used again, perhaps by a member of another cluster. It gets nothing,
-   * since one state would make both clusters one.
+   * Starts a push/pull with a known member, if it still responds to its name at this address.
+   * Otherwise the address was reused, possibly by a member of another cluster, and a single state
+   * would merge the two clusters.
    */
   startWith(member: Uint8Array, ip: string, port: number, exchange: Exchange): number {
     this.#lastKnown += 1
@@ -87,7 +87,7 @@ export class PushPull {
     this.#streams.ping(ip, port, member, this.#context.settings.tcpTimeout, (error, findings) => {
       if (!this.#withKnown.has(number)) return
       if (error === '') this.#withKnown.set(number, this.start(ip, port, { ...exchange, done }))
-      // A busy member may close the connection without an answer too.
+      // A busy member may also close the connection without a response.
       else if (error === SILENT_CLOSE_MESSAGE) done('another member answers there', { overload: 'possible' })
       else done(error, findings)
     })
@@ -95,7 +95,7 @@ export class PushPull {
   }
 
   /**
-   * Drops a push/pull. Its `done` is not called, unless the peer's state is being merged already.
+   * Cancels a push/pull. Its `done` is not called, unless the peer's state is already being merged.
    */
   cancel(number: number): void {
     // Dialled streams count down, and push/pulls with known members up.
@@ -104,7 +104,7 @@ export class PushPull {
     if (stream !== undefined) this.#streams.cancel(stream)
   }
 
-  /** Answers a push/pull of a peer. `done` gets the result once the peer's state is merged. */
+  /** Responds to a peer's push/pull. `done` receives the result once the peer's state is merged. */
   serve(stream: PeerStream, state: RemoteState, done: (merged: MergeResult, reason: Reason) => void): void {
     if (this.#served + 1 >= MAX_INBOUND_PUSH_PULLS)
       return this.#streams.refuse(stream, 'too-many-push-pulls', BUSY_MESSAGE)
@@ -113,8 +113,8 @@ export class PushPull {
   }
 
   /**
-   * Writes the own state before the peer's state is merged, so that the answer never
-   * contains a new member.
+   * Writes the local state before merging the peer's, so that the response never contains a new
+   * member.
    */
   *#answer(
     stream: PeerStream,
@@ -142,10 +142,7 @@ export class PushPull {
     this.#context.log('warn', `push/pull refused: ${error}`)
   }
 
-  /**
-   * The state of this node as it is sent. It is written again, and shorter, if peers
-   * would refuse it.
-   */
+  /** Encodes this node's state. If peers would reject its size, it is rewritten shorter. */
   *#encodeState(reason: Reason, ip: string, side: StreamSide): Generator<void, Uint8Array> {
     const framing = isFramed(this.#context) ? 'compressed or encrypted' : 'plain'
     for (;;) {

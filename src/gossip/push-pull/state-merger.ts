@@ -1,11 +1,11 @@
 /**
- * Merges the state of a peer: all of it or nothing. See `memberlist.mergeRemoteState` and
- * `delegate.MergeRemoteState` of Serf.
+ * Merges a peer's state, completely or not at all. See `memberlist.mergeRemoteState` and Serf's
+ * `delegate.MergeRemoteState`.
  *
- *     1. checks that the state is whole, and that all members understand each other's protocol versions
- *     2. for a join: asks the application's rules
- *     3. applies the members
- *     4. applies Serf's part: Lamport times, join and leave intents, user events
+ * 1. Check that the state is complete, and that all protocol versions are compatible.
+ * 2. For a join, apply the application's admission rules.
+ * 3. Apply the members.
+ * 4. Apply Serf's part: Lamport times, join and leave intents, user events.
  */
 
 import type { Refusal } from '../../errors/errors.ts'
@@ -38,13 +38,13 @@ export interface MergeResult extends Findings {
   /** Why nothing was merged; empty after a success. */
   error: string
   /**
-   * Row of a peer that joined with its own entry only, if it is in the table as it said;
-   * -1 otherwise.
+   * The row of a peer that joined with only its own entry, if that entry was accepted; otherwise
+   * -1.
    */
   newcomer: number
 }
 
-/** Members in one slice: about 5 ms of work. */
+/** About 5 ms of work. */
 const MEMBERS_PER_SLICE = 2048
 const LARGE_CLUSTER_MEMBERS = 512
 const VERSION_BYTES = 6
@@ -98,7 +98,7 @@ export class StateMerger {
       (reason === 'join' ? yield* this.#checkRules(claims) : undefined)
     if (refused !== undefined) return refused
     const claim = this.#claim
-    // A peer that joins with one member in its state shows itself.
+    // A joining peer with a single member in its state is describing itself.
     const isNewcomer = reason === 'join' && claims.length === 1
     if (isNewcomer) this.#takeAddressForm(claims)
     const forward = this.#forwardOf(state)
@@ -126,7 +126,7 @@ export class StateMerger {
     if (known >= 0) this.#membership.takeAddressForm(known, claim)
   }
 
-  /** Applies all members. Returns how the state shows this node. */
+  /** Applies all members. Returns how the state lists this node. */
   *#applyNodes(claims: ClaimList, forward: Forward, source: string): Generator<void, PeerEntry> {
     const areNew = forward === 'stop' && source === ''
     let peerEntry = ABSENT
@@ -141,7 +141,7 @@ export class StateMerger {
     return peerEntry
   }
 
-  /** Applies one member. If it is this node, returns how the state shows it. */
+  /** Applies one member. If it is this node, returns how the state lists it. */
   #applyNode(claims: ClaimList, index: number, forward: Forward, source: string): PeerEntry | undefined {
     const claim = this.#claim
     const { outbox } = this.#context
@@ -160,7 +160,7 @@ export class StateMerger {
     return own
   }
 
-  /** Makes room in the table for all new members at once. */
+  /** Reserves rows for all new members in one step. */
   #reserve(claims: ClaimList): void {
     const { members, outbox } = this.#context
     const nodes = claims.length
@@ -170,9 +170,9 @@ export class StateMerger {
   }
 
   /**
-   * A node that joins a large cluster alone learns nothing that the cluster does not know.
-   * Broadcasts of all of it would fill the queues of all members for hours. In small clusters they
-   * are harmless, and help when many nodes join at once.
+   * A node that joins a large cluster alone learns nothing that is new to the cluster, and
+   * rebroadcasting it would fill every member's queue for hours. In small clusters this is
+   * harmless, and helps with concurrent joins.
    */
   #forwardOf(state: RemoteState): Forward {
     return this.#context.members.nodeCount === 1 && state.nodes >= LARGE_CLUSTER_MEMBERS
@@ -181,8 +181,8 @@ export class StateMerger {
   }
 
   /**
-   * Reads all members into the list without applying them. Returns a refusal if the state is
-   * malformed or the versions do not fit.
+   * Decodes all members into the list without applying them. Returns a rejection if the state is
+   * malformed or the versions are incompatible.
    */
   *#check(state: RemoteState, reader: Reader, claims: ClaimList): Generator<void, MergeResult | undefined> {
     const range = new VersionRange()
@@ -237,7 +237,7 @@ export class StateMerger {
     return 'a member known here'
   }
 
-  /** Asks the application's rules about each member, and its module about all of them. */
+  /** Applies the admission rules to each member, and the admission module to all of them. */
   *#checkRules(claims: ClaimList): Generator<void, MergeResult | undefined> {
     if (!this.#admission.hasRules) return undefined
     const claim = this.#claim
@@ -306,7 +306,7 @@ export class StateMerger {
     const { rawBytes, rawStart, rawEnd } = reader
     const time = reader.lamportOrEndless()
     if (!lamport.members.admits(time)) counters.add('drop.lamport-time')
-    // The state has no time of the leave itself. It must beat the time of the join, hence one more.
+    // The state has no time for the leave itself. It must override the join, hence plus one.
     else if (left.size > 0 && left.delete(toLatin(rawBytes, rawStart, rawEnd)))
       this.#statuses.applyLeftInState(rawBytes, rawStart, rawEnd, time + 1)
     else this.#statuses.applyJoinIntent(rawBytes, rawStart, rawEnd, time, 'state')

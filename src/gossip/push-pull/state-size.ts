@@ -1,8 +1,7 @@
 /**
- * The size of the state that this member sends in a push/pull. Peers refuse a state above 40
- * MiB, one whose Serf part is above 20 MiB, and one that is above 20 MiB when compressed or
- * encrypted. A cluster that does not fit is sent in parts, a different part each time. One
- * warning comes before that.
+ * Tracks the size of this member's push/pull state. Peers reject a state above 40 MiB, a Serf part
+ * above 20 MiB, and more than 20 MiB after compression or encryption. A cluster that does not fit
+ * is sent in parts, a different one each time. A warning is logged before that point.
  */
 import type { Log } from '../../util/log-limiter.ts'
 import { DECODE_LIMITS } from '../../wire/framing/framing.ts'
@@ -24,8 +23,8 @@ export class StateSize {
   }
 
   /**
-   * Bytes for members beside `eventBytes` of user events: in the whole state, and for their names
-   * and times in the Serf part.
+   * The bytes left for members after `eventBytes` of user events: in the whole state, and for their
+   * names and times in the Serf part.
    */
   roomBeside(eventBytes: number): { members: number; times: number } {
     return { members: this.#room - eventBytes, times: USABLE_FRACTION * MAX_ANNOUNCED_BYTES - eventBytes }

@@ -1,9 +1,9 @@
 /**
- * Writes the state of this node for a push/pull: all members, then Serf's part with Lamport times,
- * members that left, recent user events, and the sequence numbers of their senders. See `memberlist.sendLocalState` and
- * `delegate.LocalState` of Serf.
+ * Writes this node's state for a push/pull: all members, then Serf's part with Lamport times,
+ * members that left, recent user events, and the sequence numbers of their senders. See
+ * `memberlist.sendLocalState` and Serf's `delegate.LocalState`.
  *
- * A state that peers would refuse for its length is sent in parts, a different one each time.
+ * A state that is too large for peers is sent in parts, a different one each time.
  */
 
 import type { SeenEvent } from '../../actors/event-records.ts'
@@ -21,13 +21,13 @@ import type { MemberTable } from '../table/member-table.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 import { StateSize } from './state-size.ts'
 
-/** Members in one slice: about 5 ms of work. */
+/** About 5 ms of work. */
 const MEMBERS_PER_SLICE = 2048
 /** Extra bytes for the writer, since the state may have grown since the last one. */
 const SPARE_BYTES = 256
 /** Bytes that Serf's part needs for each member, beside its name. */
 const TIME_BYTES = 20
-/** From so many members on, a state may be too long. */
+/** With this many members, a state may be too large. */
 const PINNING_THRESHOLD = 16_384
 const MAX_PINNED_MEMBERS = 64
 
@@ -105,8 +105,8 @@ export class StateWriter {
   }
 
   /**
-   * Rows of this node and of the members at an address. They are in every part: a peer that is
-   * missing in a state takes that for a refusal.
+   * The rows of this node and of the members at an address. They are in every part, because a peer
+   * that is missing from a state concludes that it was rejected.
    */
   #rowsOfBoth(ip: string): number[] {
     const { members, self } = this.#context
@@ -162,9 +162,9 @@ function asWritten(event: SeenEvent): EventSlot['events'][number] {
 }
 
 /**
- * The status time that a state has for a member. Serf reads it as that of a join, and then
- * ignores a leave of the same time: who left would have failed. So a member that leaves
- * has the time before.
+ * A member's status time in a state. Serf reads it as the time of a join, and then ignores a leave
+ * with the same time, which would turn the leave into a failure. A leaving member therefore gets
+ * the preceding time.
  */
 function timeInState(members: MemberTable, row: number): number {
   const time = members.statusTime(row)
