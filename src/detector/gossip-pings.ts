@@ -1,5 +1,5 @@
 /**
- * Pings that gossip asks for: to confirm a join, and to check a suspect before it is declared dead.
+ * Pings that gossip requests during a join.
  * Gossip gets a mail for each ack. It pings again by itself, so these pings have no timeout.
  */
 import type { ToDetector } from '../actors/mail.ts'
@@ -21,7 +21,7 @@ export class GossipPings {
     this.#context = context
   }
 
-  send({ for: purpose, number, name, ip, port }: Extract<ToDetector, { type: 'ping' }>): void {
+  send({ number, name, ip, port }: Extract<ToDetector, { type: 'ping' }>): void {
     const { pings, environment } = this.#context
     this.#isPingAwaited = true
     const seqNo = pings.send(
@@ -29,7 +29,7 @@ export class GossipPings {
       {
         onAck: () => {
           this.#waiting.delete(seqNo)
-          environment.gossip.send({ type: 'ping-acked', for: purpose, number })
+          environment.gossip.send({ type: 'ping-acked', number })
         },
       },
     )

@@ -12,7 +12,7 @@ import type { DirectMessages } from './events/direct-messages.ts'
 import { LamportOrder } from './events/lamport-order.ts'
 import type { Queries } from './events/queries.ts'
 import type { UserEvents } from './events/user-events.ts'
-import type { ReportedDeaths } from './failure/reported-deaths.ts'
+import type { Suspects } from './failure/suspects.ts'
 import type { Joins } from './join/join.ts'
 import type { Admission } from './membership/admission.ts'
 import type { MemberStatuses } from './membership/member-status.ts'
@@ -23,7 +23,7 @@ import type { PeerStream, StreamMessage } from './streams/tcp-streams.ts'
 
 export interface MessageHandlers {
   membership: Membership
-  reportedDeaths: ReportedDeaths
+  suspects: Suspects
   statuses: MemberStatuses
   events: UserEvents
   queries: Queries
@@ -82,7 +82,7 @@ export class MessageRouter {
 
   /** One message from a packet, with memberlist's type byte at `start`. */
   route(bytes: Uint8Array, start: number, end: number): void {
-    const { membership, reportedDeaths, joins } = this.#handlers
+    const { membership, suspects, joins } = this.#handlers
     const { counters } = this.#context
     const claim = this.#claim
     const type = bytes[start]
@@ -101,7 +101,7 @@ export class MessageRouter {
         return
       case MESSAGE.dead:
         if (readSuspect(claim, bytes, start + 1, end))
-          reportedDeaths.receive(claim, bytes.subarray(start + 1, end))
+          suspects.onDeadMessage(claim, bytes.subarray(start + 1, end))
         else counters.add('drop.dead')
         return
       default:
@@ -164,7 +164,7 @@ export class MessageRouter {
   }
 
   #routeIntent(bytes: Uint8Array, start: number, end: number): void {
-    const { statuses, reportedDeaths } = this.#handlers
+    const { statuses, suspects } = this.#handlers
     const { lamport, counters, broadcasts } = this.#context
     const intent = this.#intent
     if (!readIntent(intent, bytes, start + 2, end) || !lamport.members.admits(intent.lamportTime)) {
@@ -174,7 +174,7 @@ export class MessageRouter {
     const { nodeStart, nodeEnd, lamportTime } = intent
     const leaveAction = intent.prune ? 'prune' : 'keep'
     const isLeave = bytes[start + 1] === SERF.leave
-    if (isLeave) reportedDeaths.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
+    if (isLeave) suspects.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
     const forward = isLeave
       ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, leaveAction)
       : statuses.applyJoinIntent(intent.bytes, nodeStart, nodeEnd, lamportTime)

@@ -37,6 +37,11 @@ const EXTRA_PORTS_PER_PROBE = 3
 /** Parts of `probeTimeout`. The first pause between two pings; each later one is twice as long. */
 const FIRST_PAUSE_FACTOR = 0.1
 /**
+ * The repeated pings with which helpers are asked, both within `probeTimeout`. After a refusal they
+ * are asked with each ping, since that check is short and can end in a death.
+ */
+const HELPER_ROUNDS = [1, 3]
+/**
  * For so long no ack may come after a refusal, and for so long if nothing comes at all. A network
  * may be deaf for half a second.
  */
@@ -69,6 +74,8 @@ interface Check {
   isRefused: boolean
   /** The result is sent, and only the answer over TCP is awaited. */
   isAlive: boolean
+  /** Pings after the first one. */
+  rounds: number
   pause: number
   pingAt: number
   endsAt: number
@@ -218,6 +225,7 @@ export class Checks implements TimedPart {
       dialledAt: clock.now,
       isRefused: false,
       isAlive: what === 'port',
+      rounds: 0,
       pause,
       pingAt: what === 'port' ? Number.POSITIVE_INFINITY : clock.now + pause,
       endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#patience,
@@ -240,7 +248,7 @@ export class Checks implements TimedPart {
     check.tcpPing = new TcpPing(this.#context, check.tcpNumber, check.peer)
   }
 
-  /** Pings again, and asks helpers to do so too. */
+  /** Pings again, and in some rounds asks helpers to do so too. */
   #ping(check: Check): void {
     const { pings, probeList, settings, self, packetSender, clock } = this.#context
     const { peer } = check
@@ -249,7 +257,8 @@ export class Checks implements TimedPart {
     const seqNo = pings.send(peer, { onAck: () => this.#onAck(check) })
     check.pings.push(seqNo)
     if (check.tcpPing?.hasFailed && !check.isRefused && this.hasAccepted(peer)) this.#dial(check)
-    if (!isUnicast(peer.ip)) return
+    check.rounds += 1
+    if (!isUnicast(peer.ip) || !(check.isRefused || HELPER_ROUNDS.includes(check.rounds))) return
     for (const { ip, port } of probeList.randomAlive(settings.indirectChecks, peer.row))
       packetSender.sendWithBroadcasts(self.indirectPing(seqNo, peer, 'ack'), ip, port)
   }

@@ -31,7 +31,7 @@ export class MassFailure {
   }
 
   /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
-  get isUnderWay(): boolean {
+  get isOngoing(): boolean {
     return this.#context.clock.now - this.#manyAt <= MASS_FAILURE_WINDOW_MS
   }
 
@@ -47,7 +47,7 @@ export class MassFailure {
   }
 
   /** Something says that the process of this member has ended. */
-  onSign(row: number): void {
+  onEvidence(row: number): void {
     const { clock, members, random, self } = this.#context
     const before = this.#lastSign
     const isTogether = before.row !== row && clock.now - before.at <= MASS_FAILURE_WINDOW_MS

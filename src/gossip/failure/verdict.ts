@@ -1,6 +1,6 @@
 /**
  * The rules of fast failure detection: when a member that fails its checks is suspected, and when
- * it is declared dead before its suspicion times out. `early-deaths.ts` collects the observations.
+ * it is declared dead before its suspicion times out. `suspects.ts` collects the observations.
  *
  *     watch connection   port      who agrees                    dead after
  *     closed             any       another watcher               the first failed check
@@ -37,14 +37,14 @@ export interface Observations {
   /** Who else suspects it: a `watcher` has lost its connection too. */
   readonly witness: 'watcher' | 'member' | 'none'
   /** Whether this node is to watch it. A `settled` member has had the time to connect. */
-  readonly ward: 'settled' | 'new' | 'none'
+  readonly watching: 'settled' | 'new' | 'none'
   /** It opens watch connections, which a Serf agent does not. */
   readonly isFolkmoot: boolean
   readonly isLeaving: boolean
   /** A process at another address claims its name. */
   readonly isNameContested: boolean
   /** The application has called `probe()` for it. */
-  readonly isAsked: boolean
+  readonly isProbed: boolean
   /** Another member has just answered a check, so the network of this node works. */
   readonly isNetworkUp: boolean
   /** Live and suspected members, this node included. */
@@ -53,7 +53,7 @@ export interface Observations {
   readonly isLastMember: boolean
   readonly isMassFailure: boolean
   /** A member has announced a restart. Others may restart with it, and their watchers too. */
-  readonly isRestartUnderWay: boolean
+  readonly isRestartPending: boolean
 }
 
 /**
@@ -68,13 +68,13 @@ export function maySuspect(seen: Observations): boolean {
   if (seen.connection === 'closed') return true
   // A node that no member answers may be at fault itself.
   const hasSupport = seen.isNetworkUp || seen.witness !== 'none' || seen.isLastMember
-  if (!hasSupport && !(seen.isAsked && seen.memberCount === 2)) return false
+  if (!hasSupport && !(seen.isProbed && seen.memberCount === 2)) return false
   // The connection of an unreachable host stays open. So does that of a process that restarts its
   // threads, whose port refuses for a moment.
-  if (seen.connection === 'open') return seen.isAsked && (!seen.isRefused || seen.failingForMs >= REFUSAL_MS)
-  if (seen.isAsked) return true
+  if (seen.connection === 'open') return seen.isProbed && (!seen.isRefused || seen.failingForMs >= REFUSAL_MS)
+  if (seen.isProbed) return true
   // Only its watchers can tell whether it holds its connections.
-  return !seen.isRestartUnderWay && (seen.ward !== 'none' || seen.isMassFailure)
+  return !seen.isRestartPending && (seen.watching !== 'none' || seen.isMassFailure)
 }
 
 /** Whether a suspect is dead. */
@@ -87,8 +87,8 @@ export function verdictOn(seen: Observations): Verdict {
     return hasRefusedFor(seen, refusalMs) ? 'disconnected' : 'undecided'
   }
   // In a mass failure, most members have lost their watchers.
-  const isUnwatched = seen.ward === 'settled' || (seen.ward === 'new' && seen.isMassFailure)
-  if (!isUnwatched || seen.isRestartUnderWay) return 'undecided'
+  const isUnwatched = seen.watching === 'settled' || (seen.watching === 'new' && seen.isMassFailure)
+  if (!isUnwatched || seen.isRestartPending) return 'undecided'
   const refusalMs = seen.isFolkmoot && seen.isMassFailure ? REFUSAL_MS : UNWATCHED_REFUSAL_MS
   return hasRefusedFor(seen, Math.max(refusalMs, seen.graceMs)) ? 'refused' : 'undecided'
 }

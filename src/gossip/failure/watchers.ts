@@ -37,9 +37,9 @@ export class Watchers implements TimedPart {
   readonly #environment: Environment
   readonly #streams: WatchedStreams
   /** The members that this one is to watch, by row, and since when. */
-  readonly wards = new Map<number, { readonly instance: number; readonly since: number }>()
+  readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
   /** Called with each row that is new among them. */
-  onNewWard: (row: number) => void = () => undefined
+  onNewWatched: (row: number) => void = () => undefined
   /** The changes of the member table that the last choice has seen. */
   #seen = -1
   /** What the main thread was told, as one text. */
@@ -97,7 +97,7 @@ export class Watchers implements TimedPart {
     if (clock.now < this.wakeAt) return
     this.wakeAt = Number.POSITIVE_INFINITY
     this.#seen = members.changes
-    this.#chooseWards()
+    this.#chooseWatched()
     if (self.phase !== 'alive') {
       if (this.#told !== LEAVING) this.#environment.watchers?.(self.ip, [])
       this.#told = LEAVING
@@ -117,15 +117,15 @@ export class Watchers implements TimedPart {
     )
   }
 
-  #chooseWards(): void {
+  #chooseWatched(): void {
     const { members, self, clock } = this.#context
     const rows = self.phase === 'left' ? [] : followed(members, self.row)
-    for (const row of this.wards.keys()) if (!rows.includes(row)) this.wards.delete(row)
+    for (const row of this.watched.keys()) if (!rows.includes(row)) this.watched.delete(row)
     for (const row of rows) {
       const instance = members.instance.get(row)
-      if (this.wards.get(row)?.instance === instance) continue
-      this.wards.set(row, { instance, since: clock.now })
-      this.onNewWard(row)
+      if (this.watched.get(row)?.instance === instance) continue
+      this.watched.set(row, { instance, since: clock.now })
+      this.onNewWatched(row)
     }
   }
 

@@ -278,7 +278,7 @@ export class JoinConfirmation {
       this.#lastNumber += 1
       this.#pinged.set(this.#lastNumber, { waiting, reached })
       const name = this.#nameOf(reached.place)
-      outbox.toDetector({ type: 'ping', for: 'join', number: this.#lastNumber, name, ...reached.place })
+      outbox.toDetector({ type: 'ping', number: this.#lastNumber, name, ...reached.place })
     }
   }
 

@@ -423,7 +423,7 @@ export class SeedDialer {
   #ping(dial: Dial): void {
     this.#lastPing -= 1
     this.#pinged.set(this.#lastPing, dial)
-    const ping = { type: 'ping', for: 'join', number: this.#lastPing, name: ANY_NAME } as const
+    const ping = { type: 'ping', number: this.#lastPing, name: ANY_NAME } as const
     this.#context.outbox.toDetector({ ...ping, ...dial.place })
   }
 

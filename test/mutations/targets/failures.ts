@@ -5,7 +5,13 @@ const SOURCE = 'src/gossip/failure'
 const TESTS = 'test/unit/gossip/failure'
 
 export const TARGETS: readonly Target[] = [
-  ...['early-deaths', 'mass-failure', 'reported-deaths', 'verdict'].map((name) => ({
+  {
+    source: `${SOURCE}/suspects.ts`,
+    tests: ['exits', 'final-check', 'dead-messages', 'probe'].map(
+      (name) => `${TESTS}/suspects.${name}.test.ts`,
+    ),
+  },
+  ...['mass-failure', 'verdict'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),
@@ -15,21 +21,27 @@ export const TARGETS: readonly Target[] = [
 export const BUGS: readonly UnitBug[] = [
   {
     name: 'a connection from another host counts as evidence',
-    source: `${SOURCE}/early-deaths.ts`,
+    source: `${SOURCE}/suspects.ts`,
     changes: [['if (formatIp(members.address(row)) !== ip) return', '']],
-    test: `${TESTS}/early-deaths.test.ts`,
+    test: `${TESTS}/suspects.exits.test.ts`,
   },
   {
     name: 'evidence survives a refutation',
-    source: `${SOURCE}/early-deaths.ts`,
-    changes: [[' && known.incarnation === members.incarnation.get(row)', '']],
-    test: `${TESTS}/early-deaths.test.ts`,
+    source: `${SOURCE}/suspects.ts`,
+    changes: [['if (members.incarnation.get(row) !== suspect.incarnation)', 'if (row < 0)']],
+    test: `${TESTS}/suspects.exits.test.ts`,
+  },
+  {
+    name: 'every member of a large cluster checks a suspect',
+    source: `${SOURCE}/suspects.ts`,
+    changes: [['members.aliveCount <= MAX_CHECKING_MEMBERS', 'members.aliveCount > 0']],
+    test: `${TESTS}/suspects.final-check.test.ts`,
   },
   {
     name: 'one watcher and silence are enough for a death',
     source: `${SOURCE}/verdict.ts`,
     changes: [['return seen.isRefused && seen.failingForMs', 'return seen.failingForMs']],
-    test: `${TESTS}/early-deaths.test.ts`,
+    test: `${TESTS}/suspects.exits.test.ts`,
   },
   {
     name: 'the fan-out mark is obeyed despite loss',
@@ -41,6 +53,6 @@ export const BUGS: readonly UnitBug[] = [
     name: 'a verdict without a witness spreads as a death',
     source: 'src/gossip/membership/membership.ts',
     changes: [['if (evidence.witness.length === 0)', 'if (evidence.witness.length < 0)']],
-    test: `${TESTS}/early-deaths.test.ts`,
+    test: `${TESTS}/suspects.exits.test.ts`,
   },
 ]

@@ -63,6 +63,15 @@ test('finds a member gone soon after its port has refused, if no ack comes', () 
   assert.ok(sent.filter(({ type }) => type === MESSAGE.indirectPing).length >= 3, 'helpers are asked')
 })
 
+test('asks helpers twice if nothing comes', () => {
+  const one = lone()
+  check(one)
+  one.advance(2_100)
+  const sent = one.sent()
+  const count = (wanted: number) => sent.filter(({ type }) => type === wanted).length
+  assert.deepEqual([count(MESSAGE.ping), count(MESSAGE.indirectPing)], [7, 6])
+})
+
 test('dials again if the connection breaks, as it does while a process ends', () => {
   const one = lone()
   check(one)

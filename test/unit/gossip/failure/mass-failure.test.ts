@@ -14,7 +14,7 @@ function setUp() {
   /** The rows that are checked because of a sign about this row at this time. */
   const signAt = (now: number, row: number) => {
     context.clock.now = now
-    massFailure.onSign(row)
+    massFailure.onEvidence(row)
     return checked.splice(0).sort()
   }
   return { massFailure, signAt, clock: context.clock }
@@ -40,10 +40,10 @@ test('doubles the pause between rounds until a member fails a check', () => {
 test('is under way for five seconds after three members were failing', () => {
   const { massFailure, clock } = setUp()
   massFailure.onFailing(2)
-  assert.ok(!massFailure.isUnderWay)
+  assert.ok(!massFailure.isOngoing)
   massFailure.onFailing(3)
   clock.now += 5_000
-  assert.ok(massFailure.isUnderWay)
+  assert.ok(massFailure.isOngoing)
   clock.now += 1
-  assert.ok(!massFailure.isUnderWay)
+  assert.ok(!massFailure.isOngoing)
 })

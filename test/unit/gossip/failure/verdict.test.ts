@@ -23,12 +23,12 @@ const SHARED: Pattern = {
   graceMs: [0, 4_000],
   isRefused: BOTH,
   witness: ['watcher', 'member', 'none'],
-  ward: ['settled', 'new', 'none'],
+  watching: ['settled', 'new', 'none'],
   isLeaving: BOTH,
   memberCount: [2, 3, 4],
   isLastMember: BOTH,
   isMassFailure: BOTH,
-  isRestartUnderWay: BOTH,
+  isRestartPending: BOTH,
 }
 
 /** Calls `visit` with every combination of the values. */
@@ -54,17 +54,21 @@ function anyOf(...patterns: Pattern[]): (seen: Observations) => boolean {
 
 const isExempt = anyOf({ connection: ['open'] }, { isLeaving: YES }, { isNameContested: YES })
 const isAgreed = anyOf({ witness: ['watcher', 'member'] }, { memberCount: [2, 3] }, { isLastMember: YES })
-const REFUSES = { connection: ['none'], isRefused: YES, isRestartUnderWay: NO } as const
+const REFUSES = { connection: ['none'], isRefused: YES, isRestartPending: NO } as const
 
 /** The table in `docs/guide/failures.md`: what was observed, and for how long the checks must fail. */
 const DEATHS: readonly [Verdict, (seen: Observations) => boolean, number][] = [
   ['disconnected', anyOf({ connection: ['closed'], witness: ['watcher'] }), 0],
   ['disconnected', anyOf({ connection: ['closed'], isRefused: YES, memberCount: [2] }), 750],
   ['disconnected', anyOf({ connection: ['closed'], isRefused: YES }), 2_000],
-  ['refused', anyOf({ ...REFUSES, ward: ['settled', 'new'], isMassFailure: YES, isFolkmoot: YES }), 2_000],
   [
     'refused',
-    anyOf({ ...REFUSES, ward: ['new'], isMassFailure: YES }, { ...REFUSES, ward: ['settled'] }),
+    anyOf({ ...REFUSES, watching: ['settled', 'new'], isMassFailure: YES, isFolkmoot: YES }),
+    2_000,
+  ],
+  [
+    'refused',
+    anyOf({ ...REFUSES, watching: ['new'], isMassFailure: YES }, { ...REFUSES, watching: ['settled'] }),
     3_000,
   ],
 ]
@@ -91,20 +95,20 @@ const isSupported = anyOf(
   { isNetworkUp: YES },
   { witness: ['watcher', 'member'] },
   { isLastMember: YES },
-  { isAsked: YES, memberCount: [2] },
+  { isProbed: YES, memberCount: [2] },
 )
 const hasReason = anyOf(
   { connection: ['closed'] },
-  { connection: ['none'], isAsked: YES },
-  { connection: ['none'], isRestartUnderWay: NO, ward: ['settled', 'new'] },
-  { connection: ['none'], isRestartUnderWay: NO, isMassFailure: YES },
-  { connection: ['open'], isAsked: YES, isRefused: NO },
-  { connection: ['open'], isAsked: YES, failingForMs: [2_000, 2_999, 3_000, 4_000] },
+  { connection: ['none'], isProbed: YES },
+  { connection: ['none'], isRestartPending: NO, watching: ['settled', 'new'] },
+  { connection: ['none'], isRestartPending: NO, isMassFailure: YES },
+  { connection: ['open'], isProbed: YES, isRefused: NO },
+  { connection: ['open'], isProbed: YES, failingForMs: [2_000, 2_999, 3_000, 4_000] },
 )
 
 test('suspects a member exactly if there is a reason, and the fault is not likely to be local', () => {
   const answers = new Set<boolean>()
-  eachCombination({ ...SHARED, isAsked: BOTH, isNetworkUp: BOTH }, (seen) => {
+  eachCombination({ ...SHARED, isProbed: BOTH, isNetworkUp: BOTH }, (seen) => {
     const isSpared = seen.isLeaving || seen.failingForMs < seen.graceMs
     const expected = !isSpared && isSupported(seen) && hasReason(seen)
     if (maySuspect(seen) !== expected) assert.fail(`not ${expected}: ${JSON.stringify(seen)}`)

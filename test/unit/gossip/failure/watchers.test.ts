@@ -136,7 +136,7 @@ function choosing() {
       ),
   }
   const watchers = new Watchers(context, environment, new WatchedStreams())
-  watchers.onNewWard = (row) => newWards.push(row)
+  watchers.onNewWatched = (row) => newWards.push(row)
   /** Ends a turn, and wakes the part after so many milliseconds. */
   const after = (milliseconds: number) => {
     watchers.check()
@@ -166,7 +166,7 @@ test('reports each ward once, and forgets one that is gone', () => {
   after(1_000)
   lone.receive(dead('a', 1, 'a'))
   after(1_000)
-  assert.deepEqual([newWards.sort(), [...watchers.wards.keys()]], [[1, 2], [2]])
+  assert.deepEqual([newWards.sort(), [...watchers.watched.keys()]], [[1, 2], [2]])
 })
 
 test('releases its watchers immediately, and once, when this member leaves', () => {

@@ -117,14 +117,3 @@ test('applies a waiting report before a leave intent, as Serf would have', () =>
   lone.receive(REPORT, leaveIntent('peer', 50))
   assert.deepEqual(lone.events, [...FAILED, 'leave peer left'])
 })
-
-test('believes reports without a check while 1,024 are waiting', () => {
-  const lone = cluster()
-  const names = Array.from({ length: 1_024 }, (_, i) => `m${i}`)
-  lone.receive(...names.map((name) => alive({ incarnation: 1, name })))
-  lone.receive(...names.map((name) => dead(name, 1, 'other')), REPORT)
-  assert.deepEqual(
-    lone.events.filter((event) => event.startsWith('failed')),
-    FAILED,
-  )
-})

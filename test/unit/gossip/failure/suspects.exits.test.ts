@@ -1,5 +1,5 @@
 /**
- * Deaths that are declared before a suspicion times out: which signs are enough, and which are not.
+ * Deaths that are declared before a suspicion times out: which evidence is enough.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -108,9 +108,9 @@ function largeCluster(count = 20): { lone: LoneGossip; row: number; name: string
   lone.advance(2_000)
   checkedRows(lone)
   const { members, self } = lone.gossip.context
-  const wards = followed(members, self.row)
+  const watched = followed(members, self.row)
   let row = 2
-  while (wards.includes(row)) row += 1
+  while (watched.includes(row)) row += 1
   return { lone, row, name: `m${row - 2}` }
 }
 
@@ -368,7 +368,7 @@ test('does not check a dead member because of a late suspicion or result', () =>
   watcherSays(lone, 'a')
   report(lone, 'refused', [ROW])
   report(lone, 'refused', [2])
-  assert.deepEqual(checkedRows(lone), [], 'nor does it count towards a mass failure')
+  assert.deepEqual(checkedRows(lone), [], 'nor does it count towatched a mass failure')
 })
 
 test('checks a suspect once, and only if it watches it or a watcher has lost its connection', () => {
@@ -494,18 +494,18 @@ test('keeps no evidence against a new member that gets the row of an old one', (
   assert.deepEqual(checkedRows(idle), [])
 })
 
-test('checks a new ward, but not again each time that the ring changes', () => {
+test('checks a member that it begins to watch, but not again each time that the ring changes', () => {
   const { lone } = largeCluster()
   const { members, self } = lone.gossip.context
-  const [ward] = followed(members, self.row)
-  const name = new TextDecoder().decode(members.name(ward))
+  const [watched] = followed(members, self.row)
+  const name = new TextDecoder().decode(members.name(watched))
   const others = (incarnation: number) => {
     lone.receive(suspect(name, incarnation, 'm19'))
     lone.advance(100)
-    const address = [...members.address(ward)]
+    const address = [...members.address(watched)]
     lone.receive(alive({ incarnation: incarnation + 1, name, address }))
     lone.advance(1_100)
-    return checkedRows(lone).filter((row) => row !== ward).length
+    return checkedRows(lone).filter((row) => row !== watched).length
   }
   assert.deepEqual([others(10), others(11)], [1, 0])
 })
@@ -605,27 +605,10 @@ test('spreads a verdict without a witness only as a suspicion', () => {
   assert.ok(lone.hasGossiped(suspect('peer', 5, 'self')))
 })
 
-test('does not count members that are still being checked towards a mass failure', () => {
+test('does not count members that are still being checked towatched a mass failure', () => {
   const lone = cluster()
   for (const name of ['a', 'b']) probe(lone, name)
   lone.receive(suspect('peer', 5, 'a'))
   refuseFor(lone, 3_500, [ROW])
   assert.ok(!hasFailed(lone))
-})
-
-test('keeps evidence against at most 1,024 members, and still checks one for probe()', () => {
-  const { lone } = largeCluster(1_024)
-  report(
-    lone,
-    'refused',
-    Array.from({ length: 1_024 }, (_, i) => i + 2),
-  )
-  checkedRows(lone)
-  hold(lone)
-  end(lone)
-  watcherSays(lone, 'm0')
-  report(lone, 'refused', [ROW])
-  assert.deepEqual(checkedRows(lone), [])
-  probe(lone)
-  assert.deepEqual(checkedRows(lone), [ROW])
 })

@@ -1,0 +1,526 @@
+/**
+ * Keeps one record for each member that may be dead, and has the detector check it. memberlist
+ * declares a member dead without a check, also on the word of a member that is cut off itself.
+ *
+ *     reason for the check      an ack                         no ack
+ *     its suspicion ends        one more interval to refute    dead when the suspicion times out
+ *     a dead message            only suspected, so it refutes  dead after `probeTimeout`
+ *     evidence of an exit       the evidence is dropped        `verdict.ts` decides
+ *     `cluster.probe()`         `alive`                        counts as evidence
+ *
+ * A dead message needs no check if the member has left, if two members saw its process exit, or if
+ * its suspicion is nearly over here too.
+ *
+ * In a large cluster, only the accusers and watchers of a suspect run the final check in time. The
+ * other members wait for their dead message or a refutation, and check only if neither arrives.
+ */
+import type { TimedPart } from '../../actors/actor.ts'
+import type { MemberLife } from '../../actors/commands.ts'
+import { STATUS } from '../../actors/event-records.ts'
+import type { ToGossip } from '../../actors/mail.ts'
+import { UnknownMember } from '../../errors/errors.ts'
+import { fromLatin, toLatin } from '../../util/bytes.ts'
+import { DeadlineHeap } from '../../util/deadline-heap.ts'
+import { Throttle } from '../../util/rate-limits.ts'
+import { formatIp } from '../../wire/address.ts'
+import { Claim, EVIDENCE, readSuspect } from '../../wire/messages/claim.ts'
+import type { GossipContext } from '../context.ts'
+import type { Announcer } from '../membership/announcer.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { NameConflicts } from '../membership/name-conflicts.ts'
+import type { PushPull } from '../push-pull/push-pull.ts'
+import type { WatchEnd, WatchedStreams } from '../streams/watched-streams.ts'
+import { chooseRows } from '../table/node-list.ts'
+import { deadOverrules, isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import { MASS_FAILURE_WINDOW_MS, MassFailure } from './mass-failure.ts'
+import { RefutationRequests } from './refutation-requests.ts'
+import {
+  type ExitEvidence,
+  type FinalCheck,
+  newExitEvidence,
+  newSuspect,
+  type ProbeCalls,
+  pauseAfterCheck,
+  type Suspect,
+} from './suspect.ts'
+import { maySuspect, type Observations, UNWATCHED_REFUSAL_MS, verdictOn } from './verdict.ts'
+import { followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
+import type { Watchers } from './watchers.ts'
+
+/** Up to this cluster size, every member runs the final check of a suspect in time. */
+const MAX_CHECKING_MEMBERS = 16
+/** In a larger cluster, most members postpone it by this many probe intervals. */
+const FINAL_CHECK_DELAY_INTERVALS = 4
+/** The time that a member has for a restart that it has announced. */
+const RESTART_GRACE_MS = 5_000
+/** A member has connected to a new watcher within this time, also if the watcher has just restarted. */
+const WATCH_SETUP_MS = 15_000
+/** A check without a result is repeated after this time. An overloaded detector drops checks. */
+const CHECK_TIMEOUT_MS = 10_000
+/** The least time between two checks of a member because this node has become its watcher. */
+const WATCHED_CHECK_INTERVAL_MS = 5_000
+const MAX_THROTTLED_MEMBERS = 1_024
+/** Members that are notified of a suspicion directly, besides the watchers, which may be dead too. */
+const SPARE_WATCHERS = 3
+/** For this time, an answered check shows that the network of this node works. */
+const RECENT_ACK_MS = 2_000
+/**
+ * If a member does not answer `probe()` within this part of `probeTimeout`, other members are
+ * checked too. Their acks show that the network of this node works.
+ */
+const NETWORK_CHECK_DELAY_FACTOR = 0.2
+const NETWORK_CHECK_MEMBERS = 3
+/** The time until `probe()` returns `unknown`. A suspect whose port refuses is about to be dead. */
+const PROBE_CALL_TIMEOUT_MS = 2_000
+const REFUSED_PROBE_CALL_TIMEOUT_MS = UNWATCHED_REFUSAL_MS + 500
+/** Beyond these limits, `probe()` returns `unknown` immediately. */
+const MAX_PROBED_MEMBERS = 64
+const MAX_CALLS_PER_MEMBER = 1_024
+const NEVER = Number.POSITIVE_INFINITY
+
+type Checked = Extract<ToGossip, { type: 'checked' }>
+
+export class Suspects implements TimedPart {
+  readonly #context: GossipContext
+  readonly #membership: Membership
+  readonly #announcer: Announcer
+  readonly #streams: WatchedStreams
+  readonly #watchers: Watchers
+  readonly #conflicts: NameConflicts
+  readonly #requests: RefutationRequests
+  readonly #massFailure: MassFailure
+  /** By row, so the member table bounds it. */
+  readonly #suspects = new Map<number, Suspect>()
+  /** The rows whose records have calls of `probe()`. */
+  readonly #probed = new Set<number>()
+  readonly #deadlines = new DeadlineHeap()
+  readonly #watchedChecks = new Throttle<string>(WATCHED_CHECK_INTERVAL_MS, MAX_THROTTLED_MEMBERS)
+  /** The time between two requests for a refutation. */
+  readonly #requestIntervalMs: number
+  /** The least time that an ack has to arrive and be read. */
+  readonly #ackWaitMs: number
+  #lastAckAt = Number.NEGATIVE_INFINITY
+  #lastDisconnectAt = Number.NEGATIVE_INFINITY
+  #lastRestartAt = Number.NEGATIVE_INFINITY
+  #networkCheckAt = NEVER
+
+  constructor(
+    context: GossipContext,
+    membership: Membership,
+    announcer: Announcer,
+    streams: WatchedStreams,
+    watchers: Watchers,
+    conflicts: NameConflicts,
+    pushPull: PushPull,
+  ) {
+    this.#context = context
+    this.#membership = membership
+    this.#announcer = announcer
+    this.#streams = streams
+    this.#watchers = watchers
+    this.#conflicts = conflicts
+    this.#requests = new RefutationRequests(context, announcer, membership.suspicions, pushPull)
+    this.#massFailure = new MassFailure(context, (row) => this.#sendCheck(row))
+    this.#requestIntervalMs = Math.max(context.settings.probeInterval / 2, context.settings.probeTimeout)
+    this.#ackWaitMs = this.#requestIntervalMs / 2
+  }
+
+  get wakeAt(): number {
+    return Math.min(this.#membership.suspicions.nextAt, this.#deadlines.next, this.#networkCheckAt)
+  }
+
+  wake(): void {
+    const { now } = this.#context.clock
+    const { suspicions } = this.#membership
+    for (let row = suspicions.due(now); row >= 0; row = suspicions.due(now)) this.#planFinalCheck(row)
+    for (let row = this.#deadlines.due(now); row >= 0; row = this.#deadlines.due(now)) {
+      const suspect = this.#find(row)
+      if (suspect !== undefined && suspect.wakeAt <= now) this.#onDeadline(suspect)
+    }
+    if (now >= this.#networkCheckAt) this.#checkNetwork()
+  }
+
+  /** The detector has checked a member. */
+  onChecked(checked: Checked): void {
+    const { clock, members } = this.#context
+    const { row, instance, result } = checked
+    if (result === 'alive') this.#lastAckAt = clock.now
+    if (!this.#isPeer(row) || !members.isCurrent(row, instance)) return
+    const suspect = this.#open(row)
+    if (result === 'alive') this.#onAck(suspect)
+    else {
+      this.#applyReport(suspect)
+      // A final check is not evidence of an exit, or all members would keep checking.
+      const isEvidence = suspect.exit !== undefined || suspect.finalCheck === undefined
+      if (isEvidence && this.#isPeer(row)) this.#onFailedCheck(suspect, checked)
+    }
+    this.#plan(suspect)
+  }
+
+  /** The watch connection of a member from this address has closed. */
+  onDisconnect(name: string, ip: string, end: WatchEnd): void {
+    const { members, clock } = this.#context
+    const bytes = fromLatin(name)
+    const row = members.find(bytes, 0, bytes.length)
+    if (!this.#isPeer(row) || members.status[row] === STATUS.leaving) return
+    if (formatIp(members.address(row)) !== ip) return
+    const suspect = this.#open(row)
+    const exit = this.#exitOf(suspect)
+    exit.closedAt = clock.now
+    this.#lastDisconnectAt = clock.now
+    if (end === 'restart') {
+      exit.graceMs = Math.max(exit.graceMs, RESTART_GRACE_MS)
+      this.#lastRestartAt = clock.now
+    }
+    this.#checkExit(suspect, exit)
+    this.#massFailure.onEvidence(row)
+  }
+
+  /** `from` suspects a member. `kind` is one of `EVIDENCE`. */
+  onSuspicion(row: number, from: string, kind: number): void {
+    const { members, self } = this.#context
+    if (from === self.key || members.state[row] !== NODE_STATE.suspect) return
+    const isNew = this.#find(row)?.exit === undefined
+    // Only its watchers can tell whether its process holds a connection.
+    if (isNew && kind !== EVIDENCE.connection && !this.#watchers.watched.has(row)) return
+    if (this.#isConnected(row)) return
+    const suspect = this.#open(row)
+    const exit = this.#exitOf(suspect)
+    if (kind === EVIDENCE.connection) exit.watchers.add(from)
+    else exit.accusers.add(from)
+    if (isNew) this.#checkExit(suspect, exit)
+    else this.#judge(suspect, exit)
+  }
+
+  /** This node has become the watcher of a member. It may have failed with its previous watcher. */
+  onNewWatched(row: number): void {
+    const { clock, members } = this.#context
+    // With each suspicion the ring changes for a moment.
+    if (this.#watchedChecks.allows(`${row} ${members.instance.get(row)}`, clock.now)) this.#sendCheck(row)
+  }
+
+  /** A dead message has arrived. The claim was read from `body`. */
+  onDeadMessage(claim: Claim, body: Uint8Array): void {
+    const { members, clock, settings, broadcasts } = this.#context
+    const row = members.find(claim.bytes, claim.nodeStart, claim.nodeEnd)
+    if (!this.#needsCheck(row, claim) || !broadcasts.fits(body.length))
+      return this.#membership.applyDead(claim)
+    const suspect = this.#open(row)
+    if (suspect.report === undefined) {
+      suspect.report = { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout }
+      this.#sendCheck(row)
+      this.#plan(suspect)
+    } else if (claim.incarnation > suspect.report.claim.incarnation) suspect.report.claim = copyOf(body)
+  }
+
+  /** A waiting dead message counts before a leave intent, since Serf reports the failure first. */
+  onLeaveIntent(bytes: Uint8Array, nameStart: number, nameEnd: number): void {
+    const suspect = this.#find(this.#context.members.find(bytes, nameStart, nameEnd))
+    if (suspect !== undefined) this.#applyReport(suspect)
+  }
+
+  /** The command `probe`. Calls for one member share a check. */
+  probe(id: number, name: string): void {
+    const { members, self, outbox, clock, settings } = this.#context
+    const bytes = new TextEncoder().encode(name)
+    const row = members.find(bytes, 0, bytes.length)
+    if (row < 0) return outbox.replyError(id, new UnknownMember(name))
+    if (!this.#isPeer(row)) return outbox.reply<'probe'>(id, row === self.row ? 'alive' : 'failed')
+    const waiting = this.#find(row)?.probe?.commandIds
+    const isFull = waiting ? waiting.length >= MAX_CALLS_PER_MEMBER : this.#probed.size >= MAX_PROBED_MEMBERS
+    if (isFull) return outbox.reply<'probe'>(id, 'unknown')
+    if (waiting !== undefined) return void waiting.push(id)
+    const suspect = this.#open(row)
+    suspect.probe = { commandIds: [id], startedAt: clock.now, endsAt: clock.now + PROBE_CALL_TIMEOUT_MS }
+    this.#probed.add(row)
+    const exit = this.#exitOf(suspect)
+    exit.probedAt = clock.now
+    this.#checkExit(suspect, exit)
+    const networkCheckAt = clock.now + NETWORK_CHECK_DELAY_FACTOR * settings.probeTimeout
+    this.#networkCheckAt = Math.min(this.#networkCheckAt, networkCheckAt)
+  }
+
+  /** Answers `probe()` for members that are gone by now. To be called at the end of every turn. */
+  settleProbes(): void {
+    if (this.#probed.size > 0) for (const row of this.#probed) this.#find(row)
+  }
+
+  // Records
+
+  /** The record of the member in this row. What a death or a refutation has outdated is dropped. */
+  #find(row: number): Suspect | undefined {
+    const { members } = this.#context
+    const suspect = this.#suspects.get(row)
+    if (suspect === undefined) return undefined
+    if (!this.#isPeer(row) || !members.isCurrent(row, suspect.instance)) {
+      this.#answerProbe(suspect, 'failed')
+      this.#suspects.delete(row)
+      return undefined
+    }
+    if (members.incarnation.get(row) !== suspect.incarnation) {
+      suspect.incarnation = members.incarnation.get(row)
+      suspect.exit = undefined
+      suspect.finalCheck = undefined
+    }
+    if (!this.#membership.suspicions.isRunning(row)) suspect.finalCheck = undefined
+    return suspect
+  }
+
+  /** Finds or adds the record of a peer. A new one must be passed to `#plan`. */
+  #open(row: number): Suspect {
+    const { members } = this.#context
+    const suspect =
+      this.#find(row) ?? newSuspect(row, members.instance.get(row), members.incarnation.get(row))
+    this.#suspects.set(row, suspect)
+    return suspect
+  }
+
+  /** Sets the next deadline of a record, or drops the record if it has none. */
+  #plan(suspect: Suspect): void {
+    const { row, exit, finalCheck, report, probe } = suspect
+    const finalCheckAt = finalCheck && Math.min(finalCheck.requestAt, this.#deathAt(row, finalCheck))
+    const next = Math.min(
+      exit?.checkAt ?? NEVER,
+      finalCheckAt ?? NEVER,
+      report?.endsAt ?? NEVER,
+      probe?.endsAt ?? NEVER,
+    )
+    if (next === NEVER) this.#suspects.delete(row)
+    else this.#wakeAt(suspect, Math.max(next, this.#context.clock.now))
+  }
+
+  #wakeAt(suspect: Suspect, at: number): void {
+    suspect.wakeAt = at
+    this.#deadlines.add(at, suspect.row)
+  }
+
+  #onDeadline(suspect: Suspect): void {
+    const { now } = this.#context.clock
+    // After a late wake, an ack or a refutation may be unread. The deadline is postponed only once,
+    // or an overloaded machine would declare no member dead.
+    suspect.isPostponed = !suspect.isPostponed && now - suspect.wakeAt > this.#ackWaitMs
+    if (suspect.isPostponed) return this.#wakeAt(suspect, now + this.#ackWaitMs)
+    const { exit, finalCheck, report, probe } = suspect
+    if (finalCheck !== undefined) this.#continueFinalCheck(suspect, finalCheck)
+    if (report !== undefined && now >= report.endsAt) this.#applyReport(suspect)
+    if (this.#find(suspect.row) === undefined) return
+    if (exit !== undefined && now >= exit.checkAt) this.#checkExit(suspect, exit)
+    if (probe !== undefined) this.#expireProbe(suspect, probe)
+    this.#plan(suspect)
+  }
+
+  #onAck(suspect: Suspect): void {
+    const { row, finalCheck, report } = suspect
+    suspect.exit = undefined
+    suspect.report = undefined
+    this.#answerProbe(suspect, 'alive')
+    if (finalCheck?.state === 'unanswered') {
+      finalCheck.state = 'answered'
+      this.#requests.pull(row)
+    }
+    if (report === undefined) return
+    this.#context.counters.add('deaths.disproved')
+    this.#membership.applySuspect(report.claim)
+  }
+
+  #sendCheck(row: number): void {
+    const { outbox, members, self } = this.#context
+    if (!self.isMuted) outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
+  }
+
+  /** Whether this row, which may be -1, holds another member that is alive or suspected. */
+  #isPeer(row: number): boolean {
+    const { members, self } = this.#context
+    return row !== self.row && isActive(members.state[row])
+  }
+
+  // The end of a suspicion
+
+  /** The suspicion is nearly over, or its end has moved since. */
+  #planFinalCheck(row: number): void {
+    const { members, self, clock, settings } = this.#context
+    const suspect = this.#open(row)
+    const isChecker =
+      members.aliveCount <= MAX_CHECKING_MEMBERS ||
+      this.#watchers.watched.has(row) ||
+      this.#membership.suspicions.isAccuser(row, self.key)
+    const delayMs = isChecker ? 0 : FINAL_CHECK_DELAY_INTERVALS * settings.probeInterval
+    suspect.finalCheck ??= { state: 'planned', delayMs, requestAt: clock.now + delayMs, minEndsAt: NEVER }
+    this.#plan(suspect)
+  }
+
+  #continueFinalCheck(suspect: Suspect, check: FinalCheck): void {
+    const { clock, counters } = this.#context
+    const { row } = suspect
+    if (clock.now >= this.#deathAt(row, check)) {
+      if (!this.#membership.suspicions.isConfirmed(row)) counters.add('memberlist.degraded.timeout')
+      return this.#membership.declareDead(row)
+    }
+    if (clock.now < check.requestAt) return
+    check.requestAt = clock.now + this.#requestIntervalMs
+    this.#requests.send(row)
+    if (check.state !== 'planned') return
+    check.state = 'unanswered'
+    check.minEndsAt = clock.now + this.#ackWaitMs
+    this.#sendCheck(row)
+  }
+
+  #deathAt(row: number, { state, delayMs, minEndsAt }: FinalCheck): number {
+    const extensionMs = state === 'answered' ? this.#context.settings.probeInterval : 0
+    return Math.max(this.#membership.suspicions.endsAt(row) + delayMs, minEndsAt) + extensionMs
+  }
+
+  // Dead messages
+
+  #needsCheck(row: number, claim: Claim): boolean {
+    const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
+    const { members, self } = this.#context
+    // An unknown name has row -1, which has no state.
+    if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
+      return false
+    if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd))
+      return false
+    // The process that has exited may have been another one of this name.
+    if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
+    const finalCheck = this.#find(row)?.finalCheck
+    return finalCheck === undefined || finalCheck.state === 'answered'
+  }
+
+  #applyReport(suspect: Suspect): void {
+    const { report } = suspect
+    suspect.report = undefined
+    if (report !== undefined) this.#membership.applyDead(report.claim)
+  }
+
+  // Calls of `probe()`
+
+  #expireProbe(suspect: Suspect, probe: ProbeCalls): void {
+    const { clock, members } = this.#context
+    if (members.state[suspect.row] === NODE_STATE.suspect && suspect.exit?.isRefused)
+      probe.endsAt = probe.startedAt + REFUSED_PROBE_CALL_TIMEOUT_MS
+    if (clock.now >= probe.endsAt) this.#answerProbe(suspect, 'unknown')
+  }
+
+  #answerProbe(suspect: Suspect, life: MemberLife): void {
+    for (const id of suspect.probe?.commandIds ?? []) this.#context.outbox.reply<'probe'>(id, life)
+    suspect.probe = undefined
+    this.#probed.delete(suspect.row)
+  }
+
+  #checkNetwork(): void {
+    const { members, random, self } = this.#context
+    this.#networkCheckAt = NEVER
+    if (this.#probed.size === 0) return
+    const isHealthy = (row: number) =>
+      row !== self.row && members.state[row] === NODE_STATE.alive && !this.#suspects.has(row)
+    for (const row of chooseRows(members.list, random, NETWORK_CHECK_MEMBERS, isHealthy)) this.#sendCheck(row)
+  }
+
+  // Evidence of an exit
+
+  #exitOf(suspect: Suspect): ExitEvidence {
+    suspect.exit ??= newExitEvidence(this.#context.settings.restartGrace)
+    return suspect.exit
+  }
+
+  #checkExit(suspect: Suspect, exit: ExitEvidence): void {
+    // The result plans the next check.
+    exit.checkAt = this.#context.clock.now + CHECK_TIMEOUT_MS
+    this.#sendCheck(suspect.row)
+    this.#plan(suspect)
+  }
+
+  #onFailedCheck(suspect: Suspect, { row, instance, incarnation, result, took, isWatched }: Checked): void {
+    const { clock, members } = this.#context
+    const exit = this.#exitOf(suspect)
+    // Silence alone is left to the regular probes and the suspicion.
+    if (result === 'silent' && exit.closedAt === undefined && exit.probedAt === undefined) {
+      suspect.exit = undefined
+      return
+    }
+    if (exit.failingSince === undefined) {
+      exit.failingSince = clock.now - took
+      this.#massFailure.onNewFailure()
+    }
+    exit.isFolkmoot = isWatched
+    exit.isRefused = result === 'refused'
+    exit.checkAt = clock.now + pauseAfterCheck(clock.now - exit.failingSince, took, members.aliveCount)
+    this.#massFailure.onFailing(this.#countFailing())
+    this.#massFailure.onEvidence(row)
+    if (!maySuspect(this.#observe(row, exit, exit.failingSince))) return
+    this.#membership.probeFailed(row, instance, incarnation)
+    if (members.state[row] !== NODE_STATE.suspect) return
+    this.#notifyWatchers(row, exit.closedAt === undefined ? EVIDENCE.none : EVIDENCE.connection)
+    this.#judge(suspect, exit)
+  }
+
+  #notifyWatchers(row: number, kind: number): void {
+    const { members, self } = this.#context
+    const isAlive = (state: number) => state === NODE_STATE.alive
+    for (const to of followers(members, row, WATCHERS_PER_MEMBER + SPARE_WATCHERS, isAlive))
+      if (to !== self.row) this.#announcer.sendSuspicion(row, to, kind)
+  }
+
+  #judge(suspect: Suspect, exit: ExitEvidence): void {
+    if (exit.failingSince === undefined || this.#context.self.isMuted) return
+    const verdict = verdictOn(this.#observe(suspect.row, exit, exit.failingSince))
+    if (verdict === 'undecided') return
+    suspect.exit = undefined
+    if (verdict === 'exempt') return
+    const [witness = ''] = [...exit.watchers, ...exit.accusers]
+    const kind = verdict === 'disconnected' ? EVIDENCE.connection : EVIDENCE.refusal
+    this.#membership.declareEarly(suspect.row, { sign: kind, witness: fromLatin(witness) })
+  }
+
+  #observe(row: number, exit: ExitEvidence, failingSince: number): Observations {
+    const { members, clock } = this.#context
+    const { now } = clock
+    const watched = this.#watchers.watched.get(row)
+    return {
+      connection: this.#isConnected(row) ? 'open' : exit.closedAt === undefined ? 'none' : 'closed',
+      closedForMs: now - (exit.closedAt ?? now),
+      failingForMs: now - failingSince,
+      graceMs: exit.graceMs,
+      isRefused: exit.isRefused,
+      witness: exit.watchers.size > 0 ? 'watcher' : exit.accusers.size > 0 ? 'member' : 'none',
+      watching: watched === undefined ? 'none' : now - watched.since < WATCH_SETUP_MS ? 'new' : 'settled',
+      isFolkmoot: exit.isFolkmoot,
+      isLeaving: members.status[row] === STATUS.leaving,
+      isNameContested: this.#conflicts.isContested(row),
+      isProbed: exit.probedAt !== undefined,
+      isNetworkUp: this.#lastAckAt >= Math.min(now - RECENT_ACK_MS, exit.probedAt ?? NEVER),
+      memberCount: members.aliveCount,
+      isLastMember: this.#lastDisconnectAt >= failingSince - MASS_FAILURE_WINDOW_MS && this.#allRefuse(),
+      isMassFailure: this.#massFailure.isOngoing,
+      isRestartPending: now - this.#lastRestartAt < RESTART_GRACE_MS,
+    }
+  }
+
+  #isConnected(row: number): boolean {
+    const { members } = this.#context
+    return this.#streams.find(toLatin(members.name(row)), formatIp(members.address(row))) !== undefined
+  }
+
+  /** Whether the ports of all other members refuse, and none of them has a watch connection here. */
+  #allRefuse(): boolean {
+    const { members } = this.#context
+    for (let i = 0; i < members.list.size; i++) {
+      const row = members.list.at(i)
+      if (this.#isPeer(row) && (!this.#find(row)?.exit?.isRefused || this.#isConnected(row))) return false
+    }
+    return true
+  }
+
+  #countFailing(): number {
+    let count = 0
+    for (const { exit } of this.#suspects.values()) if (exit?.failingSince !== undefined) count += 1
+    return count
+  }
+}
+
+/** A claim that does not keep the whole batch of its message in memory. */
+function copyOf(body: Uint8Array): Claim {
+  const claim = new Claim()
+  readSuspect(claim, body.slice(), 0, body.length)
+  return claim
+}

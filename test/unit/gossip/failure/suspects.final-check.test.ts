@@ -1,0 +1,193 @@
+/** The end of a suspicion: which members check the suspect, and what an ack changes. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { followed } from '../../../../src/gossip/failure/watch-ring.ts'
+import { suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
+import { makeCompound } from '../../../../src/wire/framing/packet.ts'
+import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+
+const PEER_PORT = 7_001
+const THIRD_PORT = 7_003
+/** The suspicion timeout in a cluster of three: four probe intervals. */
+const SUSPICION_MS = 4_000
+const REFUTATION = alive({ incarnation: 6, name: 'peer', port: PEER_PORT })
+
+/** A cluster of three, 1 ms before the final check of `peer`. */
+function beforeFinalCheck(): LoneGossip {
+  const lone = new LoneGossip()
+  lone.receive(
+    alive({ incarnation: 5, name: 'peer', port: PEER_PORT }),
+    alive({ incarnation: 1, name: 'third', address: [127, 0, 0, 3], port: THIRD_PORT }),
+  )
+  lone.advance(3_000)
+  lone.receive(suspect('peer', 5, 'third'))
+  // The check by its watcher.
+  lone.answerChecks('silent')
+  lone.advance(SUSPICION_MS - 2_001)
+  lone.toDetector.length = 0
+  return lone
+}
+
+const checksOf = (lone: LoneGossip, row = 1) =>
+  lone.toDetector.filter((mail) => mail.type === 'check' && mail.row === row).length
+const hasFailed = (lone: LoneGossip, name = 'peer') => lone.events.includes(`failed ${name} failed`)
+
+test('checks a suspect once and notifies it four times before it is declared dead', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  assert.equal(checksOf(lone), 1)
+  lone.advance(1_980)
+  assert.equal(checksOf(lone), 1)
+  assert.deepEqual(lone.sentTo(PEER_PORT), new Array(4).fill(hex(suspect('peer', 5, 'self'))))
+  assert.ok(!hasFailed(lone))
+  assert.ok(hasFailed(lone), '10 ms later')
+  assert.deepEqual(lone.dialled, [], 'no push/pull with a member that does not answer')
+})
+
+test('does not repeat a final check that is refused', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  lone.answerChecks('refused')
+  lone.advance(1_900)
+  assert.equal(checksOf(lone), 0)
+})
+
+test('pulls the state of a suspect that answers, and waits one more interval for its refutation', () => {
+  for (const refutes of [true, false]) {
+    const lone = beforeFinalCheck()
+    lone.advance(1)
+    const checks = lone.toDetector.splice(0)
+    lone.answerChecks('alive', [...checks, ...checks])
+    assert.deepEqual(
+      lone.dialled.map(({ port }) => port),
+      [PEER_PORT],
+    )
+    lone.advance(2_980)
+    assert.ok(!hasFailed(lone))
+    if (refutes) lone.receive(REFUTATION)
+    assert.equal(hasFailed(lone), !refutes)
+    assert.equal(lone.stats()['folkmoot.appeals-answered'], 1)
+  }
+})
+
+test('checks a dead message about a suspect that has answered', () => {
+  const lone = beforeFinalCheck()
+  lone.confirmsDeaths = false
+  lone.advance(1)
+  lone.answerChecks('alive')
+  lone.receive(dead('peer', 5, 'third'))
+  assert.deepEqual([checksOf(lone), hasFailed(lone)], [1, false])
+})
+
+test('ignores the ack of a member that has refuted, and checks it again at its next suspicion', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  lone.receive(REFUTATION, suspect('peer', 6, 'third'))
+  lone.answerChecks('alive')
+  assert.deepEqual(lone.dialled, [])
+  lone.advance(SUSPICION_MS - 2_001)
+  lone.toDetector.length = 0
+  lone.advance(1)
+  assert.equal(checksOf(lone), 1)
+})
+
+test('postpones a death once if it wakes late, since a refutation may be unread', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1_900)
+  const isDeadAfterWake = () => {
+    lone.now += 600
+    lone.gossip.wake(lone.now)
+    return lone.stats().suspicions === 0
+  }
+  assert.deepEqual([isDeadAfterWake(), isDeadAfterWake()], [false, true])
+})
+
+test('asks other members for a refutation, without accusing the suspect itself', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  const question = makeCompound([suspect('peer', 5, 'third'), suspect('peer', 0, 'self')])
+  assert.deepEqual(lone.sentTo(THIRD_PORT), [hex(question)])
+})
+
+test('answers such a question with the refutation', () => {
+  const lone = beforeFinalCheck()
+  lone.receive(REFUTATION)
+  lone.advance(3_000)
+  lone.toDetector.length = 0
+  lone.receive(suspect('peer', 0, 'third'))
+  assert.deepEqual(lone.sentTo(THIRD_PORT), [hex(REFUTATION)])
+  assert.equal(lone.stats().suspicions, 0)
+})
+
+/** A cluster of this size. The member in row `r` has the name `m${r}`. */
+function clusterOf(size: number) {
+  const lone = new LoneGossip()
+  lone.confirmsDeaths = false
+  const rows = Array.from({ length: size - 1 }, (_, i) => i + 1)
+  lone.receive(...rows.map((row) => alive({ incarnation: 1, name: `m${row}`, address: [10, 0, 0, row] })))
+  lone.advance(3_000)
+  const { members, self } = lone.gossip.context
+  const watched = followed(members, self.row)
+  const [unwatched] = rows.filter((row) => !watched.includes(row))
+  const accuse = (row: number, accusers = ['a', 'b', 'c']) => {
+    lone.receive(...accusers.map((accuser) => suspect(`m${row}`, 1, accuser)))
+    lone.answerChecks('silent')
+  }
+  return { lone, rows, watched: watched[0], unwatched, accuse, timeoutMs: suspicionMin(4, size, 1_000) }
+}
+
+test('leaves the final check to accusers and watchers in a cluster of more than 16', () => {
+  const checks = (size: number, role: 'watched' | 'unwatched', accusers?: string[]) => {
+    const cluster = clusterOf(size)
+    cluster.accuse(cluster[role], accusers)
+    cluster.lone.advance(cluster.timeoutMs)
+    return checksOf(cluster.lone, cluster[role])
+  }
+  assert.equal(checks(16, 'unwatched'), 1)
+  assert.equal(checks(17, 'unwatched'), 0)
+  assert.equal(checks(17, 'watched'), 1)
+  assert.equal(checks(17, 'unwatched', ['a', 'self', 'b']), 1)
+})
+
+test('accepts their dead message without a check', () => {
+  const { lone, unwatched, accuse, timeoutMs } = clusterOf(17)
+  accuse(unwatched)
+  lone.advance(timeoutMs)
+  lone.receive(dead(`m${unwatched}`, 1, 'a'))
+  assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [true, 0])
+})
+
+test('runs the final check four intervals later if no dead message arrives', () => {
+  const { lone, unwatched, accuse, timeoutMs } = clusterOf(17)
+  accuse(unwatched)
+  lone.advance(timeoutMs + 3_985)
+  assert.deepEqual([checksOf(lone, unwatched), hasFailed(lone, `m${unwatched}`)], [1, false])
+  assert.ok(hasFailed(lone, `m${unwatched}`), '10 ms later')
+})
+
+test('gives the check 250 ms if a late confirmation ends the suspicion', () => {
+  const { lone, watched, accuse, timeoutMs } = clusterOf(10)
+  accuse(watched, ['a', 'b'])
+  lone.advance(timeoutMs + 1_000)
+  accuse(watched, ['c'])
+  lone.advance(235)
+  assert.deepEqual([hasFailed(lone, `m${watched}`), hasFailed(lone, `m${watched}`)], [false, true])
+})
+
+test('counts a suspicion that times out without all confirmations', () => {
+  const { lone, rows, accuse } = clusterOf(10)
+  accuse(rows[0])
+  accuse(rows[1], ['a', 'b'])
+  lone.advance(30_000)
+  assert.equal(lone.stats()['memberlist.degraded.timeout'], 1)
+})
+
+test('limits the requests for refutations when many suspicions end together', () => {
+  const { lone, rows } = clusterOf(200)
+  for (const accuser of ['self', 'a', 'b']) lone.receive(...rows.map((row) => suspect(`m${row}`, 1, accuser)))
+  lone.advance(30_000)
+  assert.equal(lone.events.filter((event) => event.startsWith('failed ')).length, 199)
+  const { 'folkmoot.appeals': sent, 'folkmoot.appeals-skipped': skipped } = lone.stats()
+  assert.equal(sent + skipped, 4 * 199)
+  assert.ok(sent >= 64 && sent <= 192, `${sent}`)
+})
