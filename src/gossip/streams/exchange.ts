@@ -1,4 +1,4 @@
-/** What a push/pull is for its callers, and what the errors of peers mean. */
+/** The caller's view of a push/pull, and the interpretation of peers' errors. */
 
 import type { Refusal } from '../../errors/errors.ts'
 import type { StreamStep } from '../../wire/framing/stream-reader.ts'
@@ -8,28 +8,29 @@ import type { PeerEntry } from '../table/own-entry.ts'
 export type Reason = 'join' | 'sync'
 
 /**
- * Whether old user events of a push/pull are delivered. `unasked`: the application has asked
- * neither for it nor for old events.
+ * Whether the old user events of a push/pull are delivered. `unasked`: the application requested
+ * neither the push/pull nor old events.
  */
 export type OldEvents = 'deliver' | 'ignore' | 'unasked'
 
 /**
  * Whether a peer has too many push/pulls. `certain`: it said so. `possible`: it closed the
- * connection without an answer.
+ * connection without a response.
  */
 export type Overload = 'certain' | 'possible'
 
 /**
- * Results of a push/pull: how the peer's state shows this node, and the likely reason of a refusal.
+ * The results of a push/pull: how the peer's state lists this node, and the likely cause of a
+ * rejection.
  */
 export interface Findings {
   peerEntry?: PeerEntry
   refusal?: Refusal
-  /** Set where another try may succeed soon. */
+  /** Set if a retry may succeed soon. */
   overload?: Overload
 }
 
-/** A push/pull that this node starts. `done` is called once, with the error or an empty text. */
+/** An outgoing push/pull. `done` is called once, with the error or an empty string. */
 export interface Exchange {
   reason: Reason
   oldEvents: OldEvents
@@ -37,23 +38,21 @@ export interface Exchange {
 }
 
 const MAX_PEER_ERROR_CHARS = 200
-/** Why a stream is refused when its keys are not those of this node. */
+/** The rejection reasons that indicate a key mismatch. */
 export const KEY_REASONS: ReadonlySet<string> = new Set(['decrypt', 'encrypted', 'unencrypted'])
 
-/**
- * A peer closes the connection without an answer when it has another label, or too many push/pulls.
- */
+/** A peer closes the connection silently if it has a different label, or too many push/pulls. */
 export const SILENT_CLOSE_MESSAGE = 'the connection was closed without an answer'
 /**
- * The error that a peer gets while this node has too many push/pulls. Folkmoot members know
- * this text and try again.
+ * Sent to a peer while this node has too many push/pulls. Folkmoot members recognise this text and
+ * retry.
  */
 export const BUSY_MESSAGE = 'too many push/pulls at once'
 
 /**
- * Describes an answer that is no push/pull. Peers word their errors as they like, so the reason is
- * not read out of the text, except for `BUSY_MESSAGE`. Otherwise it is `likely`, which the caller chooses
- * by whether labels or keys are in use.
+ * Describes a response that is not a push/pull. Peers word their errors freely, so the text is not
+ * parsed, except for `BUSY_MESSAGE`. Otherwise the reason is `likely`, which the caller derives
+ * from whether labels or keys are in use.
  */
 export function describeRefusal(step: StreamStep, likely: Refusal): { error: string; findings: Findings } {
   if (step.kind === 'err') {

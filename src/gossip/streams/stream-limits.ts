@@ -1,11 +1,11 @@
 /**
- * Which stream is closed when peers open too many. A new stream is always accepted, and an
- * older one is closed for it. Otherwise one source with thousands of silent connections would
- * keep all others out.
+ * Chooses which stream to evict when peers open too many. A new stream is always accepted at the
+ * expense of an older one, or one source with thousands of idle connections could lock all others
+ * out.
  *
- * If the source of the new stream has too many, one of its own streams is closed. The first choice
- * is a finished stream, then the oldest one without any data, then the oldest with an incomplete
- * message, then the oldest of all. Real peers write at once and need a few milliseconds.
+ * If the new stream's source has too many, one of its own is closed. A finished stream goes first,
+ * then the oldest without any data, then the oldest with an incomplete message, then the oldest of
+ * all. Real peers write immediately and need only a few milliseconds.
  */
 import type { MetricName } from '../../util/metric-names.ts'
 
@@ -29,21 +29,18 @@ export interface StreamEnds {
 
 export const STILL_OPEN: Readonly<StreamEnds> = { ended: 'none', isOver: false }
 
-/** Notes that one side has ended. */
+/** Records that one side has ended. */
 export function ended(stream: StreamEnds, side: 'ours' | 'theirs'): void {
   if (stream.ended === 'none') stream.ended = side
   else if (stream.ended !== side) stream.isOver = true
 }
 
 /**
- * Most open streams from peers. At most 128 push/pulls run at once; the others belong to peers
- * that are slow to close.
+ * At most 128 push/pulls run concurrently; the other streams belong to peers that are slow to
+ * close.
  */
 export const MAX_INBOUND_STREAMS = 512
-/**
- * Most open streams from one address. Many members can share one, so it is as many as
- * push/pulls may run.
- */
+/** Many members can share an address, so this equals the limit for concurrent push/pulls. */
 export const MAX_STREAMS_PER_SOURCE = 128
 
 /**

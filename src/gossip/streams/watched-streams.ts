@@ -1,35 +1,35 @@
 /**
- * The streams by which this node watches other members. Each is held by the process of its member.
- * It may say a `CLOSE_REASON` before its end. A member is known by its name and its own address, so
- * nobody can hold a stream in the name of another.
+ * The streams through which this node watches other members. Each is held open by its member's
+ * process, which may send a `CLOSE_REASON` before closing it. A stream is keyed by name and source
+ * address, so nobody can hold one on behalf of another member.
  */
 
-/** The one byte that a member can say to a watcher before it closes their connection. */
+/** The single byte that a member can send to a watcher before it closes their connection. */
 export const CLOSE_REASON = {
-  /** The end means nothing. Unknown bytes say the same. */
+  /** The close is not evidence of an exit. Unknown bytes mean the same. */
   released: 0,
-  /** The process ends, and the member will be back in a moment. */
+  /** The process is exiting, and the member will be back shortly. */
   restart: 1,
 } as const
 
-/** Why the connection of a watched member has ended, as far as the member has said. */
+/** Why the connection of a watched member closed, according to that member. */
 export type WatchEnd = 'unannounced' | 'restart'
 
 /**
- * Most streams of this kind. A member is watched by three others, so a node has about three. More
- * if many members share one host.
+ * Each member has three watchers, so a node holds about three streams, or more if many members
+ * share a host.
  */
 export const MAX_WATCHED_STREAMS = 512
 
 interface WatchedMember {
-  /** One character for each byte. */
+  /** One character per byte. */
   readonly name: string
   readonly ip: string
 }
 
 export class WatchedStreams {
   readonly #members = new Map<number, WatchedMember>()
-  /** Numbers of streams by member. */
+  /** Stream IDs by member. */
   readonly #streams = new Map<string, number>()
 
   get size(): number {

@@ -1,6 +1,4 @@
-/**
- * Whether an alive message can be used at all, and whether it says the same as the member table.
- */
+/** Validates alive messages, and compares them with the member table. */
 import type { LocalNode } from '../../actors/local-node.ts'
 import { isMapped } from '../../wire/address.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
@@ -8,15 +6,15 @@ import type { MemberTable } from './member-table.ts'
 import { FORBIDDEN_INCARNATION } from './protocol-rules.ts'
 
 /**
- * Longest name and encoded tags that are accepted. This is far above what members may send
- * (`MAX_TAGS_BYTES`), since memberlist accepts any length.
+ * Limits for the name and the encoded tags. They are far above what members may send
+ * (`MAX_TAGS_BYTES`), because memberlist accepts any length.
  */
 const MAX_NAME_BYTES = 1024
 const MAX_META_BYTES = 16_384
 const MAPPED_PREFIX_BYTES = 12
 const VERSION_BYTES = 6
 
-/** Why an alive message is dropped, as the name of its counter; empty when it can be used. */
+/** Why an alive message is dropped, as the name of its counter; empty if it is valid. */
 export function unusableReason(claim: Claim): `drop.${string}` | '' {
   const addressLength = claim.addressEnd - claim.addressStart
   const { bytes, versionsStart } = claim
@@ -25,23 +23,20 @@ export function unusableReason(claim: Claim): `drop.${string}` | '' {
   if (claim.metaEnd - claim.metaStart > MAX_META_BYTES) return 'drop.alive-long-meta'
   if (claim.incarnation === FORBIDDEN_INCARNATION) return 'drop.incarnation'
   if (addressLength !== 4 && addressLength !== 16) return 'drop.alive-address'
-  // memberlist would store missing versions as zeros, and then refuse every push/pull of
-  // the cluster.
+  // memberlist would store missing versions as zeros, and then reject every push/pull of the
+  // cluster.
   if (claim.versionsEnd - versionsStart < VERSION_BYTES) return 'drop.alive-versions'
   const [pmin, pmax] = [bytes[versionsStart], bytes[versionsStart + 1]]
   return pmin === 0 || pmax === 0 || pmin > pmax ? 'drop.alive-versions' : ''
 }
 
-/**
- * Index of the address to compare with IPv4 networks. An IPv4 address in 16 bytes has a
- * prefix, which is skipped.
- */
+/** The offset of the address for comparison with IPv4 networks, skipping an IPv4-mapped prefix. */
 export function addressStart(claim: Claim): number {
   const { bytes, addressStart: start, addressEnd: end } = claim
   return end - start === 16 && isMapped(bytes, start) ? start + MAPPED_PREFIX_BYTES : start
 }
 
-/** Old versions of memberlist leave the port out. Then the port of this node is meant. */
+/** Old versions of memberlist omit the port, which then defaults to this node's. */
 export function portOf(self: Pick<LocalNode, 'bindPort'>, claim: Claim): number {
   return claim.port === 0 ? self.bindPort : claim.port
 }

@@ -1,16 +1,15 @@
 /**
- * The member table: the state of every member in memberlist and in Serf, in columns by row.
+ * The member table: every member's state in memberlist and in Serf, stored in columns by row.
  *
- * A member keeps its row until both layers have forgotten it. Then another member can get the row.
- * The column `instance` counts the members that a row has had, so that late results about an
- * earlier one are recognised.
+ * A member keeps its row until both layers have forgotten it, and the row can then be reused. The
+ * column `instance` counts the reuses, so that late results about an earlier member are recognised.
  *
- * Names are found by a hash of their bytes, without strings or objects. So a merge of a hundred
- * thousand members leaves no garbage. Name, address and encoded tags change rarely and are
- * stored in a `MemberSlab`.
+ * Names are looked up by a hash of their bytes, without strings or objects, so merging 100,000
+ * members produces no garbage. Name, address and encoded tags rarely change, and are stored in a
+ * `MemberSlab`.
  *
- * An address is stored as it was received: an IPv4 address takes 4 or 16 bytes. memberlist compares
- * the bytes, so in the other form a member would be in conflict with itself.
+ * An address is stored as it was received, so an IPv4 address takes 4 or 16 bytes. memberlist
+ * compares the bytes, and in the other form a member would conflict with itself.
  */
 
 import { type PreviousFields, STATUS } from '../../actors/event-records.ts'
@@ -36,13 +35,13 @@ import { VersionSets } from './protocol-versions.ts'
 const INITIAL_ROWS = 16
 const NO_ROW = -1
 const EMPTY = new Uint8Array(0)
-/** Stands in the column for all Lamport times from this one on. */
+/** A sentinel in the column for all Lamport times from this one on. */
 const OVERFLOW_TIME = 0xffff_ffff
 const LONG_AGO = Number.NEGATIVE_INFINITY
 
 export class MemberTable {
   readonly versions = new VersionSets()
-  /** Seeds the hash of names, so that no attacker can choose names that collide. */
+  /** Seeds the hash of names, so that an attacker cannot choose names that collide. */
   readonly #seed: number
 
   readonly incarnation = new NumberColumn(INITIAL_ROWS)
@@ -52,7 +51,7 @@ export class MemberTable {
   status = new Uint8Array(INITIAL_ROWS)
   port = new Uint16Array(INITIAL_ROWS)
   readonly instance = new NumberColumn(INITIAL_ROWS)
-  /** Number of the version set of each row. */
+  /** The index of each row's version set. */
   readonly versionSet = new NumberColumn(INITIAL_ROWS)
 
   readonly #record = new NumberColumn(INITIAL_ROWS)
@@ -66,7 +65,7 @@ export class MemberTable {
   readonly #statusTime = new NumberColumn(INITIAL_ROWS)
   /** Lamport times that do not fit in the column. */
   readonly #lateTimes = new Map<number, number>()
-  // Few members have one of these two times, so there are no columns for them.
+  // Few members have either of these two times, so they are maps instead of columns.
   readonly #goneAt = new Map<number, number>()
   readonly #leftAt = new Map<number, number>()
 
@@ -74,7 +73,7 @@ export class MemberTable {
   rowCount = 0
   /** Members that at least one layer knows. */
   size = 0
-  /** How often a member has changed its state or its address. */
+  /** Incremented whenever a member changes its state or its address. */
   changes = 0
   /** All rows that memberlist has not forgotten. */
   readonly list = new NodeList()
@@ -132,15 +131,15 @@ export class MemberTable {
     return this.#leftAt.get(row) ?? LONG_AGO
   }
 
-  /** Sets when Serf's status became failed or left; `undefined` when it is neither any more. */
+  /** Sets when Serf's status became failed or left; `undefined` clears it. */
   setLeftAt(row: number, at: number | undefined): void {
     if (at !== undefined) this.#leftAt.set(row, at)
     else if (this.#leftAt.size > 0) this.#leftAt.delete(row)
   }
 
   /**
-   * Makes room for more members at once, whose names, addresses and tags take `bytes`. Growing step
-   * by step would leave garbage.
+   * Preallocates for `members` more members with `bytes` of names, addresses and tags. Growing
+   * stepwise would produce garbage.
    */
   reserve(members: number, bytes: number): void {
     const rows = this.size + members
@@ -160,7 +159,7 @@ export class MemberTable {
     }
   }
 
-  /** The row of the member at an address and port, or -1. Looks at all rows. */
+  /** The row of the member at an address and port, or -1. This is a linear scan. */
   findAt(ip: string, port: number): number {
     for (let row = 0; row < this.rowCount; row++)
       if (this.isUsed(row) && this.port[row] === port && formatIp(this.address(row)) === ip) return row
@@ -178,7 +177,7 @@ export class MemberTable {
     return this.addFrom(bytes, start, end, address, 0, address.length, meta, 0, meta.length)
   }
 
-  /** The same, with the parts in larger buffers. */
+  /** Like `add`, with the fields as ranges of larger buffers. */
   addFrom(
     name: Uint8Array,
     nameStart: number,
@@ -219,8 +218,8 @@ export class MemberTable {
   }
 
   /**
-   * Adds a member as an alive message shows it. Both layers know it from now on. Returns -1 if its
-   * name is known, or its versions cannot be stored.
+   * Adds the member of an alive message to both layers. Returns -1 if its name is taken, or its
+   * versions cannot be stored.
    */
   addAlive(claim: Claim, port: number): number {
     const { bytes, nodeStart, nodeEnd, addressStart, addressEnd, metaStart, metaEnd } = claim
@@ -300,7 +299,7 @@ export class MemberTable {
     return this.#slab.bytes
   }
 
-  /** Where address, name and encoded tags lie. */
+  /** The location of address, name and encoded tags. */
   offsets(row: number): RecordOffsets {
     return this.#slab.offsets(this.#record.get(row))
   }
@@ -352,8 +351,7 @@ export class MemberTable {
   }
 
   /**
-   * Whether the member has this address and port. An IPv4 address in 16 bytes equals the
-   * one in 4 bytes.
+   * Whether the member has this address and port. An IPv4-mapped address equals its 4-byte form.
    */
   hasAddress(row: number, bytes: Uint8Array, start: number, end: number, port: number): boolean {
     if (this.port[row] !== port) return false
@@ -373,7 +371,7 @@ export class MemberTable {
     return this.#slab.hasAddress(this.#record.get(row), bytes, start, end)
   }
 
-  /** A copy of all that an alive message can replace. */
+  /** A copy of all fields that an alive message can replace. */
   snapshot(row: number): PreviousFields {
     const [incarnation, port] = [this.incarnation.get(row), this.port[row]]
     return { incarnation, port, address: this.address(row).slice(), meta: this.meta(row).slice() }
@@ -498,7 +496,7 @@ function isSameIpv4(one: Uint8Array, other: Uint8Array): boolean {
   return short.length === 4 && long.length === 16 && isMapped(long) && isEqualRange(short, 0, 4, long, 12, 16)
 }
 
-/** Number of hash slots for so many rows: a power of two, at least a quarter of it empty. */
+/** The number of hash slots for `rows`: a power of two, with at least a quarter empty. */
 function slotsFor(rows: number): number {
   let slots = INITIAL_ROWS * 2
   while (rows * 4 > slots * 3) slots *= 2

@@ -1,8 +1,8 @@
 /**
- * The rows of all members that memberlist has not forgotten, without gaps, and random choice among
- * them. Without this list, a choice would get slower with every member that was ever known.
+ * A dense list of the rows that memberlist has not forgotten, for random selection. Without it,
+ * selection would get slower with every member that was ever known.
  *
- * Until the first member is removed, the list is 0, 1, 2 and so on, and takes no memory.
+ * Until the first removal, the list is implicitly 0, 1, 2 and so on, and takes no memory.
  */
 import { grownLength, longer } from '../../util/columns.ts'
 import type { Random } from '../../util/random.ts'
@@ -68,8 +68,8 @@ export class NodeList {
 }
 
 /**
- * Chooses up to `count` different eligible rows. Short lists are shuffled, so no eligible row is
- * missed. In long lists a bounded number of draws finds enough rows nearly always
+ * Picks up to `count` distinct eligible rows. Short lists are shuffled, so no eligible row is
+ * missed. In long lists a bounded number of draws almost always finds enough
  * (`memberlist.kRandomNodes`).
  */
 export function chooseRows(

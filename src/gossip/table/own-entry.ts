@@ -1,6 +1,4 @@
-/**
- * How peers show this node in their states and messages, which tells whether a join was successful.
- */
+/** How peers list this node in their states and messages, which shows whether a join succeeded. */
 
 import type { LocalNode } from '../../actors/local-node.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
@@ -16,7 +14,7 @@ interface Context {
 }
 
 /**
- * How a peer's state shows this node:
+ * How a peer's state lists this node:
  *
  * - `current`: alive at its address, as in its newest alive message
  * - `older`: alive or suspect at its address, as in an older message
@@ -39,7 +37,7 @@ export function isAboutSelf({ members, self }: Context, { bytes, nodeStart, node
   return self.row >= 0 && members.hasName(self.row, bytes, nodeStart, nodeEnd)
 }
 
-/** Whether an alive message is the newest one of this node itself. */
+/** Whether an alive message is this node's own newest one. */
 export function isOwnMessage(context: Context, claim: Claim): boolean {
   const { members, self } = context
   return (

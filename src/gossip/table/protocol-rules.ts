@@ -1,17 +1,17 @@
 /**
- * The rules and formulas of memberlist and the SWIM paper as pure functions. The tests compare each
- * with recorded values of memberlist.
+ * The rules and formulas of memberlist and the SWIM paper, as pure functions. Tests compare each
+ * with values recorded from memberlist.
  *
- * Which message wins against the state of another member, by the incarnation `i` of the message:
+ * When a message with incarnation `i` overrides the state of another member:
  *
  *     message   state alive     state suspect    state dead     state left
  *     alive     i > known       i > known        i > known      i > known
  *     suspect   i >= known      (confirms it)    never          never
  *     dead      i >= known      i >= known       never          never
  *
- * `membership.ts` applies the rules. An outdated message is answered by `corrections.ts`, which
- * knows them as well. A suspicion of this node counts if it would count for another member, so the
- * rule of `suspect` also decides what is refuted. The simulator checks every table by them:
+ * `membership.ts` applies these rules, and `corrections.ts` uses them to respond to outdated
+ * messages. A suspicion of this node counts if it would count for another member, so the `suspect`
+ * rule also decides what is refuted. The simulator checks every table against them in
  * `simulator/checks/member-table.ts`.
  */
 
@@ -21,7 +21,7 @@
  */
 export const NODE_STATE = { alive: 0, suspect: 1, dead: 2, left: 3, forgotten: 4 } as const
 
-/** Whether a received message is passed on to other members. */
+/** Whether a received message is rebroadcast. */
 export type Forward = 'rebroadcast' | 'stop'
 
 /**
@@ -30,22 +30,19 @@ export type Forward = 'rebroadcast' | 'stop'
  */
 export const FORBIDDEN_INCARNATION = 0xffff_ffff
 
-/**
- * The highest incarnation of a member. A suspicion with it cannot be refuted, so it is
- * not believed.
- */
+/** A suspicion at this incarnation cannot be refuted, so it is ignored. */
 const MAX_INCARNATION = FORBIDDEN_INCARNATION - 1
 
 /**
- * A suspicion may not lift a member so close to the last incarnation, where it soon could
- * refute nothing.
+ * A suspicion may not push a member this close to the maximum, where it would soon be unable to
+ * refute.
  */
 const INCARNATION_MARGIN = 65_536
 
 /**
- * Whether a suspect or dead message about another member is believed. A member comes near the last
- * incarnation only by its own refutations, one step at a time. There it can still be suspected at
- * its current incarnation.
+ * Whether a suspect or dead message about another member is accepted. A member approaches the
+ * maximum incarnation only through its own refutations, one step at a time, and can still be
+ * suspected there at its current incarnation.
  */
 export function isBelievable(suspected: number, known: number): boolean {
   if (suspected >= MAX_INCARNATION) return false
@@ -69,12 +66,12 @@ export function isActive(state: number): boolean {
   return state === NODE_STATE.alive || state === NODE_STATE.suspect
 }
 
-/** The incarnation that refutes a suspicion: above the own one and above the suspected one. */
+/** The incarnation that refutes a suspicion: above both the current and the suspected one. */
 export function refutingIncarnation(own: number, suspected: number): number {
   return Math.max(own, suspected) + 1
 }
 
-/** The incarnation for new tags or a new address of this node. The last one is not exceeded. */
+/** The incarnation for this node's new tags or address, capped at the maximum. */
 export function nextIncarnation(own: number): number {
   return Math.min(refutingIncarnation(own, 0), MAX_INCARNATION)
 }
@@ -85,7 +82,8 @@ export function retransmitLimit(mult: number, count: number): number {
 }
 
 /**
- * Shortest suspicion in milliseconds, after enough confirmations (memberlist `suspicionTimeout`).
+ * The minimum suspicion timeout in milliseconds, reached after enough confirmations (memberlist
+ * `suspicionTimeout`).
  */
 export function suspicionMin(mult: number, count: number, probeInterval: number): number {
   const nodeScale = Math.max(1, Math.log10(Math.max(1, count)))
@@ -101,9 +99,9 @@ export function expectedConfirmations(mult: number, count: number): number {
 }
 
 /**
- * Length of a suspicion in milliseconds after `confirmations` of `expected` (memberlist
- * `remainingSuspicionTime`; LHA-Suspicion in the Lifeguard paper). It shrinks with the logarithm
- * of the confirmations.
+ * The suspicion timeout in milliseconds after `confirmations` of `expected` (memberlist
+ * `remainingSuspicionTime`; LHA-Suspicion in the Lifeguard paper). It shrinks with the logarithm of
+ * the confirmations.
  */
 export function suspicionLength(min: number, max: number, confirmations: number, expected: number): number {
   if (expected < 1) return min

@@ -1,13 +1,13 @@
 /**
- * The protocol versions of members, and whether all members of two clusters understand each other.
+ * The protocol versions of members, and whether the members of two clusters are compatible.
  *
- * Nearly all members of a cluster have the same versions. So each distinct set is stored once, and
- * a row has its number. The version check of a push/pull (`memberlist.verifyProtocol`) looks at a
- * few sets instead of all members.
+ * Nearly all members have the same versions, so each distinct set is interned, and a row stores its
+ * index. The version check of a push/pull (`memberlist.verifyProtocol`) then examines a few sets
+ * instead of all members.
  */
 import { NODE_STATE } from './protocol-rules.ts'
 
-/** Distinct sets that are stored. Members with yet another set are refused. */
+/** Members with yet another set are rejected. */
 const MAX_VERSION_SETS = 4096
 
 interface VersionSet {
@@ -19,13 +19,13 @@ interface VersionSet {
 }
 
 export class VersionSets {
-  // Number 0 means that the versions are not known yet.
+  // Index 0 means that the versions are not known yet.
   readonly #sets: VersionSet[] = [{ bytes: new Uint8Array(6), nodes: 0, alive: 0 }]
   readonly #numbers = new Map<number, number>()
-  /** The last number that `number` returned. */
+  /** The last index that `number` returned. */
   #last = 0
 
-  /** The number of the set of six bytes at `start`; 0 when too many sets are stored. */
+  /** The index of the six-byte set at `start`; 0 if too many sets are stored. */
   number(bytes: Uint8Array, start: number): number {
     // Nearly every member has the same versions as the one before.
     if (this.#isLast(bytes, start)) return this.#last
@@ -89,7 +89,7 @@ export class VersionRange {
    */
   readonly #spoken = new Map<number, string | number>()
 
-  /** Adds what a member understands. To be called for alive members only. */
+  /** Adds the range that a member supports. Call this only for live members. */
   understands(versions: Uint8Array, at: number): void {
     for (let layer = 0; layer < 2; layer++) {
       const min = versions[at + 3 * layer]

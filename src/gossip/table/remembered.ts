@@ -13,8 +13,8 @@ export interface RememberedMember {
 }
 
 /**
- * The remembered members except this one. Live ones come last, since the first are dropped
- * when there are too many.
+ * The remembered members except this one. Live ones come last, since the first are dropped if there
+ * are too many.
  */
 export function rememberedMembers(members: readonly SnapshotMember[], self: Self): RememberedMember[] {
   const own = formatAddress(self.ip, self.port)
@@ -24,7 +24,7 @@ export function rememberedMembers(members: readonly SnapshotMember[], self: Self
   return [...withStatus('failed'), ...withStatus('alive')]
 }
 
-/** The seed has the member's name, if that can stand before an address. */
+/** The seed includes the member's name if that is valid in an address. */
 function toRemembered({ name, address }: SnapshotMember): RememberedMember {
   return { seed: /^[!-.0-~]+$/.test(name) ? `${name}/${address}` : address, name: fromLatin(name) }
 }
