@@ -75,6 +75,16 @@ test('lists every setting of the agent', () => {
   )
 })
 
+test('names only existing files in docs/CONTRIBUTING.md', () => {
+  const text = textOf('docs/CONTRIBUTING.md')
+  const files = [...text.matchAll(/`([\w./-]+(?:\/|\.ts|\.md|\.json))`/g)].map(([, file]) => file)
+  assert.ok(files.length > 20, 'the page is read')
+  assert.deepEqual(
+    files.filter((file) => !existsSync(join(root, 'src', file)) && !existsSync(join(root, file))),
+    [],
+  )
+})
+
 test('names only existing files in docs/development.md', () => {
   const [, table] = textOf('docs/development.md').split('## Layout')
   const files = [...table.matchAll(/`((?:\w[\w-]*\/)+(?:[\w-]+\.ts)?)`/g)].map(([, file]) => file)

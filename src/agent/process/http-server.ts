@@ -26,7 +26,7 @@ export class HttpListener {
    * token, only this machine can open it. Rejects if the port cannot be bound.
    */
   static start(
-    place: { host: string; port: number },
+    address: { host: string; port: number },
     cluster: Cluster,
     metrics: () => Promise<readonly Metric[]>,
     expect: number,
@@ -57,7 +57,7 @@ export class HttpListener {
     server.maxConnections = MAX_CONNECTIONS
     return new Promise((resolve, reject) => {
       server.once('error', reject)
-      server.listen({ host: place.host === '' ? '127.0.0.1' : place.host, port: place.port }, () => {
+      server.listen({ host: address.host === '' ? '127.0.0.1' : address.host, port: address.port }, () => {
         resolve(new HttpListener(server))
       })
     })
