@@ -39,7 +39,7 @@ export class ProgramMember extends ServedCluster {
   async leave(): Promise<void> {
     const leave = this.#leaveProgram
     if (leave === undefined)
-      throw new Error('this member belongs to a program, and leaves when that ends: stop the program')
+      throw new Error('this member belongs to an application, and leaves when it exits: stop the application')
     // Several clients can ask for it. After an error, they can ask again.
     this.#leaving ??= this.#untilLeft(leave)
     try {

@@ -59,7 +59,7 @@ export function readCapture(file: Uint8Array): Capture {
   const view = new DataView(file.buffer, file.byteOffset, file.length)
   const isLittle = isMagic(view.getUint32(0, true))
   if (!isLittle && !isMagic(view.getUint32(0)))
-    throw new NotACapture('this is no pcap file (pcapng: convert it with `tcpdump -r FILE -w NEW`)')
+    throw new NotACapture('this is not a pcap file (pcapng: convert it with `tcpdump -r FILE -w NEW`)')
   const unit = view.getUint32(0, isLittle) === MAGIC.nano ? 1e9 : 1e6
   const linkHeader = LINK_HEADERS[view.getUint32(20, isLittle) & 0xffff]
   if (linkHeader === undefined)

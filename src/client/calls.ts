@@ -52,7 +52,7 @@ export class Calls<Opened extends CheckedSession> {
     throwIfAborted(call, signal)
     if (signal !== undefined) allowMany(signal)
     if (this.#waiting.size >= MAX_WAITING_CALLS)
-      throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls wait for it already`)
+      throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls are already in flight`)
     const over = new AbortController()
     const end = (reason: unknown) => over.abort(reason)
     const close = () => end(new ClientClosed(call))

@@ -117,14 +117,14 @@ function wholePath(address: AgentAddress): AgentAddress {
 
 function tokenOf({ token, tokenFile }: ClientOptions): () => string | PromiseLike<string> {
   if (token !== undefined && tokenFile !== undefined)
-    throw new InvalidOption('tokenFile', tokenFile, 'left out if there is a token')
+    throw new InvalidOption('tokenFile', tokenFile, 'omitted if token is set')
   if (tokenFile !== undefined) {
     const path = resolve(tokenFile)
     return () => tokenIn(path)
   }
   const given = token ?? process.env.SERF_RPC_AUTH ?? ''
   if (typeof given !== 'string' && typeof given !== 'function')
-    throw new InvalidOption('token', '(not shown)', 'a string, or a function that gives it')
+    throw new InvalidOption('token', '(not shown)', 'a string, or a function that returns it')
   return typeof given === 'function' ? given : () => given
 }
 

@@ -62,7 +62,6 @@ export function ignorablePromise<Value>(
   return IgnorablePromise.of(
     promise,
     (run) => mainThread.defer(run),
-    (error) =>
-      mainThread.warn(error, `${call} failed, and nobody waited for it: ${messageOf(error)}`, logger),
+    (error) => mainThread.warn(error, `${call} failed and was not awaited: ${messageOf(error)}`, logger),
   )
 }

@@ -311,7 +311,7 @@ function outcomeOf(
   for (const { from, payload } of answers) {
     const response = readKeyResponse(payload)
     if (response === undefined) {
-      messages.set(from, 'the answer could not be read')
+      messages.set(from, 'the response could not be decoded')
       continue
     }
     if (response.message !== '') messages.set(from, response.message)

@@ -101,7 +101,7 @@ export class Network {
     const { count = 1, from = this.#context.ownName, filter = {} } = options
     checkName('nearest', from)
     if (!Number.isInteger(count) || count < 1) {
-      throw new InvalidArgument(`nearest: count must be a whole number from 1, not ${count}`)
+      throw new InvalidArgument(`nearest: count must be a positive integer, not ${count}`)
     }
     if (!this.#context.hasCoordinates) throw new CoordinatesDisabled('nearest')
     const members = this.#context.members({ status: 'alive', ...filter }).filter(({ name }) => name !== from)

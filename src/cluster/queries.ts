@@ -256,7 +256,7 @@ export function queryRequest(
   }
   if (name.startsWith(RESERVED_PREFIX) && !(name === PING && bytes === null)) {
     throw new InvalidArgument(
-      `query: names that begin with ${RESERVED_PREFIX} are Serf's own; only ${PING} without a payload may be asked`,
+      `query: names that begin with ${RESERVED_PREFIX} are reserved; only ${PING} without a payload is allowed`,
     )
   }
   assertKnownOptions('query', options, OPTION_NAMES)
@@ -293,5 +293,5 @@ function assertValidFilters(nodes: unknown, tags: unknown): void {
 
 function assertInRange(option: string, value: unknown, max: number): void {
   if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max) return
-  throw new InvalidArgument(`query: ${option} must be a whole number from 0 to ${max}`)
+  throw new InvalidArgument(`query: ${option} must be an integer from 0 to ${max}`)
 }

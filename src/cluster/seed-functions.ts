@@ -89,13 +89,13 @@ export class SeedFunctions {
   async #call(seed: SeedFunction): Promise<readonly string[]> {
     const done = new AbortController()
     const late = this.#context.mainThread.sleep(TIMEOUT_MS, done.signal).then(() => {
-      throw new Error(`it did not answer within ${TIMEOUT_MS} ms`)
+      throw new Error(`it did not return within ${TIMEOUT_MS} ms`)
     })
     late.catch(() => undefined)
     try {
       const addresses: unknown = await Promise.race([Promise.resolve().then(seed), late])
       if (Array.isArray(addresses) && addresses.every((one) => typeof one === 'string')) return addresses
-      throw new Error('it gave no list of strings')
+      throw new Error('it did not return an array of strings')
     } finally {
       done.abort()
     }

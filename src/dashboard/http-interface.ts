@@ -15,7 +15,7 @@ const COOKIE_MAX_AGE_SECONDS = 2_592_000
 
 const REFUSALS = {
   token: [401, 'A token is needed: Authorization: Bearer TOKEN'],
-  closed: [403, 'Open on this machine only. Set http_token in the configuration to look from elsewhere'],
+  closed: [403, 'Open on this machine only. Set http_token in the configuration to allow remote access'],
   foreign: [403, 'Refused: the request comes from a page of another site'],
 } as const
 

@@ -48,10 +48,10 @@ export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHand
   // Clients send it in a header, which carries no other characters.
   if (token !== undefined && (typeof token !== 'string' || !/^[!-~]+$/.test(token)))
     throw new InvalidArgument(
-      'dashboard: the token must be a string of printable ASCII characters without blanks',
+      'dashboard: the token must be a string of printable ASCII characters without spaces',
     )
   if ((token === undefined) !== (open === true))
-    throw new InvalidArgument('dashboard: give it either a token or open: true')
+    throw new InvalidArgument('dashboard: pass either a token or open: true')
   const http = new HttpInterface(cluster, { token, open: open ? 'everybody' : 'nobody' })
   return handlerAt('dashboard', path, (below, request, response) => http.answer(below, request, response))
 }
@@ -65,7 +65,7 @@ export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandl
   assertKnownOptions('health', options, ['expect', 'path'])
   const { expect = 0, path } = options
   if (!Number.isInteger(expect) || expect < 0)
-    throw new InvalidArgument(`health: expect must be a whole number from 0, not ${expect}`)
+    throw new InvalidArgument(`health: expect must be a non-negative integer, not ${expect}`)
   return handlerAt('health', path, async (below, _request, response) =>
     answerHealth(below, cluster, expect, response),
   )

@@ -92,7 +92,7 @@ export class DetectorCommands {
     const { pings, clock, settings, environment, self } = this.#context
     if (!self.hasBegun) return
     if (this.#pings >= MAX_PENDING_PINGS)
-      return environment.reply(id, noResponse(name, `${MAX_PENDING_PINGS} pings are under way already`))
+      return environment.reply(id, noResponse(name, `${MAX_PENDING_PINGS} pings are already in flight`))
     const startedAt = clock.now
     const finish = (reply: Reply<PingReply>) => {
       this.#pings -= 1

@@ -198,7 +198,7 @@ export class MainThreadPolicy implements TimedPart {
     const { counters, environment, settings } = this.#context
     const { action } = settings.hostStall
     counters.add('host.stalls')
-    environment.log('warn', `the main thread has not turned for ${stalledFor} ms; what follows: ${action}`)
+    environment.log('warn', `the event loop has been blocked for ${stalledFor} ms; action: ${action}`)
     if (action !== 'fail') return
     this.#isMuted = true
     this.#prober.pause()
@@ -208,7 +208,7 @@ export class MainThreadPolicy implements TimedPart {
   #onRecovery(stalledFor: number): void {
     const { counters, environment } = this.#context
     counters.observe('host.stalled-ms', stalledFor)
-    environment.log('info', `the main thread turns again, after ${stalledFor} ms`)
+    environment.log('info', `the event loop has resumed after ${stalledFor} ms`)
     if (!this.#isMuted) return
     this.#isMuted = false
     this.#prober.resume()

@@ -42,7 +42,7 @@ export class AgentRefused extends FolkmootError {
   readonly detail: string
 
   constructor(call: string, detail: string) {
-    super('ERR_AGENT_REFUSED', `${call}: the agent refuses it: ${detail}`)
+    super('ERR_AGENT_REFUSED', `${call}: the agent rejected it: ${detail}`)
     this.detail = detail
     const known = CODES.find(([reason]) => reason.test(detail))
     if (known !== undefined) this.code = known[1]

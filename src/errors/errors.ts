@@ -75,7 +75,7 @@ function hintOf(cause: unknown): string {
   if (!(cause instanceof Error)) return ''
   const code = 'code' in cause ? cause.code : ''
   if (code === 'MODULE_NOT_FOUND' || code === 'ERR_MODULE_NOT_FOUND')
-    return 'a bundle has to bring its threads along, or name them in the option workers'
+    return 'a bundle must include the worker files, or name them in the workers option'
   // Without a regular expression: the detector's thread loads this file.
   const isUnbuilt = ['import statement', "'import'", "'export'"].some((part) => cause.message.includes(part))
   if (cause.name === 'SyntaxError' && isUnbuilt)
@@ -143,13 +143,13 @@ export class JoinRefused extends FolkmootError {
 }
 
 const REFUSALS: Record<Refusal, string> = {
-  label: 'likely another label, or too busy',
+  label: 'probably a different label, or too busy',
   busy: 'too busy',
-  key: 'likely the keys differ, or only one side has one',
-  version: 'the protocol versions do not fit',
-  rule: 'a rule about who may join',
+  key: 'probably the keys differ, or only one side has one',
+  version: 'the protocol versions are incompatible',
+  rule: 'an admission rule',
   name: 'the name is taken',
-  other: 'the reason is theirs',
+  other: 'rejected by the seed',
 }
 
 /**
@@ -213,7 +213,7 @@ export class EventQueueFull extends FolkmootError {
   constructor(calls: number, bytes: number) {
     super(
       'ERR_EVENT_QUEUE_FULL',
-      `${calls} user events with ${bytes} bytes wait to be sent: await userEvent()`,
+      `${calls} user events with ${bytes} bytes are already queued: await userEvent()`,
     )
     this.calls = calls
     this.bytes = bytes
@@ -287,7 +287,7 @@ export class RelayTooLarge extends FolkmootError {
 /** A response to this query was already sent. */
 export class QueryAnswered extends FolkmootError {
   constructor() {
-    super('ERR_QUERY_ANSWERED', 'respond: a response was sent already')
+    super('ERR_QUERY_ANSWERED', 'respond: a response was already sent')
   }
 }
 
@@ -301,10 +301,7 @@ export class QueryExpired extends FolkmootError {
 /** The query does not name its origin, and `requireNodeNames` is on. The answer was not sent. */
 export class OriginUnnamed extends FolkmootError {
   constructor() {
-    super(
-      'ERR_ORIGIN_UNNAMED',
-      'respond: the origin of the query bears no name, which requireNodeNames demands',
-    )
+    super('ERR_ORIGIN_UNNAMED', 'respond: the query does not name its sender, and requireNodeNames is set')
   }
 }
 
@@ -313,7 +310,7 @@ export class TooManyQueries extends FolkmootError {
   readonly limit: number
 
   constructor(limit: number) {
-    super('ERR_TOO_MANY_QUERIES', `query: ${limit} queries are under way already`)
+    super('ERR_TOO_MANY_QUERIES', `query: ${limit} queries are already in flight`)
     this.limit = limit
   }
 }
@@ -352,7 +349,7 @@ export class TooManyPrunes extends FolkmootError {
   readonly limit: number
 
   constructor(limit: number) {
-    super('ERR_TOO_MANY_PRUNES', `${limit} prunes wait already: they are sent one a second`)
+    super('ERR_TOO_MANY_PRUNES', `${limit} prunes are already queued; one is sent per second`)
     this.limit = limit
   }
 }
@@ -360,7 +357,7 @@ export class TooManyPrunes extends FolkmootError {
 /** A broadcast timed out. The change has taken effect locally, and is still propagating. */
 export class BroadcastTimeout extends FolkmootError {
   constructor(what: string) {
-    super('ERR_BROADCAST_TIMEOUT', `the broadcast of ${what} was not finished in time`)
+    super('ERR_BROADCAST_TIMEOUT', `the broadcast of ${what} timed out`)
   }
 }
 
@@ -473,7 +470,10 @@ export class SubscriptionOverflow extends FolkmootError {
   readonly count: number
 
   constructor(count: number) {
-    super('ERR_SUBSCRIPTION_OVERFLOW', `events: ${count} events had no room, the lossless iterator has ended`)
+    super(
+      'ERR_SUBSCRIPTION_OVERFLOW',
+      `events: ${count} events overflowed the buffer, so the lossless iterator has ended`,
+    )
     this.count = count
   }
 }
@@ -487,7 +487,7 @@ export class HandlerTimeout extends FolkmootError {
   readonly timeout: number
 
   constructor(timeout: number) {
-    super('ERR_HANDLER_TIMEOUT', `the handler did not end within ${timeout} ms`)
+    super('ERR_HANDLER_TIMEOUT', `the handler did not finish within ${timeout} ms`)
     this.timeout = timeout
   }
 }
@@ -497,7 +497,7 @@ export class HandlerQueueFull extends FolkmootError {
   readonly limit: number
 
   constructor(limit: number) {
-    super('ERR_HANDLER_QUEUE_FULL', `${limit} calls of the handler wait already`)
+    super('ERR_HANDLER_QUEUE_FULL', `${limit} calls of the handler are already queued`)
     this.limit = limit
   }
 }
@@ -505,7 +505,7 @@ export class HandlerQueueFull extends FolkmootError {
 /** The member stopped gracefully before the handler finished or was called. */
 export class HandlerCut extends FolkmootError {
   constructor() {
-    super('ERR_HANDLER_CUT', 'the member ended before the handler was done')
+    super('ERR_HANDLER_CUT', 'the member stopped before the handler finished')
   }
 }
 
@@ -515,7 +515,7 @@ export class HandlerCut extends FolkmootError {
  */
 export class HandlersUnavailable extends FolkmootError {
   constructor(cause: unknown) {
-    super('ERR_HANDLERS_UNAVAILABLE', 'handle: the package piscina is not installed where this runs', {
+    super('ERR_HANDLERS_UNAVAILABLE', 'handle: the piscina package is not installed', {
       cause,
     })
   }
@@ -526,7 +526,7 @@ export class InvalidPayload extends FolkmootError {
   readonly issues: readonly SchemaIssue[]
 
   constructor(what: string, issues: readonly SchemaIssue[], reason: string) {
-    super('ERR_INVALID_PAYLOAD', `${what} does not fit its schema: ${reason}`)
+    super('ERR_INVALID_PAYLOAD', `${what} does not match its schema: ${reason}`)
     this.issues = issues
   }
 }

@@ -63,8 +63,8 @@ const NO_KEYRING = 'encryption not enabled'
 /** Advice for a rotation that has stopped. */
 function recoveryHint(messages: Readonly<Record<string, string>>, failed: readonly string[]): string {
   if (Object.values(messages).some((message) => message.includes(NO_KEYRING)))
-    return 'A member without encryption has no keys to rotate: keys.setLocal() gives it some'
-  if (failed.length === 0) return 'Once they answer, call rotate() with the key of this error'
+    return 'A member without encryption has no keys to rotate: add keys with keys.setLocal()'
+  if (failed.length === 0) return 'Once they respond, call rotate() with the key of this error'
   const names = failed.map((name) => JSON.stringify(name)).join(', ')
   return `Failed: ${names}. Call forceLeave() for those that will not come back, then rotate() with the key of this error`
 }

@@ -6,8 +6,8 @@ import type { DiscoveryOption } from './discovery.ts'
 
 /** The valid values of `bind` and `advertise`, for their errors. */
 const OWN_ADDRESS = {
-  bind: 'an IP address, an interface or a host name of ours, with or without a port, as 10.0.0.1:7946',
-  advertise: 'an IP address, an interface, a host name or auto, with or without a port',
+  bind: 'an IP address, an interface or a name of this host, with an optional port, such as 10.0.0.1:7946',
+  advertise: 'an IP address, an interface, a host name or auto, with an optional port',
 }
 
 /**
@@ -32,7 +32,7 @@ export function ownAddress(
  */
 export function checkDnsServers(servers: unknown): string[] {
   if (!Array.isArray(servers)) {
-    const bound = 'a list of addresses of name servers, as 10.0.0.53 or [fd00::53]:8600'
+    const bound = 'a list of name server addresses, such as 10.0.0.53 or [fd00::53]:8600'
     throw new InvalidOption('dnsServers', servers, bound)
   }
   return servers.map((server: unknown) => {
@@ -40,7 +40,7 @@ export function checkDnsServers(servers: unknown): string[] {
     if (parsed !== undefined && parsed.nodeName === '' && parsed.ip !== '') {
       return formatAddress(parsed.ip, parsed.port ?? 53)
     }
-    const bound = 'an IP address with or without a port, as 10.0.0.1:53 or [fd00::1]:53'
+    const bound = 'an IP address with an optional port, such as 10.0.0.1:53 or [fd00::1]:53'
     throw new InvalidOption('dnsServers', server, bound)
   })
 }
@@ -184,7 +184,7 @@ export function checkRejoin({
     )
   }
   if (rejoin.seeds !== undefined && listed !== undefined) {
-    throw new InvalidOption('rejoin.seeds', rejoin.seeds, 'left out where the option seeds is given')
+    throw new InvalidOption('rejoin.seeds', rejoin.seeds, 'omitted when the seeds option is set')
   }
   const { keepSeeds = true, minInterval = MIN_INTERVAL_MS, maxInterval = MAX_INTERVAL_MS } = rejoin
   flag('rejoin.keepSeeds', keepSeeds)
@@ -211,7 +211,7 @@ export function checkConfirmedBy(wanted: unknown): MemberDescription {
   for (const [key, value] of Object.entries(wanted)) {
     if (key === 'name' && typeof value === 'string') description.name = value
     else if (key === 'tags') description.tags = texts('confirmedBy.tags', value)
-    else throw new InvalidOption(`confirmedBy.${key}`, value, `left out: confirmedBy is ${bound}`)
+    else throw new InvalidOption(`confirmedBy.${key}`, value, `omitted: confirmedBy is ${bound}`)
   }
   return description
 }
@@ -234,7 +234,7 @@ export function seedsOfJoin(seeds: unknown): Seed[] {
  * one empty text where the variable is empty.
  */
 function checkSeeds(option: 'seeds' | 'rejoin.seeds', seeds: unknown): string[] {
-  const bound = `a list of at most ${MAX_SEEDS} places, [name/]host[:port] each, or functions that give them`
+  const bound = `a list of at most ${MAX_SEEDS} addresses of the form [name/]host[:port], or functions that return them`
   if (!Array.isArray(seeds) || seeds.length > MAX_SEEDS) throw new InvalidOption(option, seeds, bound)
   return seeds.flatMap((seed: unknown) => {
     const text = typeof seed === 'string' ? seed.trim() : undefined

@@ -51,7 +51,7 @@ export function checkAdmission(options: AdmissionOptions, nodeName: string): Adm
   const networks = list('cidrsAllowed', cidrsAllowed)
   for (const network of networks) {
     if (!isNetwork(network))
-      throw new InvalidOption('cidrsAllowed', network, 'a list of networks, as 10.0.0.0/8 or fd00::/8')
+      throw new InvalidOption('cidrsAllowed', network, 'a list of networks, such as 10.0.0.0/8 or fd00::/8')
   }
   const name = new TextEncoder().encode(nodeName)
   if (flag('validateNodeNames', validateNodeNames) && !isValidName(name, 0, name.length)) {
@@ -73,7 +73,7 @@ export function checkAdmission(options: AdmissionOptions, nodeName: string): Adm
 export function assertSelfAllowed(cidrsAllowed: readonly string[], ip: string): void {
   const bytes = parseIp(ip)
   if (bytes === undefined || new Networks(cidrsAllowed).allows(bytes)) return
-  throw new InvalidOption('cidrsAllowed', cidrsAllowed, `a list that covers our own address ${ip}`)
+  throw new InvalidOption('cidrsAllowed', cidrsAllowed, `a list that covers this member's address ${ip}`)
 }
 
 const MAX_NAME_BYTES = 128
@@ -100,7 +100,7 @@ function checkRules(admit: unknown): AdmitRules {
     else if (name === 'nameSuffixes') rules.nameSuffixes = list('admit.nameSuffixes', value)
     else if (name === 'protocol') rules.protocol = checkProtocols(value)
     else if (name === 'module') rules.module = checkVetoModule(value)
-    else throw new InvalidOption(`admit.${name}`, value, 'left out: there is no such rule')
+    else throw new InvalidOption(`admit.${name}`, value, 'omitted: there is no such rule')
   }
   return rules
 }
@@ -117,7 +117,7 @@ function checkRequiredTags(value: unknown): Record<string, string | readonly str
 }
 
 function checkProtocols(value: unknown): { least?: number; most?: number } {
-  const bound = 'an object with whole numbers from 0 to 255 as least and most'
+  const bound = 'an object with integers from 0 to 255 as least and most'
   if (typeof value !== 'object' || value === null) throw new InvalidOption('admit.protocol', value, bound)
   const range: { least?: number; most?: number } = {}
   for (const [end, number] of Object.entries(value)) {
@@ -130,7 +130,7 @@ function checkProtocols(value: unknown): { least?: number; most?: number } {
 }
 
 function checkVetoModule(value: unknown): { url: string; export?: string } {
-  const bound = 'an object with the URL of a module, and perhaps the name of its export'
+  const bound = 'an object with the URL of a module, and optionally the name of its export'
   if (typeof value !== 'object' || value === null) throw new InvalidOption('admit.module', value, bound)
   const url: unknown = Reflect.get(value, 'url')
   const name: unknown = Reflect.get(value, 'export')

@@ -16,7 +16,7 @@ export function wholeNumber(
 ): number {
   const isWithin = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
   if (isWithin) return value
-  throw new InvalidOption(option, value, `a whole number from ${min} to ${max}`)
+  throw new InvalidOption(option, value, `an integer from ${min} to ${max}`)
 }
 
 export function oneOf<Choice extends string>(

@@ -367,8 +367,8 @@ export const BOUNDS: Record<keyof Numbers, readonly [min: number, max: number]> 
 
 /** Pairs of which the first must be below the second, and why. */
 export const ORDERED_PAIRS: readonly (readonly [keyof Numbers, keyof Numbers, string])[] = [
-  ['probeTimeout', 'probeInterval', 'no time would be left to ask others'],
-  ['gossipInterval', 'broadcastTimeout', 'no news of ours would be out in time'],
+  ['probeTimeout', 'probeInterval', 'no time would be left for indirect probes'],
+  ['gossipInterval', 'broadcastTimeout', 'every broadcast would time out'],
 ]
 
 /** Pairs of which both must be above 0, or neither. With one alone, no event would be held back. */

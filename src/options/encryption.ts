@@ -79,7 +79,7 @@ export function checkPacketSize(settings: PacketSettings, tags: number): void {
   const missing = Math.max(MIN_PAYLOAD_BYTES - maxDirectMessageBytes(settings), tags - roomForTags(settings))
   if (missing <= 0) return
   const { udpBufferSize } = settings
-  const bound = `at least ${udpBufferSize + missing}: probes and the news of our name and tags must fit in, label and encryption counted`
+  const bound = `at least ${udpBufferSize + missing}: a packet must hold probes, and the name and tags of this member, including label and encryption`
   throw new InvalidOption('udpBufferSize', udpBufferSize, bound)
 }
 

@@ -11,7 +11,7 @@ export function checkKey(option: string, key: unknown): Uint8Array {
   const bytes = typeof key === 'string' ? fromBase64(key) : key instanceof Uint8Array ? key : undefined
   if (bytes !== undefined && KEY_BYTES.includes(bytes.length)) return Uint8Array.from(bytes)
   const isText = typeof key === 'string'
-  const unread = isText ? `a string of ${key.length} characters that is no base64` : kindOf(key)
+  const unread = isText ? `a string of ${key.length} characters that is not base64` : kindOf(key)
   const shown = bytes === undefined ? unread : `a key of ${bytes.length} bytes`
   throw new InvalidOption(option, shown, 'a key of 16, 24 or 32 bytes, as a Uint8Array or in base64')
 }

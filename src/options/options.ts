@@ -346,7 +346,7 @@ function assertKnownNames(options: ClusterOptions): void {
     // The value may be a key, under a misspelt name.
     const isShown = meant !== undefined && !/key|secret|encrypt/i.test(name + meant)
     const hint = meant === undefined ? '' : ` (did you mean ${meant}?)`
-    throw new InvalidOption(name, isShown ? value : '(not shown)', `left out: there is no such option${hint}`)
+    throw new InvalidOption(name, isShown ? value : '(not shown)', `omitted: there is no such option${hint}`)
   }
 }
 
@@ -364,7 +364,7 @@ function checkNumbers(options: ClusterOptions, profile: Numbers): Numbers {
   for (const [one, other] of COUPLED_PAIRS) {
     if (numbers[one] > 0 === numbers[other] > 0) continue
     const [off, on] = numbers[one] > 0 ? [other, one] : [one, other]
-    throw new InvalidOption(off, numbers[off], `above 0 like ${on}: with one of the two nothing is held back`)
+    throw new InvalidOption(off, numbers[off], `above 0 like ${on}: coalescing needs both`)
   }
   return numbers
 }
@@ -428,7 +428,7 @@ function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['
   const { after = 5_000, action: given = 'report' } = hostStall
   const isWithin = after === 0 || (after >= MIN_STALL_MS && after <= MAX_STALL_MS)
   if (!(Number.isInteger(after) && isWithin)) {
-    const bound = `0, or a whole number from ${MIN_STALL_MS} to ${MAX_STALL_MS}`
+    const bound = `0, or an integer from ${MIN_STALL_MS} to ${MAX_STALL_MS}`
     throw new InvalidOption('hostStall.after', after, bound)
   }
   const action = oneOf('hostStall.action', given, ['report', 'tag', 'fail', 'leave'])

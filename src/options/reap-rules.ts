@@ -33,7 +33,7 @@ export function checkReapRules(rules: unknown): ReapRule[] {
 
 function checkReapRule(rule: unknown, index: number): ReapRule {
   const option = `reapRules[${index}]`
-  const bound = `{ tags: an object of strings, after: a whole number of milliseconds from 0 to ${MAX_REAP_AFTER_MS} }`
+  const bound = `{ tags: an object of strings, after: an integer number of milliseconds from 0 to ${MAX_REAP_AFTER_MS} }`
   if (typeof rule !== 'object' || rule === null || !('tags' in rule) || !('after' in rule))
     throw new InvalidOption(option, rule, bound)
   const { tags, after } = rule

@@ -28,8 +28,8 @@ const ABSOLUTE_PATH = /^(\/|[a-z]:[\\/])/i
 
 /** What a shared member cannot have, and why. */
 const UNSUPPORTED_OPTIONS = {
-  transport: 'an own transport, which would be that of one process',
-  tagsFile: 'a tagsFile, since each process has tags of its own',
+  transport: 'a custom transport, which would belong to one process',
+  tagsFile: 'a tagsFile, since each process has its own tags',
 }
 
 interface OtherOptions {
@@ -45,15 +45,15 @@ export function checkShare(
 ): ShareSettings | undefined {
   if (share === undefined) return undefined
   if (typeof share !== 'string' || !(NAME_PATTERN.test(share) || ABSOLUTE_PATH.test(share))) {
-    const bound = 'a name of up to 48 letters, digits, dots and dashes, or the absolute path of a folder'
+    const bound = 'a name of up to 48 letters, digits, dots and dashes, or the absolute path of a directory'
     throw new InvalidOption('share', share, bound)
   }
-  const wanted = (reason: string) => new InvalidOption('share', share, `left out with ${reason}`)
+  const wanted = (reason: string) => new InvalidOption('share', share, `omitted with ${reason}`)
   if (threads !== undefined && threads !== 'one')
     throw wanted(`threads ${threads}: a shared member runs in one thread`)
   const action = hostStall?.action ?? 'report'
   if (action !== 'report')
-    throw wanted(`the hostStall action ${action}: a process that hangs is no reason to take the others out`)
+    throw wanted(`the hostStall action ${action}: one blocked process must not remove the others`)
   for (const [name, reason] of Object.entries(UNSUPPORTED_OPTIONS))
     if (Reflect.get(others, name) !== undefined) throw wanted(reason)
   return { location: share, tags, id: '', build: '' }

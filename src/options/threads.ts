@@ -23,7 +23,7 @@ export function checkThreadFiles(workers: unknown): ThreadFileSettings {
   }
   for (const name of Object.keys(workers)) {
     if (THREAD_NAMES.some((known) => known === name)) continue
-    throw new InvalidOption(`workers.${name}`, Reflect.get(workers, name), `left out: ${bound} it is`)
+    throw new InvalidOption(`workers.${name}`, Reflect.get(workers, name), `omitted: workers is ${bound}`)
   }
   const file = (name: ThreadName) => checkLocation(name, Reflect.get(workers, name))
   return {
@@ -75,7 +75,7 @@ export function checkTransport({
   if (typeof packets !== 'function' || typeof streams !== 'function')
     throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)
   if (address !== undefined && (typeof address !== 'string' || parseIp(address) === undefined))
-    throw new InvalidOption('transport.address', address, 'an IP address, or left out')
+    throw new InvalidOption('transport.address', address, 'an IP address, or omitted')
   if (threads === 'none') return undefined
   const bound =
     "with threads 'none', since an object does not cross threads: for others give { module, export? }"
@@ -86,7 +86,7 @@ function checkTransportModule({ module, export: name = 'default' }: TransportMod
   if (typeof module !== 'string' || !URL.canParse(module))
     throw new InvalidOption('transport.module', module, 'the URL of a module')
   if (typeof name !== 'string')
-    throw new InvalidOption('transport.export', name, 'the name of an export, or left out')
+    throw new InvalidOption('transport.export', name, 'the name of an export, or omitted')
   return { module, export: name }
 }
 

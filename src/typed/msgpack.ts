@@ -13,7 +13,7 @@ const options = {
   variableMapSize: true,
   encodeUndefinedAsNil: true,
   onInvalidDate: () => {
-    throw new RangeError('MessagePack has nothing for an invalid date')
+    throw new RangeError('MessagePack cannot encode an invalid date')
   },
 }
 // Go writes an int64 in eight bytes. With `auto` it is read as a number, or as a bigint if a number
@@ -42,7 +42,7 @@ function plain(value: unknown): unknown {
     return value
   // For other arrays msgpackr would write old bytes of its buffer.
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer)
-    throw new TypeError('MessagePack carries bytes: give a Uint8Array')
+    throw new TypeError('MessagePack encodes bytes only from a Uint8Array')
   if (Array.isArray(value) || value instanceof Set) return Array.from(value, plain)
   if ('toJSON' in value && typeof value.toJSON === 'function') return plain(value.toJSON())
   const properties = value instanceof Map ? [...value] : Object.entries(value)

@@ -122,7 +122,7 @@ export interface TypedMember<Tags> {
 const JSON_CODEC: Codec = {
   encode: (value) => {
     const text: string | undefined = JSON.stringify(value)
-    if (text === undefined) throw new TypeError(`JSON has nothing for a ${typeof value}`)
+    if (text === undefined) throw new TypeError(`JSON cannot encode a ${typeof value}`)
     return text
   },
   decode: (payload) => JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(payload)),
@@ -389,9 +389,7 @@ function whenChecked<Output>(checked: Checked<Output>, run: (result: SchemaResul
 
 /** The result of a schema that must not return a promise. */
 function atOnce<Output>(checked: Checked<Output>): SchemaResult<Output> {
-  return checked instanceof Promise
-    ? asIssue('a schema of tags must judge at once, without a promise')
-    : checked
+  return checked instanceof Promise ? asIssue('the tag schema must be synchronous') : checked
 }
 
 function eventSchema<S extends Schemas, Name extends EventName<S>>(schemas: S, name: Name): EventsOf<S>[Name]

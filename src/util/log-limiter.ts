@@ -92,7 +92,7 @@ export class FramingWarnings {
     if (!this.#keyWarnings.allows('keys', now)) return
     this.#log(
       'warn',
-      `a ${what} from ${peer} was refused: it is not encrypted, or under none of our keys. ${this.#keyringFile === '' ? 'Does everybody have the same keys?' : staleKeyring(this.#keyringFile)}`,
+      `a ${what} from ${peer} was refused: it is not encrypted, or under none of our keys. ${this.#keyringFile === '' ? 'Do all members have the same keys?' : staleKeyring(this.#keyringFile)}`,
     )
   }
 }

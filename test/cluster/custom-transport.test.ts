@@ -133,10 +133,10 @@ test('rejects invalid transports by name', async () => {
     [{ transport: JSON.parse('{"packets":1}'), threads: 'none' }, /functions packets and streams/],
     [{ transport: { module: 'no url' } }, /URL of a module/],
     [{ transport: { module: new URL('./nowhere.js', INVERTING).href } }, /nowhere/],
-    [{ transport: { module: INVERTING, export: 'noTransport' } }, /noTransport is no object/],
+    [{ transport: { module: INVERTING, export: 'noTransport' } }, /noTransport is not an object/],
     [
       { transport: { module: INVERTING, export: 'noTransport' }, threads: 'none' },
-      /noTransport is no object/,
+      /noTransport is not an object/,
     ],
   ]
   for (const [options, message] of cases)

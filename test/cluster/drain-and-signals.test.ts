@@ -350,7 +350,7 @@ test('allows 1,024 calls of waitFor() at a time, and removes their listeners', a
   for (let i = 0; i < 1_100; i++) await one.waitFor({}, 1, { signal })
   assert.equal(getEventListeners(signal, 'abort').length, 0)
   const waiting = Array.from({ length: 1_024 }, () => assert.rejects(one.waitFor({}, 2), ClusterClosed))
-  await assert.rejects(one.waitFor({}, 2), /1024 calls wait already/)
+  await assert.rejects(one.waitFor({}, 2), /1024 calls are already waiting/)
   await one.shutdown()
   await Promise.all(waiting)
 })

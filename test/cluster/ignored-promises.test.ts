@@ -60,7 +60,7 @@ test('logs responses that are late, too long or repeated', async (t) => {
   })
   for (const [name, reason] of [
     ['long', 'exceeds the limit'],
-    ['twice', 'sent already'],
+    ['twice', 'already sent'],
     ['late', 'deadline'],
   ]) {
     cluster.query(name, '', { timeout: 300 })
@@ -178,13 +178,13 @@ test('reports a typed handler that throws as handler-failed', async (t) => {
 test('logs the failure of a call that is not awaited', async (t) => {
   const { cluster, log, logged } = await lone(t)
   cluster.userEvent('large', 'x'.repeat(2_000))
-  await logged('userEvent failed, and nobody waited for it', 'limit')
+  await logged('userEvent failed and was not awaited', 'limit')
   const pool = typed(cluster, { tags: z.object({ role: z.string() }), events: { load: z.number() } })
   pool.userEvent('load', JSON.parse('"much"'))
   await logged('userEvent failed', 'load')
   pool.setTags(JSON.parse('{}'))
   await logged('setTags failed', 'role')
-  const lines = () => log.filter((line) => line.includes('nobody waited')).length
+  const lines = () => log.filter((line) => line.includes('was not awaited')).length
   const before = lines()
   await assert.rejects(cluster.userEvent('large', 'x'.repeat(2_000)), EventTooLarge)
   const [late] = await Promise.allSettled([cluster.userEvent('large', 'x'.repeat(2_000))])

@@ -150,7 +150,7 @@ test('logs the late response of a listener', async (t) => {
     await query.respond('two')
   })
   await alone.query('twice', '', { timeout: 60_000 }).finished
-  await eventually('a warning', () => warnings.some((warning) => warning.includes('sent already')))
+  await eventually('a warning', () => warnings.some((warning) => warning.includes('already sent')))
 })
 
 test('ends a query by signal, by close() or by shutdown()', async (t) => {

@@ -42,14 +42,14 @@ for (const { title, ours, theirs, reason, line } of [
     ours: { nodeName: 'two', encryptionKeys: [KEYS[0]] },
     theirs: { nodeName: 'one', encryptionKeys: [KEYS[1]] },
     reason: 'key',
-    line: /the join was refused \(likely the keys differ, or only one side has one\): 127[\d.:]+ \((?!127)/,
+    line: /the join was refused \(probably the keys differ, or only one side has one\): 127[\d.:]+ \((?!127)/,
   },
   {
     title: 'another label',
     ours: { nodeName: 'two', label: 'blue' },
     theirs: { nodeName: 'one', label: 'red' },
     reason: 'label',
-    line: /the join was refused \(likely another label, or too busy\)/,
+    line: /the join was refused \(probably a different label, or too busy\)/,
   },
 ]) {
   test(`reports once that the join was refused for ${title}`, async (t) => {
@@ -131,7 +131,7 @@ test('rejects invalid seeds, and two lists of seeds', async () => {
     [{ seeds: [7946] }, /option seeds is/],
     [
       { seeds: ['10.0.0.1'], rejoin: { seeds: ['10.0.0.2'] } },
-      /rejoin.seeds .* left out where the option seeds is given/,
+      /rejoin.seeds .* omitted when the seeds option is set/,
     ],
     [{ ignoreOldEvents: 'yes' }, /ignoreOldEvents/],
     [{ rejoin: { keepSeeds: 1 } }, /rejoin.keepSeeds/],

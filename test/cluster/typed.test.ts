@@ -375,7 +375,7 @@ test('reports text that is not UTF-8 as invalid', async (t) => {
   await assert.rejects(here.userEvent('any', Symbol('nothing')), InvalidPayload)
   await assert.rejects(
     here.userEvent('any', () => 1),
-    /JSON has nothing for a function/,
+    /JSON cannot encode a function/,
   )
 })
 
@@ -390,7 +390,8 @@ test('rejects a value that would arrive as another one', async (t) => {
     number: z.object({ n: z.string().transform(Number), maybe: z.string().optional() }),
   }
   const here = typed(one, { events, queries: { now: { response: z.date() }, open: {} } })
-  const carried = /^user event date, as the codec carries it, does not fit its schema: when: .*expected date/
+  const carried =
+    /^user event date, as the codec carries it, does not match its schema: when: .*expected date/
   await assert.rejects(here.userEvent('date', { when: new Date(0) }), {
     name: 'InvalidPayload',
     message: carried,
@@ -491,7 +492,7 @@ test('rejects an asynchronous schema for tags', async (t) => {
   const wrong = nextInvalid(one, 'tags')
   await one.setTags({ role: 'db' })
   const { issues } = await wrong
-  assert.match(issues[0].message, /must judge at once/)
+  assert.match(issues[0].message, /must be synchronous/)
 })
 
 test('leaves no listeners on the cluster when it is stopped', async (t) => {

@@ -172,7 +172,7 @@ test('serves below a path, and leaves all else to others', async (t) => {
   assert.equal(await status('/v1/members'), 404)
   assert.equal(await status('/clusters/v1/members'), 404)
   assert.deepEqual([await status('/healthz'), await status('/readyz')], [200, 200])
-  assert.throws(() => health(one, { expect: -1 }), /whole number/)
+  assert.throws(() => health(one, { expect: -1 }), /non-negative integer/)
   await one.leave()
   assert.deepEqual([await status('/healthz'), await status('/readyz')], [503, 503])
 })

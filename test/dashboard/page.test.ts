@@ -188,7 +188,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     const page = await open(t, (await serve(t, sim.cluster, { token: 'secret' })).url)
     await page.getByLabel('Token').fill('wrong')
     await page.keyboard.press('Enter')
-    await page.getByText('This is not the token.').waitFor()
+    await page.getByText('Wrong token.').waitFor()
     await page.getByLabel('Token').fill('secret')
     await page.getByRole('button', { name: 'Open' }).click()
     await seen(page, 'web-1', 'alive')

@@ -31,7 +31,9 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
       const note = (what: string) => () => void came.push(what)
       store.lead('job', note('leads')).catch(() => undefined)
       store.meet(cluster, 'shop').then(note('met'), () => undefined)
-      await eventually('it says so', () => lines.some((line) => line.includes('this is no answer of etcd')))
+      await eventually('it says so', () =>
+        lines.some((line) => line.includes('this is not a response from etcd')),
+      )
       await sleep(300)
       assert.deepEqual(came, [])
     }

@@ -24,7 +24,7 @@ export async function loadTransport(named: TransportModule | undefined): Promise
   } catch (error) {
     throw refusal(messageOf(error))
   }
-  throw refusal(`its export ${name} is no object with the functions packets and streams`)
+  throw refusal(`its export ${name} is not an object with the functions packets and streams`)
 }
 
 function refusal(message: string): Error {

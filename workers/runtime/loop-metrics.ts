@@ -63,7 +63,7 @@ export class LoopMetrics {
     if (length < SLOW_TURN_MS) return
     this.#counters.add('turn.slow')
     const size = cause.bytes === undefined ? '' : ` of ${cause.bytes.length} bytes`
-    const text = `a turn took ${Math.round(length)} ms, for ${cause.type}${size}; meanwhile nothing else was answered`
+    const text = `a turn took ${Math.round(length)} ms, for ${cause.type}${size}; nothing else was handled meanwhile`
     this.#limitedLog.warn(`turn ${cause.type}`, text, endedAt)
   }
 

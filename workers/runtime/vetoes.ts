@@ -16,7 +16,7 @@ export async function loadVetoes({ module }: AdmitRules): Promise<Vetoes | undef
   const vetoes: unknown =
     typeof loaded === 'object' && loaded !== null ? Reflect.get(loaded, name) : undefined
   if (isVetoes(vetoes)) return vetoes
-  throw new TypeError(`its export ${name} is no object with functions alive or merge`)
+  throw new TypeError(`its export ${name} is not an object with the functions alive or merge`)
 }
 
 function isVetoes(value: unknown): value is Vetoes {

@@ -321,7 +321,7 @@ function handlerTimeout(layer: ConfigLayer, flags: Flags): number {
 function httpToken(layer: ConfigLayer): string {
   const token = layer.text('http_token')
   if (/^[!-~]*$/.test(token)) return token
-  throw new ConfigError('Invalid http_token: it must have printable ASCII characters and no blanks')
+  throw new ConfigError('Invalid http_token: it must have printable ASCII characters and no spaces')
 }
 
 function logFormat(layer: ConfigLayer): 'text' | 'json' {

@@ -66,7 +66,12 @@ function counter(name: string, help: string, value: number): Metric {
 }
 
 function invocations(values: HistogramValue[]): Metric {
-  return { name: 'agent.invoke', type: 'histogram', help: 'Milliseconds that runs of a script took.', values }
+  return {
+    name: 'agent.invoke',
+    type: 'histogram',
+    help: 'Duration of a handler script, in milliseconds.',
+    values,
+  }
 }
 
 function histogramOf(script: string, { buckets, handler: _, ...runs }: Runs): HistogramValue {

@@ -163,7 +163,10 @@ class AgentProcess {
     listener.open(agent)
     this.#closing.push(() => listener.close())
     if (config.rpcAuth === '' && !listener.isLocal) {
-      agentLog.log('WARN', `agent.ipc: whoever reaches ${config.rpcAddr} controls this agent: set rpc_auth`)
+      agentLog.log(
+        'WARN',
+        `agent.ipc: anyone who can reach ${config.rpcAddr} controls this agent: set rpc_auth`,
+      )
     }
     if (!(await this.#startOptional(agent, cluster, config, agentLog))) {
       await cluster.shutdown()

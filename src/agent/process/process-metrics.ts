@@ -13,11 +13,11 @@ export function processGauges(): Metric[] {
   _observer ??= observed()
   const { rss, heapUsed } = process.memoryUsage()
   return [
-    gauge('runtime.alloc_bytes', 'Bytes in use in the heap of the main thread.', heapUsed),
-    gauge('runtime.sys_bytes', 'Bytes of memory of the process.', rss),
+    gauge('runtime.alloc_bytes', 'Heap in use on the main thread, in bytes.', heapUsed),
+    gauge('runtime.sys_bytes', 'Memory of the process, in bytes.', rss),
     ...count(
       'runtime.total_gc_pause_ns',
-      'Nanoseconds that garbage collections of the main thread took.',
+      'Time spent in garbage collection on the main thread, in nanoseconds.',
       gc.pauseNs,
     ),
     ...count('runtime.total_gc_runs', 'Garbage collections of the main thread.', gc.runs),

@@ -156,7 +156,7 @@ async function tagsIn(path: string, setup: (reason: string) => ConfigError): Pro
     Array.isArray(tags) ||
     Object.values(tags).some((value) => value !== null && typeof value !== 'string')
   ) {
-    throw setup('Failed to decode tags file: it is no object of texts')
+    throw setup('Failed to decode tags file: it is not an object of strings')
   }
   return Object.keys(tags).length
 }
@@ -165,7 +165,7 @@ async function keysIn(path: string, setup: (reason: string) => ConfigError): Pro
   if (!existsSync(path)) throw setup(`stat ${path}: no such file or directory`)
   const keys = await jsonIn(path, 'keyring', setup)
   if (!Array.isArray(keys) || keys.some((key) => typeof key !== 'string'))
-    throw setup('Failed to decode keyring file: it is no list of texts')
+    throw setup('Failed to decode keyring file: it is not an array of strings')
   for (const key of keys) {
     const wrongAt = wrongByte(key)
     if (wrongAt >= 0)

@@ -140,7 +140,7 @@ function wholeFrom(name: string, value: unknown, min: bigint, max: bigint): bigi
     const whole = BigInt(given)
     if (whole >= min && whole <= max) return whole
   }
-  throw refused(name, `a whole number from ${min} to ${max}`)
+  throw refused(name, `an integer from ${min} to ${max}`)
 }
 
 function exact(whole: bigint): number | bigint {

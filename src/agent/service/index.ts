@@ -85,7 +85,7 @@ export async function serveAgent(cluster: Cluster, options: ServeOptions = {}): 
   const { listener } = endpoint
   if (token === '' && !(listener?.isLocal ?? (await isLocal(target)))) {
     await endpoint.close()
-    throw new InvalidOption('token', undefined, `set: whoever reaches ${address} controls this member`)
+    throw new InvalidOption('token', undefined, `set: anyone who can reach ${address} controls this member`)
   }
   const closed = untilClosed(cluster)
   const setTags = (tags: Record<string, string>) => setOperatorTags(cluster, tags)

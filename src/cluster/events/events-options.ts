@@ -28,7 +28,7 @@ export function eventsSettings<Type extends string>(
   const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
   assertSignal('events', signal)
   if (!Number.isInteger(buffer) || buffer < 1)
-    throw new InvalidArgument(`events: the buffer must be a whole number from 1, not ${buffer}`)
+    throw new InvalidArgument(`events: the buffer must be a positive integer, not ${buffer}`)
   if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')
   const unknown = types?.find((type) => !Object.hasOwn(allTypes, type))
   if (unknown !== undefined) throw new InvalidArgument(`events: there are no events of type ${unknown}`)

@@ -190,11 +190,11 @@ export class Handlers {
   /** Throws InvalidArgument and HandlersUnavailable. */
   add(kind: HandledKind, name: string, options: HandlerOptions): HandlerHandle {
     if (kind !== 'query' && kind !== 'user-event') {
-      throw new InvalidArgument("handle: what is handled must be 'query' or 'user-event'")
+      throw new InvalidArgument("handle: the kind must be 'query' or 'user-event'")
     }
     if (typeof name !== 'string') throw new InvalidArgument('handle: the name must be a string')
     const handlers = this.#handlers[kind]
-    if (handlers.has(name)) throw new InvalidArgument(`handle: ${kind} ${name} has a handler already`)
+    if (handlers.has(name)) throw new InvalidArgument(`handle: ${kind} ${name} already has a handler`)
     const handler = new Handler(kind, name, settle(options), this.#context)
     if (handlers.size === 0) this.#listen(kind, 'on')
     handlers.set(name, handler)
@@ -270,7 +270,7 @@ function settle(options: HandlerOptions): HandlerSettings {
     throw new InvalidArgument('handle: module must be a file: URL or an absolute path')
   }
   if (typeof name !== 'string' || name === '') {
-    throw new InvalidArgument('handle: export must be the name of an export, or left out')
+    throw new InvalidArgument('handle: export must be the name of an export, or omitted')
   }
   assertInRange('concurrency', concurrency, MAX_THREADS)
   if (timeout !== undefined) assertInRange('timeout', timeout, MAX_TIMEOUT_MS)
@@ -279,5 +279,5 @@ function settle(options: HandlerOptions): HandlerSettings {
 
 function assertInRange(option: string, value: unknown, max: number): void {
   if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max) return
-  throw new InvalidArgument(`handle: ${option} must be a whole number from 1 to ${max}`)
+  throw new InvalidArgument(`handle: ${option} must be an integer from 1 to ${max}`)
 }

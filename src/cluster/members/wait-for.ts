@@ -45,8 +45,9 @@ export class MemberWaits<Of = Member> {
       throw new InvalidArgument('waitFor: the selector must be a filter or a function')
     }
     if (!Number.isInteger(count) || count < 1)
-      throw new InvalidArgument('waitFor: the count must be a whole number from 1')
-    if (this.#waiting.size >= MAX_WAITS) throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls wait already`)
+      throw new InvalidArgument('waitFor: the count must be a positive integer')
+    if (this.#waiting.size >= MAX_WAITS)
+      throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls are already waiting`)
     throwIfAborted('waitFor', signal)
     const select = () =>
       typeof selector === 'function'

@@ -87,9 +87,9 @@ const NOTICES: Readonly<Record<NoticeRecord['type'], string>> = {
   'join-refused': 'join refused:',
   connection: 'connection to the cluster:',
   'disk-error': 'disk error:',
-  'host-stall': 'the program is blocked, so far for',
-  'host-recovered': 'the program goes on after',
-  restarted: 'a thread was started again:',
+  'host-stall': 'the event loop has been blocked for',
+  'host-recovered': 'the event loop resumed after',
+  restarted: 'a thread was restarted:',
   'messages-lost': 'published messages that may be missing here',
   'events-lost': 'sent events that are lost here:',
 }

@@ -11,7 +11,7 @@ export function Login() {
     problem.value = ''
     const isRight = await logIn(token.value.trim(), listener).catch(() => undefined)
     if (isRight === undefined) problem.value = 'No answer. Try again.'
-    else if (!isRight) problem.value = 'This is not the token.'
+    else if (!isRight) problem.value = 'Wrong token.'
   }
   return (
     <form class="card alone" onSubmit={submit}>

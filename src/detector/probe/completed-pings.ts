@@ -40,7 +40,7 @@ export class CompletedPings {
   next(command: number, id: number): void {
     const known = this.#readers.get(id)
     if (known === undefined && this.#readers.size >= MAX_READERS) {
-      const error = serializeError(new InvalidArgument(`pings: ${MAX_READERS} are read already`))
+      const error = serializeError(new InvalidArgument(`pings: ${MAX_READERS} iterators are already open`))
       return this.#context.environment.reply(command, { ok: false, error })
     }
     const reader = known ?? { last: this.#newest, command: undefined, askedAt: 0 }

@@ -61,7 +61,11 @@ export class FileRequests {
 
   #run(operation: FileOperation, onOutcome: OnOutcome): void {
     if (this.#waiting.size >= MAX_OPERATIONS) {
-      onOutcome({ ok: false, code: 'EBUSY', message: `${MAX_OPERATIONS} operations on files are under way` })
+      onOutcome({
+        ok: false,
+        code: 'EBUSY',
+        message: `${MAX_OPERATIONS} file operations are already in flight`,
+      })
       return
     }
     this.#waiting.set(operation.number, onOutcome)

@@ -61,7 +61,7 @@ const MAX_QUEUED_CHANGES = 64
  */
 const BYTES_PER_KEY = 25
 const DONE: ChangeResult = { ok: true }
-const TOO_MANY: ChangeResult = { ok: false, message: 'too many changes of the keyring are under way' }
+const TOO_MANY: ChangeResult = { ok: false, message: 'too many keyring changes are in flight' }
 const NO_KEYRING = 'Keyring is empty (encryption not enabled)'
 
 export class LocalKeyring {

@@ -21,7 +21,7 @@ export function readTags(
   const entries: [string, string][] = []
   for (const [name, value] of Object.entries(content)) {
     // Like any Go program, Serf reads `null` as an empty string.
-    if (value !== null && typeof value !== 'string') return `the tag ${JSON.stringify(name)} is not a text`
+    if (value !== null && typeof value !== 'string') return `the tag ${JSON.stringify(name)} is not a string`
     entries.push([name, value ?? ''])
   }
   const tags = { ...Object.fromEntries(entries), ...fixedTags }

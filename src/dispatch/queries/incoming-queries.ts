@@ -170,7 +170,7 @@ export class IncomingQueries implements TimedPart {
   #warnOfFilter(query: QueryRecord): void {
     const [name, source] = [textOf(query.name), textOf(query.source) || query.address]
     const shown = `query ${JSON.stringify(name)} of ${JSON.stringify(source)}`
-    const text = `${shown} is not answered: its filter is no pattern of RE2, or too large`
+    const text = `${shown} is not answered: its filter is not a valid RE2 pattern, or is too large`
     this.#log.warn(`filter ${shown}`, text, this.#context.clock.now)
   }
 

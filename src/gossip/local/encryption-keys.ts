@@ -55,7 +55,7 @@ export class EncryptionKeys {
 
   #warn(where: string): void {
     if (this.size > 0) return
-    const what = 'whoever reaches its ports can speak for any member'
+    const what = 'anyone who can reach its ports can impersonate any member'
     this.#context.log('warn', `${where} without encryption keys: ${what} (see encryptionKeys)`)
   }
 }

@@ -186,6 +186,6 @@ function ask(veto: () => string | undefined): string {
   try {
     return veto() ?? ''
   } catch (error) {
-    return `the module that judges threw: ${messageOf(error)}`
+    return `the admission module threw: ${messageOf(error)}`
   }
 }

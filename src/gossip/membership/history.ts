@@ -83,7 +83,7 @@ export class History {
     if (record.refuted < REFUTED_WARN_THRESHOLD || now - record.warnedAt < WARN_INTERVAL_MS) return
     record.warnedAt = now
     const counts = `${shown(accuser)} made ${record.made} accusations, ${record.refuted} of them refuted`
-    this.#log('warn', `${counts}: it may be half cut off, or overloaded`)
+    this.#log('warn', `${counts}: it may be partly partitioned or overloaded`)
   }
 
   /** The changes of one member, or of all for an empty name, oldest first. */

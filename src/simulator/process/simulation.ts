@@ -70,7 +70,7 @@ export async function simulate(options: SimulationOptions = {}): Promise<Simulat
   if (running !== undefined) throw new InvalidArgument('simulate: another simulation runs in this process')
   const { nodes = 3 } = options
   if (!Number.isInteger(nodes) || nodes < 0)
-    throw new InvalidArgument(`simulate: nodes must be a whole number from 0, not ${nodes}`)
+    throw new InvalidArgument(`simulate: nodes must be a non-negative integer, not ${nodes}`)
   const simulation = begun(options)
   running = simulation
   try {

@@ -63,13 +63,13 @@ function serviceOf(call: string, service: unknown): CatalogService {
   const invalid = (property: string, bound: string) =>
     new InvalidArgument(`${call}: the ${property} of the service ${name} must be ${bound}`)
   const unknown = Object.keys(Object(service)).find((key) => !SERVICE_KEYS.includes(key))
-  if (unknown !== undefined) throw invalid(unknown, `left out: there are only ${SERVICE_KEYS.join(', ')}`)
+  if (unknown !== undefined) throw invalid(unknown, `omitted: there are only ${SERVICE_KEYS.join(', ')}`)
   const [id = name, port = 0, address = '', tags = [], meta = {}] = SERVICE_KEYS.slice(1).map((key) =>
     valueAt(service, key),
   )
   if (typeof id !== 'string' || id === '') throw invalid('id', 'a string')
   if (typeof port !== 'number' || !Number.isInteger(port) || port < 0 || port > MAX_PORT)
-    throw invalid('port', `a whole number up to ${MAX_PORT}`)
+    throw invalid('port', `an integer up to ${MAX_PORT}`)
   if (typeof address !== 'string') throw invalid('address', 'a string')
   if (!Array.isArray(tags) || tags.some((tag) => typeof tag !== 'string'))
     throw invalid('tags', 'a list of texts')

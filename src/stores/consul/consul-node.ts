@@ -172,7 +172,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const registration = this.#registration
     const withdrawn = this.#cluster.state === 'alive' ? registration?.setServices([]) : undefined
-    const ended = this.#leads.end(new InvalidArgument('consul: it was disposed of'))
+    const ended = this.#leads.end(new InvalidArgument('consul: it has been disposed'))
     const timeout = sleep(CLOSE_TIMEOUT_MS, { ref: false })
     await Promise.race([Promise.allSettled([withdrawn, ended]), timeout])
     registration?.end()

@@ -52,7 +52,7 @@ export function consulPoolOptions(
   if (forgetAfter !== undefined) fixedTags.rc_tm = `${checkedTime(forgetAfter)}ms`
   const taken = Object.keys(tags).find((tag) => Object.hasOwn(fixedTags, tag) || tag === 'rc_tm')
   if (taken !== undefined)
-    throw new InvalidOption(`tags.${taken}`, tags[taken], 'left out: Consul reads this tag')
+    throw new InvalidOption(`tags.${taken}`, tags[taken], 'omitted: Consul reads this tag')
   return {
     ...{ [WITHOUT_LINKS]: true },
     nodeName,
@@ -93,7 +93,7 @@ function checkedTime(forgetAfter: unknown): number {
   throw new InvalidOption(
     'forgetAfter',
     forgetAfter,
-    `a whole number of milliseconds from 1 to ${MAX_FORGET_AFTER_MS}`,
+    `an integer number of milliseconds from 1 to ${MAX_FORGET_AFTER_MS}`,
   )
 }
 

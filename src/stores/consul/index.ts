@@ -143,7 +143,7 @@ function refusedToken(): InvalidOption {
   return new InvalidOption(
     'token',
     '(not shown)',
-    'a string of ASCII characters without blanks, or a function that gives it',
+    'a string of ASCII characters without spaces, or a function that returns it',
   )
 }
 

@@ -215,7 +215,10 @@ export class Registration {
         'its servers have it in their pool, and their log says why they do not list it',
       )
     if (clock.now() - this.#unshownSince >= POOL_TIMEOUT_MS)
-      throw new NotListed(node, 'its servers do not show it. Has the token the right to read the node?')
+      throw new NotListed(
+        node,
+        'its servers do not show it. Does the token have permission to read the node?',
+      )
   }
 
   async #get(path: string): Promise<unknown> {

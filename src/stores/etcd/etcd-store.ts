@@ -82,7 +82,7 @@ export class Etcd implements Leading, AsyncDisposable {
    * Gives up leading, and takes the addresses of members out of etcd. Clusters stay as they are.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    const reason = new InvalidArgument('etcd: it was disposed of')
+    const reason = new InvalidArgument('etcd: it has been disposed')
     this.#over.abort(reason)
     const ended = Promise.allSettled([...this.#meetings, this.#leads.end(reason)])
     await Promise.race([ended, sleep(CLOSE_TIMEOUT_MS, { ref: false })])

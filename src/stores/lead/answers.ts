@@ -91,7 +91,7 @@ export function judged(
     throw meaning === 'refused' ? refusal : new Unauthenticated(refusal)
   }
   if (meaning !== 'foreign' && isAnswer(answer)) return answer
-  throw new Error(`${status}: this is no answer of ${rules.store}: ${detail}`)
+  throw new Error(`${status}: this is not a response from ${rules.store}: ${detail}`)
 }
 
 /** The words of an answer: its text, or the messages in its JSON. */

@@ -169,7 +169,7 @@ export class HttpClient {
     const send = endpoint.isSecure ? tlsRequest : plainRequest
     const answer = await new Promise<StoreAnswer>((resolve, reject) => {
       const sent = send({ ...endpoint.target, method, path: `${endpoint.prefix}${path}`, headers, agent })
-      const abort = () => sent.destroy(new Error('the request was given up'))
+      const abort = () => sent.destroy(new Error('the request was aborted'))
       const timer = setTimeout(() => {
         if (waits === true) resolve(NO_CHANGE)
         sent.destroy(new Error(`no answer within ${Math.round(timeout)} ms`))
@@ -197,7 +197,7 @@ async function read(response: IncomingMessage, until: StoreRequest['until']): Pr
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) {
     text += chunk
-    if (text.length > MAX_RESPONSE_BYTES) throw new Error('the answer is too long')
+    if (text.length > MAX_RESPONSE_BYTES) throw new Error('the response is too large')
     if (until === undefined) continue
     const lines = text.split('\n')
     text = lines.pop() ?? ''

@@ -56,7 +56,7 @@ const LOCK_DELAY_POLL_MS = 1_000
 export function ttlOf(ttl: unknown, { min, max, usual }: TtlBounds): number {
   if (ttl === undefined) return usual
   if (typeof ttl === 'number' && Number.isInteger(ttl) && ttl >= min && ttl <= max) return ttl
-  throw new InvalidArgument(`lead: the ttl must be a whole number from ${min} to ${max}`)
+  throw new InvalidArgument(`lead: the ttl must be an integer from ${min} to ${max}`)
 }
 
 /**

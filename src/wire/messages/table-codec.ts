@@ -241,7 +241,7 @@ function writeText(name: string, value: Value, writer: Writer): void {
 function writeWhole(name: string, value: Value, min: bigint, max: bigint, writer: Writer): void {
   const isWhole = typeof value === 'bigint' || (typeof value === 'number' && Number.isSafeInteger(value))
   if (!isWhole || value < min || value > max)
-    throw wrong(name, value, `a whole number from ${min} to ${max}, a bigint beyond 2^53`)
+    throw wrong(name, value, `an integer from ${min} to ${max}, a bigint beyond 2^53`)
   if (value >= 0) writer.uint(value)
   else writeNegative(BigInt(value), writer)
 }

@@ -117,7 +117,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
       ['own health', 'members', 'network', 'versions', 'keys', 'clocks'],
     )
     const shown = (await folkmootAt(one, 'doctor')).stdout
-    assert.match(shown, /^ok +network +UDP works both ways with every alive member$/m)
+    assert.match(shown, /^ok +network +UDP works in both directions with every live member$/m)
 
     const late = 'globalThis.was=Date.now;Date.now=()=>was()+5000'
     const [, , doomed] = await Promise.all([
@@ -139,7 +139,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
       ['problem', 'n5', /has failed/],
       ['warning', 'versions', /4: 1 \(such as n4\)/],
       ['problem', 'keys', /not every key is on all 4 members \(1 of 2 are not\)/],
-      ['warning', 'n3', /its clock is (4|5)\d{3} ms off ours/],
+      ['warning', 'n3', /its clock is (4|5)\d{3} ms off the local clock/],
     ]
     await eventually(
       'each trouble by its name',

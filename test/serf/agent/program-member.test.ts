@@ -82,7 +82,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
       assert.equal(cluster.member('db')?.status, 'left')
 
       const refused = await command(program, 'leave')
-      assert.match(refused.text, /this member belongs to a program, and leaves when that ends/)
+      assert.match(refused.text, /this member belongs to an application, and leaves when it exits/)
       assert.deepEqual([refused.exit, cluster.state], [1, 'alive'])
     })
   }

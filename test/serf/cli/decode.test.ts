@@ -98,7 +98,7 @@ test('prints the packets of a capture file, and rejects other files', async () =
   assert.match(stderr, /^5 shown, 0 of other ports, 0 frames/)
   writeFileSync(file, 'rubbish that is no capture at all, really')
   const wrong = await folkmoot('decode', `-file=${file}`)
-  assert.deepEqual([wrong.exit, /no pcap file/.test(wrong.stdout)], [1, true])
+  assert.deepEqual([wrong.exit, /not a pcap file/.test(wrong.stdout)], [1, true])
 })
 
 test('decrypts a packet with its key', async () => {

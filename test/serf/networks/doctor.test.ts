@@ -41,14 +41,14 @@ async function three(t: TestContext, places: readonly Place[], kind: Program): P
 }
 
 const WAYS: [string, Program, 'in' | 'out', RegExp][] = [
-  ['from a real agent to us', 'serf', 'in', /^UDP from it to us is blocked, or both ways/],
+  ['from a real agent to us', 'serf', 'in', /^inbound UDP from it is blocked, or both directions are/],
 ]
 if (IS_RELEASE)
   WAYS.push([
     'from us to a real agent',
     'serf',
     'out',
-    /^UDP from us to it is blocked, from it to us it works/,
+    /^outbound UDP to it is blocked, but inbound UDP works/,
   ])
 
 describe('one way', { concurrency: 2 }, () => {

@@ -189,7 +189,7 @@ describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || with
     assert.deepEqual([stats.detector['paths.impaired'], stats.detector['paths.one-way']], [3, 2])
     assert.ok(
       findings.some(
-        ({ about, text }) => about === 'our-observer' && text.includes('from us to it is blocked'),
+        ({ about, text }) => about === 'our-observer' && text.includes('outbound UDP to it is blocked'),
       ),
     )
     await realObserver.prints('Was able to connect to our-blocked but other probes failed')

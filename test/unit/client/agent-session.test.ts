@@ -96,7 +96,7 @@ test('turns each failure into an error with a code and a reason', () => {
   const pattern = 'query: tag role has a pattern that RE2 does not read, or that is too large'
   const cases: [error: unknown, code: string, message: RegExp][] = [
     [new ClientClosed('stats'), 'ERR_CLIENT_CLOSED', /^stats: the client was closed$/],
-    [new RpcError('1 error:\n\t* bad\n', null), 'ERR_AGENT_REFUSED', /refuses it: 1 error: bad$/],
+    [new RpcError('1 error:\n\t* bad\n', null), 'ERR_AGENT_REFUSED', /rejected it: 1 error: bad$/],
     [new RpcError(pattern, null), 'ERR_INVALID_ARGUMENT', /tag role/],
     [new RpcClosed(), 'ERR_AGENT_UNAVAILABLE', /unavailable: it has ended the connection$/],
     [new RpcClosed(new RpcMalformed('junk')), 'ERR_AGENT_UNAVAILABLE', /the protocol of agents: .*junk$/],

@@ -100,7 +100,7 @@ test('reports each new reason why it cannot reconnect once, and names it in call
   await timesOut(/Invalid authentication token/)
   assert.deepEqual(bench.failures, [
     'false reconnect: the agent at here is unavailable: ECONNREFUSED',
-    'true reconnect: the agent refuses it: Invalid authentication token',
+    'true reconnect: the agent rejected it: Invalid authentication token',
   ])
   bench.script = () => undefined
   await timers.pass(5_000)

@@ -191,12 +191,15 @@ test('removes a random key after a stopped rotation, but not a given one', async
 test('gives advice in the error that fits the reason', async () => {
   const members = new Members('a', 'b')
   members.unanswered.set('b', 100)
-  await assert.rejects(members.keys.rotate(NEW), /no confirmation from b\. Once they answer, call rotate\(\)/)
+  await assert.rejects(
+    members.keys.rotate(NEW),
+    /no confirmation from b\. Once they respond, call rotate\(\)/,
+  )
   const plain = new Members()
   plain.add('a', [])
   await assert.rejects(
     plain.keys.rotate(),
-    /A member without encryption has no keys to rotate: keys\.setLocal\(\)/,
+    /A member without encryption has no keys to rotate: add keys with keys\.setLocal\(\)/,
   )
 })
 

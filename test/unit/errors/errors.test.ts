@@ -119,7 +119,7 @@ test('hints at the bundle only when the file of a thread is missing', () => {
   })
   assert.match(
     new folkmoot.ActorExited('gossip', missing).message,
-    /gossip\.js'; a bundle .* option workers$/,
+    /gossip\.js'; a bundle .* workers option$/,
   )
   const copied = new SyntaxError('Cannot use import statement outside a module')
   assert.match(new folkmoot.ActorExited('gossip', copied).message, /module; .* serverExternalPackages/)

@@ -51,11 +51,11 @@ test('names the place and size of a wrong key, never the key itself', () => {
       'encryptionKeys[0]',
       /a key of 12 bytes/,
     ],
-    [{ encryptionKeys: [SECRET_TEXT.slice(0, -1)] }, 'encryptionKeys[0]', /no base64/],
+    [{ encryptionKeys: [SECRET_TEXT.slice(0, -1)] }, 'encryptionKeys[0]', /not base64/],
     [
       { encryptionKeys: [`${SECRET_TEXT}!`] },
       'encryptionKeys[0]',
-      /a string of 25 characters that is no base64/,
+      /a string of 25 characters that is not base64/,
     ],
     [{ encryptionKeys: [''] }, 'encryptionKeys[0]', /a key of 0 bytes/],
     [{ encryptionKeys: [[...SECRET]] }, 'encryptionKeys[0]', /a list of 16/],

@@ -20,9 +20,9 @@ test('refuses what a shared member cannot have, and says why', () => {
     [{ share: 7 }, /a name of up to 48/],
     [{ share: 'web', threads: 'per-actor' }, /threads per-actor: a shared member runs in one thread/],
     [{ share: 'web', threads: 'none' }, /runs in one thread/],
-    [{ share: 'web', tagsFile: '/tmp/tags' }, /each process has tags of its own/],
-    [{ share: 'web', hostStall: { action: 'leave' } }, /no reason to take the others out/],
-    [{ share: 'web', transport: { module: 'file:///t.js' } }, /an own transport/],
+    [{ share: 'web', tagsFile: '/tmp/tags' }, /each process has its own tags/],
+    [{ share: 'web', hostStall: { action: 'leave' } }, /must not remove the others/],
+    [{ share: 'web', transport: { module: 'file:///t.js' } }, /a custom transport/],
   ]
   for (const [options, message] of cases)
     assert.throws(() => checkOptions(options, 'h'), {

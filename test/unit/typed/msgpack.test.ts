@@ -66,7 +66,7 @@ test('rejects values that it cannot carry', () => {
     { a: [new DataView(new ArrayBuffer(8))] },
     new Map([['a', new Int16Array(2)]]),
   ])
-    assert.throws(() => msgpack.encode(value), /give a Uint8Array/)
+    assert.throws(() => msgpack.encode(value), /only from a Uint8Array/)
   assert.throws(() => msgpack.encode(new Date(Number.NaN)), /invalid date/)
   assert.throws(() => msgpack.encode(2n ** 64n), RangeError)
 })

@@ -75,10 +75,10 @@ test('ends a lossless iterator when dispatch has dropped or folded its events', 
   assert.equal(users.isLossless, true)
   const next = users.next()
   users.dropped(4, 9)
-  await assert.rejects(next, /4 events had no room/)
+  await assert.rejects(next, /4 events overflowed/)
   const members = new EventIterator({ policy: 'lossless', types: ['member-join'] }, context)
   members.dropped(4, 9)
-  await assert.rejects(members.next(), /9 events had no room/)
+  await assert.rejects(members.next(), /9 events overflowed/)
 })
 
 test('begins with the member list, if all events or members are wanted', async () => {

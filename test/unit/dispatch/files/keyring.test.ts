@@ -140,7 +140,7 @@ test('makes changes one after the other', () => {
 test('refuses more than 64 waiting changes', () => {
   const { ask, last, counters } = kept([K1])
   for (let i = 0; i < 66; i++) ask('install', writeKeyRequest(K2))
-  assert.deepEqual(last(), no('too many changes of the keyring are under way'))
+  assert.deepEqual(last(), no('too many keyring changes are in flight'))
   assert.equal(counters.get('drop.key-change'), 1)
 })
 

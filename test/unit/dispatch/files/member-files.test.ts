@@ -38,7 +38,7 @@ test('reads any tags that it has written', () => {
 test('says why a file has no tags', () => {
   assert.match(String(readTags(utf8('{"role": "we'), 5)), /^it is not JSON/)
   assert.equal(readTags(utf8('["role"]'), 5), 'it is not an object')
-  assert.equal(readTags(utf8('{"role": 1}'), 5), 'the tag "role" is not a text')
+  assert.equal(readTags(utf8('{"role": 1}'), 5), 'the tag "role" is not a string')
   assert.match(String(readTags(Uint8Array.of(0x22, 0xff, 0x22), 5)), /^it is not JSON/)
   assert.match(String(readTags(utf8(`{"a": "${'x'.repeat(600)}"}`), 5)), /exceed the limit of 512 bytes/)
 })

@@ -84,7 +84,7 @@ test('warns once of an unusable filter', () => {
     lone.receive({ ...asker, id, filters: [encodeTagFilter('role', '(.*web){200}')] })
   lone.receive({ ...asker, id: 4, filters: [encodeTagFilter('role', 'db')] })
   assert.deepEqual(lone.logged, [
-    'warn query "up\\ntime" of "db-1" is not answered: its filter is no pattern of RE2, or too large',
+    'warn query "up\\ntime" of "db-1" is not answered: its filter is not a valid RE2 pattern, or is too large',
   ])
 })
 

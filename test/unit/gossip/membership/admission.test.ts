@@ -133,7 +133,7 @@ test('asks the module about members that the rules admit', () => {
   assert.deepEqual(lone.events.slice(1), ['join good alive'])
   assert.deepEqual(lone.notices, [
     'refused banned: banned since yesterday',
-    'refused broken: the module that judges threw: no database',
+    'refused broken: the admission module threw: no database',
   ])
   assert.equal(seen[0], 'good 127.0.0.2:7946 {"dc":"east"} 5')
 })

@@ -72,7 +72,7 @@ test('warns once of a member whose suspicions are always refuted', () => {
   assert.equal(stats['folkmoot.accusations.refuted{accuser=third}'], 8)
   const warnings = lone.logged.filter((line) => line.includes('third'))
   assert.deepEqual(warnings, [
-    'third made 5 accusations, 5 of them refuted: it may be half cut off, or overloaded',
+    'third made 5 accusations, 5 of them refuted: it may be partly partitioned or overloaded',
   ])
 })
 

@@ -69,7 +69,7 @@ test('services are checked, and the error names what is wrong', () => {
     ['shop', /must be a list/],
     [[{}], /needs a name/],
     [[{ name: 'shop', port: 70_000 }], /port of the service shop must be/],
-    [[{ name: 'shop', prot: 80 }], /prot of the service shop must be left out/],
+    [[{ name: 'shop', prot: 80 }], /prot of the service shop must be omitted/],
     [[{ name: 'shop' }, { name: 'shop' }], /two services have the id "shop"/],
   ]
   for (const [services, message] of wrong) assert.throws(() => servicesOf('consul', services), { message })

@@ -223,7 +223,7 @@ test('limits depth, size and time of malicious input', () => {
 test('names the wrong field of a tree that cannot be encoded', () => {
   const of = (fields: Body): Tree => ({ type: 'message', name: 'ping', fields })
   const wrong: [tree: Tree, says: RegExp][] = [
-    [of({ SeqNo: 2 ** 32 }), /SeqNo is 4294967296, but must be a whole number from 0 to 4294967295/],
+    [of({ SeqNo: 2 ** 32 }), /SeqNo is 4294967296, but must be an integer from 0 to 4294967295/],
     [of({ SeqNo: -1 }), /SeqNo/],
     [of({ SeqNo: 1.5 }), /SeqNo/],
     [of({ Node: 5 }), /Node/],
