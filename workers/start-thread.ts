@@ -23,28 +23,30 @@ declare global {
 }
 
 /**
- * These versions of Node read an ES module for a thread through libuv's pool. If the program has
- * filled it, such a thread does not start.
+ * These versions of Node read a thread's ES module through libuv's pool. If the application has
+ * saturated it, the thread does not start.
  */
 const READS_IN_POOL =
   /^(20|22)\./.test(process.versions.node) &&
   ['bun', 'deno', 'electron'].every((runtime) => !(runtime in process.versions))
 
-/** Whether the thread has loaders of the program, whose modules it could not load by `require`. */
+/**
+ * Whether the thread has the application's loaders, whose modules it could not load with `require`.
+ */
 function hasLoaders({ execArgv }: WorkerOptions): boolean {
   return execArgv === undefined || execArgv.some((option) => option !== '--enable-source-maps')
 }
 
 /**
- * The path of a thread file beside this one, if it is known and wanted; otherwise undefined, and
- * the literal path works. It does not in a bundle in CommonJS, which has an empty `import.meta`.
- * Next.js copies the thread file without its imports, so the installed package must be used. In a
- * bundle of webpack, `import.meta.url` is the place of the package on the machine that built it.
+ * The path of a thread file next to this one, if it is known and wanted. Otherwise undefined, and
+ * the literal path is used. That fails in a CommonJS bundle, whose `import.meta` is empty. Next.js
+ * copies the thread file without its imports, so the installed package must be used. In a webpack
+ * bundle, `import.meta.url` is the package's location on the build machine.
  */
 function fileBesideThis(name: ThreadName, isWanted: boolean): string | undefined {
   const here: string | undefined = import.meta.url
   if (here === undefined) return join(__dirname, `${name}.js`)
-  // Newer versions of Node run the source as it stands.
+  // Newer versions of Node run the TypeScript source directly.
   if (here.endsWith('.ts')) return join(dirname(fileURLToPath(here)), `${name}.ts`)
   const isKnown = isWanted && import.meta.webpack === undefined
   if (process.env.NEXT_RUNTIME === undefined && !isKnown) return undefined
@@ -53,8 +55,8 @@ function fileBesideThis(name: ThreadName, isWanted: boolean): string | undefined
 }
 
 /**
- * Starts a thread from a file that is known at run time. Turbopack takes `new Worker` with a
- * variable for a request to trace the whole folder, and fails at the types in it.
+ * Starts a thread from a path that is known only at run time. Turbopack treats `new Worker` with a
+ * variable as a request to trace the whole directory, and fails on the types in it.
  */
 function started(file: string | URL, options: WorkerOptions): Worker {
   return Reflect.construct(Worker, [file, options])

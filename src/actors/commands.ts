@@ -1,6 +1,6 @@
 /**
- * The commands of the facade, the actor that runs each, and its answer. Each command is answered
- * once. Mail between the actors: `mail.ts`.
+ * The facade's commands, the actor that runs each, and its result. Every command gets exactly one
+ * reply. Mail between the actors is in `mail.ts`.
  */
 
 import type { ActorName, SeedOutcome } from '../errors/errors.ts'
@@ -113,17 +113,13 @@ export type DetectorCommand =
    * known. At most 1,000 names.
    */
   | { type: 'distances'; from: string; names: string[] }
-  /**
-   * How probes of these members were answered; null for those never probed. At most 1,000 names.
-   */
+  /** The probe results of these members; null for those never probed. At most 1,000 names. */
   | { type: 'paths'; names: string[] }
   /** Pings a member once at its address. */
   | { type: 'ping'; name: string; ip: string; port: number }
-  /**
-   * Acknowledged pings of probes that this reader has not had, or else the next one.
-   */
+  /** The acknowledged probes that this reader has not seen, or else the next one. */
   | { type: 'next-pings'; reader: number }
-  /** Forgets this reader. */
+  /** Removes this reader. */
   | { type: 'end-pings'; reader: number }
 
 export interface PingReply {
@@ -149,40 +145,37 @@ export interface CompletedPingBatch {
 
 export type GossipCommand =
   /**
-   * `cancel-join` names a join by its `ticket`. Without `ignoreOldEvents` the option of that name
-   * decides.
+   * `cancel-join` identifies a join by its `ticket`. `ignoreOldEvents` defaults to the option of
+   * that name.
    */
   | { type: 'join'; seeds: string[]; ignoreOldEvents?: boolean; ticket?: number }
-  /**
-   * The addresses that functions of the application give as seeds now. They replace those
-   * that were given before.
-   */
+  /** The current results of the application's seed functions, which replace the previous ones. */
   | { type: 'found-seeds'; seeds: string[] }
-  /** Closes the connections of a join, whose reply then says so. */
+  /** Closes the connections of a join, whose reply then reports the cancellation. */
   | { type: 'cancel-join'; ticket: number }
-  /** Answered when the attempt at the seeds is over. Answer: `JoinOutcome`. */
+  /** Completes when the attempt to join the seeds is over. */
   | { type: 'wait-for-join' }
   | { type: 'leave' }
   | { type: 'force-leave'; name: string; prune: boolean }
   /** `operator`: the change that led to `tags`. A shared member applies it to all its processes. */
   | { type: 'set-tags'; tags: Record<string, string>; operator?: TagChange }
   /**
-   * Sends this member's tags directly to the living peers. Answered when each has acknowledged
-   * them, or after three tries.
+   * Sends this member's tags directly to the live peers. Completes when each has acknowledged them,
+   * or after three attempts.
    */
   | { type: 'tell-tags' }
   | { type: 'user-event'; name: string; payload: Uint8Array | null; coalesce: boolean }
-  /** Answered when the accepted user events were sent, after a second at most. */
+  /** Completes when the accepted user events were sent, or after a second. */
   | { type: 'flush-events' }
   /** Events that a killed host process has accepted. Those that are new here are broadcast. */
   | { type: 'resend-events'; events: AcceptedEvent[] }
   /** The last transitions of a member; of all members for an empty name. */
   | { type: 'history'; name: string }
-  /** Checks at once whether a member lives. */
+  /** Checks immediately whether a member is alive. */
   | { type: 'probe'; name: string }
   /** Returns the first bytes of a link to a member. */
   | { type: 'link-opener'; name: string; offer: Uint8Array }
-  /** Before a hand-over. Answered when the peers have closed their links, after a second at most. */
+  /** Precedes a hand-over. Completes when the peers have closed their links, or after a second. */
   | { type: 'retire-links' }
   | { type: 'metrics' }
 
@@ -224,13 +217,13 @@ export interface Joined {
 // Dispatch
 
 export type DispatchCommand =
-  /** Starts a query. `QueryProgress` names it by `query`, a number that the facade chose. */
+  /** Starts a query. `query` is the ID that the facade chose, and that `QueryProgress` uses. */
   | { type: 'query'; query: number; request: QueryRequest }
   | { type: 'query-close'; query: number }
   /**
-   * The application's response to a query of another member, which is known by both numbers. Of
-   * several processes that share the member, each may answer, and the first answer is sent.
-   * `origin` reopens a query that an earlier host process received, for `timeout` ms.
+   * The application's response to another member's query, which is identified by its Lamport time
+   * and ID. If several processes of a shared member respond, the first response is sent. `origin`
+   * reopens a query that an earlier host process received, for `timeout` ms.
    */
   | {
       type: 'respond'
@@ -242,9 +235,9 @@ export type DispatchCommand =
     }
   /** Reads the files, before any socket is bound. */
   | { type: 'restore' }
-  /** Answered when the disk holds everything that the snapshot has so far, or has refused it. */
+  /** Completes when the snapshot is on disk, or the write has failed. */
   | { type: 'sync' }
-  /** Changes the keys of this member alone, and what they are for. What is left out stays. */
+  /** Changes the local keys and their verification flags. Omitted fields are unchanged. */
   | ({ type: 'encrypt'; keys?: Uint8Array[] } & Partial<Verification>)
   /** Writes the tags file, if there is one. */
   | { type: 'keep-tags'; tags: Record<string, string> }
@@ -253,15 +246,15 @@ export type DispatchCommand =
   | { type: 'metrics' }
 
 /**
- * As the options of these names: whether received messages must be encrypted, and whether
- * sent messages are.
+ * Like the options with these names: whether incoming messages must be encrypted, and whether
+ * outgoing messages are.
  */
 export interface Verification {
   verifyIncoming: boolean
   verifyOutgoing: boolean
 }
 
-/** A query as the application asks it. */
+/** A query as requested by the application. */
 export interface QueryRequest {
   name: string
   payload: Uint8Array | null
@@ -289,7 +282,7 @@ export interface QueryAnswer {
  */
 export type QueryEnding = 'answered' | 'gone' | 'deadline'
 
-/** The answers to a query and its end, after its command was answered. */
+/** The responses to a query and its end. They follow the reply to its command. */
 export type QueryProgress =
   | { type: 'query-answers'; query: number; answers: readonly QueryAnswer[]; acks: readonly string[] }
   | { type: 'query-ended'; query: number; silent: readonly string[]; how: QueryEnding }
@@ -307,7 +300,7 @@ export interface RestoredState {
   crash?: StateBeforeCrash
 }
 
-/** The state that lets this member continue after a crash as if there had been none. */
+/** The state that lets this member continue seamlessly after a crash. */
 export interface StateBeforeCrash {
   incarnation: number
   /** The members that the facade knows, this one included; packed by `event-records.ts`. */
@@ -315,8 +308,8 @@ export interface StateBeforeCrash {
   /** Seeds of successful joins. */
   seeds: string[]
   /**
-   * The user events that this process has received. Without it, all
-   * events before the last Lamport time count as heard.
+   * The user events that this process has received. Without it, all events before the last Lamport
+   * time count as received.
    */
   position?: EventPosition
   shared?: SharedState
@@ -334,7 +327,7 @@ export interface SharedState {
 
 /** A member in a snapshot. */
 export interface SnapshotMember {
-  /** One character for each byte. */
+  /** One character per byte. */
   name: string
   /** `ip:port`, IPv6 in brackets. */
   address: string

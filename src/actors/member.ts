@@ -39,7 +39,7 @@ export const STATUSES: Record<number, MemberStatus> = {
   [STATUS.failed]: 'failed',
 }
 
-/** The member in the record at which the reader is. */
+/** Decodes the member at the reader's position. */
 export function memberOf(record: EventReader): Member {
   const { address } = record
   const member = describe(record)
@@ -47,11 +47,12 @@ export function memberOf(record: EventReader): Member {
   return member
 }
 
-/** Members with an IPv4 address that is written as IPv6, in 16 bytes. */
+/** Members with an IPv4-mapped address of 16 bytes. */
 const inLongForm = new WeakSet<Member>()
 
 /**
- * The address in the form in which the member has sent it. Serf's agent gives it to RPC clients so.
+ * The address in the form in which the member sent it, which is what Serf's agent gives to RPC
+ * clients.
  */
 export function addressBytes(member: Member): Uint8Array {
   const bytes = parseIp(member.address) ?? new Uint8Array(0)

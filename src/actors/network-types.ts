@@ -36,12 +36,12 @@ export interface MemberPath {
     | 'not probed yet'
 }
 
-/** The way on which the last probe was answered. */
+/** The path on which the last probe was answered. */
 export type ProbePath = 'direct' | 'indirect' | 'tcp' | 'none'
 
 /**
- * The detector's report on one member. `heard`: packets of the member have arrived lately, although
- * it does not answer directly.
+ * The detector's report on one member. `heard`: its packets have arrived recently, although direct
+ * probes fail.
  */
 export interface PathReport extends Omit<MemberPath, 'name' | 'status'> {
   readonly last: ProbePath

@@ -1,7 +1,6 @@
 /**
- * Notices: events that change no member, such as two members with one name. They are
- * rare, and the parts that make them limit their number. So they are plain objects all
- * the way to the application.
+ * Notices are events that change no member, such as a name conflict. They are rare and rate-limited
+ * at the source, so they stay plain objects all the way to the application.
  */
 import type { ActorName, Refusal, SeedOutcome } from '../errors/errors.ts'
 

@@ -1,6 +1,6 @@
 /**
- * What a member sent, as bytes, text and JSON. The methods are on the prototype, so an event can
- * still be cloned and posted to a worker. The copy has the bytes alone.
+ * Exposes a payload as bytes, text and JSON. The methods are on the prototype, so an event can
+ * still be cloned and posted to a worker; the clone has only the bytes.
  */
 import { PayloadUnreadable } from '../errors/errors.ts'
 import { messageOf } from '../util/error-text.ts'

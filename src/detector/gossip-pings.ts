@@ -1,19 +1,19 @@
 /**
- * Pings that gossip requests during a join.
- * Gossip gets a mail for each ack. It pings again by itself, so these pings have no timeout.
+ * Pings that gossip requests during a join. Gossip receives a mail for each ack. It retries by
+ * itself, so these pings have no timeout.
  */
 import type { ToDetector } from '../actors/mail.ts'
 import type { DetectorContext } from './context.ts'
 
-/** Pings that wait for an ack. Beyond it the oldest is forgotten. */
+/** Beyond this, the oldest is evicted. */
 const MAX_PENDING_PINGS = 256
 
 export class GossipPings {
   readonly #context: DetectorContext
   readonly #waiting = new Set<number>()
   /**
-   * Whether gossip gets a mail when a peer pings this node by name. Such a ping shows that the peer
-   * has this node in its table.
+   * Whether to notify gossip when a peer pings this node by name, which shows that the peer lists
+   * this node.
    */
   #isPingAwaited = false
 
@@ -38,8 +38,8 @@ export class GossipPings {
   }
 
   /**
-   * A peer has pinged this node by this name, which may be empty. Gossip gets one mail after
-   * each ping of its own.
+   * A peer has pinged this node with this name, which may be empty. Gossip is notified once after
+   * each of its own pings.
    */
   onPinged(name: Uint8Array): void {
     if (!this.#isPingAwaited || name.length === 0) return

@@ -1,18 +1,18 @@
 /**
- * Sends the packets of gossip, and finds peers that long ones do not reach. VPNs, tunnels and
- * overlay networks have a small MTU, and many drop longer packets without a word. Pings are short
- * and are answered, so nothing else notices.
+ * Sends gossip's packets, and detects MTU black holes. VPNs, tunnels and overlay networks have a
+ * small MTU, and many silently drop larger packets. Pings are small and still get through, so
+ * nothing else would notice.
  *
- * Only a long packet with several messages is a reason to ask. A cluster at rest has none.
+ * Only a large packet with several messages triggers a test, so an idle cluster has none.
  *
- *     long packet --> the last full ping was acked --> goes whole
- *                 '-> otherwise -------------------> is divided
+ *     large packet --> the last full ping was acked --> sent whole
+ *                  '-> otherwise -------------------> split
  *
- *     full ping and short ping --> full one acked -------> asked again in ten minutes
- *                              '-> only short one acked -> again at once, reported the third time
- *                              '-> none acked -----------> says nothing about the length
+ *     full ping and short ping --> full one acked -------> retested in ten minutes
+ *                              '-> only short one acked -> retested now, reported the third time
+ *                              '-> none acked -----------> inconclusive
  *
- * This is no probe: a lost ping accuses nobody. A single message always goes whole.
+ * This is not a probe: a lost ping causes no suspicion. A single message is never split.
  */
 import { BoundedMap } from '../util/bounded-map.ts'
 import { formatAddress } from '../wire/address.ts'
@@ -22,18 +22,18 @@ import { MESSAGE } from '../wire/message-types.ts'
 import type { DetectorContext } from './context.ts'
 import { SAFE_PACKET_BYTES } from './packet-sender.ts'
 
-/** Addresses that are remembered. Beyond it the oldest is forgotten, and is asked again. */
+/** Beyond this, the oldest address is evicted, and is tested again later. */
 const MAX_PATHS = 16_384
-/** Full pings that must be lost in a row, so that chance is no reason for a report. */
+/** Full pings that must be lost in a row, so that random loss does not cause a report. */
 const MIN_LOST_PINGS = 3
 /**
- * Milliseconds between questions to two peers, since full pings to all members of a large cluster
- * would be a load of their own. Until it is their turn, the others get divided packets.
+ * The time between tests of two peers, since full pings to a whole large cluster would be a load in
+ * themselves. Untested peers get split packets.
  */
 const PROBE_SPACING_MS = 200
-/** Milliseconds until a result is checked again, and between two reports. */
+/** How long a result is valid, and the minimum time between two reports. */
 const RESULT_TTL_MS = 600_000
-/** Whoever has the address answers. */
+/** Any node at the address responds. */
 const ANY_NAME = new Uint8Array(0)
 
 interface MtuPath {
@@ -43,23 +43,23 @@ interface MtuPath {
   passes: boolean
   /** Full pings lost in a row, while the short ones beside them were acked. */
   lost: number
-  /** From when on a long packet is a reason for a full ping; `Infinity` while one is under way. */
+  /** From this time on, a large packet triggers a full ping; `Infinity` while one is in flight. */
   askAt: number
 }
 
 export class PathMtu {
   readonly #context: DetectorContext
   readonly #paths = new BoundedMap<string, MtuPath>(MAX_PATHS)
-  /** From when on another peer may be asked. */
+  /** The earliest time at which another peer may be tested. */
   #nextAskAt = 0
-  /** From when on another peer may be reported. */
+  /** The earliest time at which another peer may be reported. */
   #nextReportAt = 0
 
   constructor(context: DetectorContext) {
     this.#context = context
   }
 
-  /** Peers that full packets did not reach lately, although short ones did. */
+  /** The number of peers that recently received short packets but not full ones. */
   get small(): number {
     const { now } = this.#context.clock
     let count = 0
@@ -132,8 +132,8 @@ export class PathMtu {
   }
 
   /**
-   * A ping as long as the longest packet. Serf and Folkmoot ignore what follows its fields. These
-   * bytes are random, since a tunnel could compress others.
+   * A ping of the maximum packet size. Serf and Folkmoot ignore the bytes after its fields. They
+   * are random, since a tunnel could compress anything else.
    */
   #fullPing(seqNo: number): Uint8Array {
     const { environment, packetSender, self } = this.#context
@@ -153,8 +153,8 @@ export class PathMtu {
 }
 
 /**
- * Puts the messages of a compound into several, each of at most `longest` bytes unless it is a
- * single message. The last messages come first, since gossip puts the newest events in front.
+ * Splits a compound into several of at most `longest` bytes each, except for single messages. The
+ * last messages come first, since gossip puts the newest events in front.
  */
 function divide(compound: Uint8Array, longest: number): Uint8Array[] {
   const parts = partsOf(compound)

@@ -1,6 +1,6 @@
 /**
- * Hands each message from packets and streams to its handler, as `memberlist.handleCommand` and
- * `delegate.NotifyMsg` of Serf. Malformed ones are counted.
+ * Routes each message from packets and streams to its handler, like `memberlist.handleCommand` and
+ * Serf's `delegate.NotifyMsg`. Malformed messages are counted.
  */
 
 import { eachMessage, isFannedOut } from '../actors/message-batches.ts'
@@ -49,8 +49,7 @@ export class MessageRouter {
   }
 
   /**
-   * Messages that the detector has gathered. User events and queries come last, in the order of
-   * their Lamport times.
+   * Routes a batch from the detector. User events and queries come last, sorted by Lamport time.
    */
   routeBatch(packed: Uint8Array): void {
     const { admission } = this.#handlers
@@ -71,7 +70,7 @@ export class MessageRouter {
     this.#intent.bytes = EMPTY
   }
 
-  /** Suspicions and deaths spread at once in any case, since members answer them with their own. */
+  /** Suspicions and deaths always spread immediately, since members respond with their own. */
   #routeOfBatch(packed: Uint8Array, start: number, end: number): void {
     const { broadcasts } = this.#context
     const type = packed[start]
@@ -123,8 +122,7 @@ export class MessageRouter {
     const { pushPull, joins } = this.#handlers
     if (message.kind === 'push-pull')
       return pushPull.serve(stream, message, (merged, reason) => joins.onServed(merged, reason))
-    // Streams carry the message without memberlist's type byte. Packets need it when the
-    // message is passed on.
+    // Streams carry the message without memberlist's type byte, which is needed to rebroadcast it.
     const bytes = new Uint8Array(message.payload.length + 1)
     bytes[0] = MESSAGE.user
     bytes.set(message.payload, 1)
@@ -181,7 +179,7 @@ export class MessageRouter {
     if (forward === 'rebroadcast') broadcasts.add('intents', bytes.slice(start, end))
   }
 
-  /** Routes the messages of this node to itself. To be called at the end of a turn. */
+  /** Routes this node's messages to itself. Call this at the end of a turn. */
   routeToSelf(): void {
     const { toSelf } = this.#handlers.directMessages
     for (let message = toSelf.shift(); message !== undefined; message = toSelf.shift())

@@ -1,6 +1,6 @@
 /**
- * Continues a member whose actors have ended: after a crash of a thread, or in another process that
- * shares the member.
+ * Resumes a member whose actors have stopped: after a thread crashed, or in another process of a
+ * share.
  */
 import type { RestoredState, SharedState, StateBeforeCrash } from '../../src/actors/commands.ts'
 import type { EventPosition } from '../../src/actors/event-position.ts'
@@ -18,14 +18,11 @@ import { sleep } from '../runtime/timers.ts'
 import { ActorSet } from './actor-set.ts'
 import type { PlacementContext } from './placements.ts'
 
-/**
- * Attempts to bind the old port, and the milliseconds between them. The system may hold the port
- * for a moment after the crash.
- */
+/** The system may hold the old port for a moment after the crash. */
 const MAX_BIND_ATTEMPTS = 100
 const BIND_INTERVAL_MS = 10
 
-/** What the new actors need besides the memory that outlives a crash. */
+/** What the new actors need besides the crash memory. */
 export interface CrashedMember {
   self: Self
   /** The members that the facade knows, as packed records. */
@@ -34,7 +31,7 @@ export interface CrashedMember {
   seeds: string[]
   /** The last state of the crash memory, if it comes from another process. */
   memory?: Uint8Array
-  /** The user events that this process has heard, if another one has run the member. */
+  /** The user events that this process has received, if another process ran the member. */
   userEvents?: {
     readonly position: EventPosition
     readonly recent: Uint8Array
@@ -44,9 +41,9 @@ export interface CrashedMember {
 }
 
 /**
- * Starts actors that continue with the state of those before them, on the same port. `before` gets
- * the new actors, and resolves when the old ones have ended. If this rejects, the new ones have
- * ended too.
+ * Starts actors that resume the state of their predecessors, on the same port. `before` receives
+ * the new actors, and resolves when the old ones have stopped. If this rejects, the new ones have
+ * stopped too.
  */
 export async function continueMember(
   shared: PlacementContext,
@@ -100,14 +97,14 @@ async function bind(actorSet: ActorSet, port: number): Promise<void> {
   }
 }
 
-/** The settings with the tags, the keys and their use that were in force before the crash. */
+/** The settings with the tags, keys and verification flags from before the crash. */
 function settingsAfter(settings: Settings, { meta, keys, verify }: SavedState): Settings {
   const tags = meta === undefined ? settings.tags : { ...decodeTags(meta) }
   return { ...settings, tags, encryptionKeys: keys ?? settings.encryptionKeys, ...verify }
 }
 
 /**
- * Joins the state in the files with the state at the crash. Of each clock the later time counts.
+ * Merges the state in the files with the state at the crash. For each clock, the later time wins.
  */
 function restoredAfter(
   restored: RestoredState | undefined,

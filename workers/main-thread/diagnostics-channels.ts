@@ -35,7 +35,8 @@ const TYPES: Readonly<Record<Exclude<keyof ClusterEvents, 'invalid'>, true>> = {
 }
 
 /**
- * The references keep the channels, which are otherwise collected together with their subscribers.
+ * Holds references to the channels, which would otherwise be garbage-collected with their
+ * subscribers.
  */
 const CHANNELS = new Map<string, ReturnType<typeof channel>>(
   Object.keys(TYPES).map((type) => [type, channel(`folkmoot:${type}`)]),

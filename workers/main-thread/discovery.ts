@@ -1,6 +1,6 @@
 /**
- * The option `discover`: finds members by multicast DNS. Its sockets are opened by the first look,
- * again and again while that fails, since the network may not be up yet.
+ * The option `discover`: finds members by multicast DNS. The sockets are opened by the first query,
+ * and retried on failure, since the network may not be up yet.
  */
 import type { Discovery, DiscoveryContext } from '../../src/cluster/environment.ts'
 import type { DiscoverySettings } from '../../src/options/discovery.ts'

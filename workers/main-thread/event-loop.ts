@@ -1,8 +1,8 @@
-/** Later turns of the event loop, and warnings for the application. */
+/** Deferred calls, and warnings for the application. */
 import type { Logger } from '../../src/options/options.ts'
 import { setImmediate } from '../runtime/timers.ts'
 
-/** Runs a function in a later turn of the event loop. */
+/** Runs a function in a later event loop iteration. */
 export function defer(run: () => void): void {
   setImmediate(run)
 }

@@ -1,6 +1,6 @@
 /**
- * A counter that a timer on the main thread increments. The detector reads it, to notice when the
- * main thread is blocked.
+ * A counter that a timer on the main thread increments. The detector reads it to detect a blocked
+ * main thread.
  */
 import { heartbeatInterval } from '../../src/detector/main-thread-watchdog.ts'
 import { clearInterval, setInterval } from '../runtime/timers.ts'
@@ -13,8 +13,8 @@ export class Heartbeat {
   readonly #timer: NodeJS.Timeout | undefined
 
   /**
-   * `after`: the shortest stall that is to be noticed, in milliseconds. 0 turns the counter off.
-   * The timer does not keep the process alive.
+   * `after` is the shortest stall to detect, in milliseconds; 0 disables the counter. The timer
+   * does not keep the process alive.
    */
   constructor(after: number) {
     if (after === 0) return

@@ -16,7 +16,7 @@ import { startActors } from './start.ts'
 
 const KEY_BYTES = 32
 
-/** The program may change its working directory later. An empty path stands for no file. */
+/** Resolves the paths now, since the working directory may change. An empty path means no file. */
 function wholePaths({ snapshotPath, tagsFile, keyringFile }: Settings): Partial<Settings> {
   const whole = (path: string) => (path === '' ? '' : resolve(path))
   return {

@@ -1,7 +1,7 @@
 /**
- * Node's options for the threads of a cluster. By default a thread loads again each file of
- * `--require` and `--import` that the program was started with, such as an exporter of metrics that
- * listens on a port. These threads do not.
+ * Node's options for a cluster's threads. By default, a thread reloads every `--require` and
+ * `--import` file of the application, such as a metrics exporter that listens on a port. These
+ * threads do not.
  */
 
 /**
@@ -10,7 +10,7 @@
 const LOADER_OPTIONS =
   /^(-r|-C|--(require|import|(experimental-)?loader|conditions|preserve-symlinks(-main)?|(no-)?(experimental-)?(strip|transform)-types))(=|$)/
 const OPTIONS_WITH_VALUE = /^(-r|-C|--(require|import|(experimental-)?loader|conditions))$/
-/** The files with which packages are found in a project with Yarn's Plug'n'Play. */
+/** The files that resolve packages under Yarn's Plug'n'Play. */
 const PLUG_AND_PLAY = /(^|[/\\=])\.pnp\.(c?js|loader\.mjs)$/
 
 /** The options of the command line that a thread gets. */
@@ -38,15 +38,15 @@ function commandLine(): string[] {
   return [...wordsOf(process.env.NODE_OPTIONS ?? ''), ...process.execArgv]
 }
 
-/** Whether the program was started with files to load before its own. */
+/** Whether the application was started with preloaded files. */
 export function hasPreloads(): boolean {
   return commandLine().some((option) => /^(-r|--require|--import)(=|$)/.test(option))
 }
 
 /**
- * Options to start a thread with. A thread that loads a module of the application gets all options
- * of the program, which is Node's default. Node refuses `--input-type` in a thread. With it, the
- * thread gets only the options for loading modules.
+ * The options for starting a thread. A thread that loads an application module inherits all
+ * options, which is Node's default. Node rejects `--input-type` in a thread, so with that option
+ * the thread gets only the loader options.
  */
 export function nodeOptions(loadsModules: boolean): { execArgv?: string[]; env?: NodeJS.ProcessEnv } {
   const given = commandLine()

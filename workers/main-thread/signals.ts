@@ -74,13 +74,13 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   let closing: Promise<void> | undefined
   let lastSignalAt: number | undefined
   const shutDown = async (drain: DrainOptions | undefined) => {
-    // An error, such as that of a leave after a crash, must not keep the process alive.
+    // An error, such as a failed leave after a crash, must not keep the process alive.
     if (drain !== undefined) await cluster.drain(drain).catch(() => undefined)
     await cluster.leave().catch(() => undefined)
     await cluster.shutdown().catch(() => undefined)
     remove()
-    // The primary process of `node:cluster` may have passed connections on before it knew that the
-    // server was closed. This process gives them back, or they would never be answered.
+    // The primary of `node:cluster` may have sent connections before it learned that the server was
+    // closed. This process must hand them back, or they would never be served.
     if (nodeCluster.worker?.isConnected()) await sleep(LAST_CONNECTIONS_MS)
     // The channel to a parent process would keep this process alive.
     process.channel?.unref()
@@ -107,14 +107,14 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     if (isRestart) void close()
   }
   const onDisconnect = () => {
-    // Without this, `node:cluster` ends the process in the same turn.
+    // Without this, `node:cluster` exits the process in the same iteration.
     if (nodeCluster.worker !== undefined) nodeCluster.worker.exitedAfterDisconnect = true
-    // Ctrl-C ends the primary process, and its signal can come here after that.
+    // Ctrl-C stops the primary, and the signal can arrive here after that.
     lastSignalAt = performance.now()
     void close()
   }
-  // A worker answers its primary process, which may have ended a moment ago. Without a listener that
-  // would be an uncaught exception. It stays after the end, since connections are given back then.
+  // A worker responds to its primary, which may have just exited. Without a listener that would be
+  // an uncaught exception. The listener stays after the shutdown, when connections are handed back.
   const onChannelError = (error: Error) => {
     if (!('code' in error) || !CHANNEL_CLOSED_CODES.includes(String(error.code))) throw error
   }

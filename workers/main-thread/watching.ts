@@ -1,6 +1,4 @@
-/**
- * Runs `WatchConnections` on the main thread, with real sockets or the application's own transport.
- */
+/** Runs `WatchConnections` on the main thread, with real sockets or a custom transport. */
 import { isIP } from 'node:net'
 import type { WatcherList } from '../../src/actors/mail.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
@@ -44,16 +42,16 @@ export class Watching {
   }
 
   /**
-   * Another process is about to continue the member. Until it does, the open connections tell the
-   * watchers that the member is not dead. No more are opened, since they would take the place of
-   * those of the other process.
+   * Another process is about to take over. Until it does, the open connections show the watchers
+   * that the member is not dead. No new ones are opened, since they would displace those of the
+   * other process.
    */
   hold(): void {
     this.#isHeld = true
     clearTimeout(this.#timer)
   }
 
-  /** Tells the watchers that the end of their connections means nothing. */
+  /** Tells the watchers that the closing of their connections is not evidence of an exit. */
   release(): void {
     this.#isHeld = false
     this.#receive({ type: 'end' })
@@ -65,7 +63,7 @@ export class Watching {
     this.#receive({ type: 'restart' })
   }
 
-  /** Closes the connections. Their watchers then look whether this member still answers. */
+  /** Closes the connections. Their watchers then check whether this member still responds. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
@@ -97,7 +95,8 @@ export class Watching {
 type HeldStreams = WatchStreams & Pick<Streams, 'close'>
 
 /**
- * TCP connections that do not keep the process alive, and that NATs and balancers do not forget.
+ * TCP connections that do not keep the process alive, and that NATs and load balancers do not
+ * expire.
  */
 class HeldSockets implements HeldStreams {
   readonly #connections: TcpConnections
@@ -133,7 +132,7 @@ function localAddress(ip: string, to: string): { localAddress?: string } {
   return isOwn && isIP(ip) === isIP(to) ? { localAddress: ip } : {}
 }
 
-/** The application's own transport chooses the source itself. */
+/** A custom transport chooses the source address itself. */
 function ownStreams(transport: Transport, events: StreamEvents): HeldStreams {
   return guardTransport(transport, () => undefined).streams(events)
 }

@@ -1,6 +1,6 @@
 /**
- * A worker thread as the main thread sees it. With comlink alone a call never settles when its
- * thread dies. Here all calls under way reject.
+ * The main thread's handle of a worker thread. With comlink alone, a call never settles if its
+ * thread dies; here all in-flight calls reject.
  */
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
 import { type Remote, releaseProxy, wrap } from 'comlink'
@@ -12,10 +12,10 @@ import type { Placement } from '../runtime/placement.ts'
 import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from '../runtime/ports.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 
-/** Time for a thread to end by itself, in milliseconds. After it the thread is terminated. */
+/** How long a thread has to exit before it is terminated. */
 const CLOSE_TIMEOUT_MS = 1_000
 
-/** A hint for errors of threads that end before they have replied. */
+/** A hint for errors of threads that exit before they have replied. */
 const PRELOAD_HINT =
   'the thread loads a module of yours, and before it the files of --require and --import, as the main thread does'
 
@@ -31,7 +31,7 @@ export class Thread {
   readonly #actor: ActorName
   readonly #commands: MessagePort
   readonly #pending = new Set<(error: ActorExited) => void>()
-  /** Commands that wait for their replies, by number. */
+  /** In-flight commands, by ID. */
   readonly #asked = new Map<number, (reply: Reply<unknown>) => void>()
   #lastId = 0
   readonly #exit: Promise<void>
@@ -41,8 +41,8 @@ export class Thread {
   #death: ActorExited | undefined
 
   /**
-   * `died` is called once if the thread ends unasked. `preloads`: whether the thread loads the
-   * files of `--require` and `--import` first.
+   * `died` is called once if the thread exits unexpectedly. `preloads`: whether the thread first
+   * loads the files of `--require` and `--import`.
    */
   constructor(
     actor: ActorName,
@@ -61,8 +61,7 @@ export class Thread {
       this.#asked.delete(id)
     })
     worker.once('error', (error) => this.#die(error, died))
-    // The port closes some turns after `close()`, or when the thread has ended. Either
-    // event may come first.
+    // The port closes a few iterations after `close()`, or when the thread exits, in either order.
     const closed = new Promise<void>((resolve) => commands.once('close', resolve))
     const exited = new Promise<void>((resolve) => {
       worker.once('exit', () => {
@@ -77,7 +76,7 @@ export class Thread {
   }
 
   /**
-   * Calls a function of the thread. Rejects with ActorExited if the thread ends before it replies.
+   * Calls a function of the thread. Rejects with ActorExited if the thread exits before it replies.
    */
   call<Value>(send: (api: Remote<Placement>) => Promise<Value>): Promise<Value> {
     if (this.#death !== undefined) return Promise.reject(this.#death)
@@ -101,7 +100,7 @@ export class Thread {
     })
   }
 
-  /** Lets the thread end, and terminates it if it does not. Resolves when it has ended. */
+  /** Asks the thread to exit, and terminates it if it does not. Resolves when it has exited. */
   async close(): Promise<void> {
     this.#isClosing = true
     if (this.#death !== undefined) {

@@ -1,15 +1,15 @@
 /**
- * Chooses the address that a member advertises if the options name none: the source address of its
- * packets to the seeds, by the routes of this machine. Without a seed, it is the first of these:
+ * Chooses the advertised address if the options name none: the source address of this host's route
+ * to the seeds. Without a seed, it is the first of these:
  *
  *     1  private, of the default route       4  public, of another interface
  *     2  private, of another interface       5  link-local
  *     3  public, of the default route        6  loopback, until there is another one
  *
- * The default route may lead to a network that no other member reaches, and in which each machine
- * has the same address: in Docker Swarm beside the overlay network, or for virtual machines behind
- * NAT. Private addresses come first, as in Serf, since gossip is not encrypted by default. Bridges
- * inside this machine, such as docker0, do not count.
+ * The default route may lead to a network that no other member can reach, and in which every host
+ * has the same address: in Docker Swarm next to the overlay network, or for virtual machines behind
+ * NAT. Private addresses come first, as in Serf, since gossip is unencrypted by default.
+ * Host-internal bridges such as docker0 are ignored.
  */
 import { isIPv6 } from 'node:net'
 import { parseIp } from '../../src/wire/address.ts'
@@ -18,7 +18,7 @@ import type { Interfaces } from './interfaces.ts'
 
 export type Family = 'IPv4' | 'IPv6'
 
-/** The network configuration of this machine. Tests make up another one. */
+/** This host's network configuration. Tests substitute their own. */
 export interface Machine {
   interfaces: Interfaces
   /** Why the system does not list the interfaces; undefined where it does. */
@@ -36,7 +36,7 @@ export interface Machine {
   isInterface?(name: string): boolean
   /** Whether this system supports IPv6. */
   hasIpv6?(): Promise<boolean>
-  /** The lasting address beside a temporary one; any other address as it is. */
+  /** The stable address that corresponds to a temporary one; any other address unchanged. */
   lasting?(ip: string): string
 }
 
@@ -45,8 +45,8 @@ export interface ChosenAddress {
   /** Why it was chosen; empty if the options name it. */
   reason: string
   /**
-   * Whether it is used only until there is a network, an address of the interface, or an
-   * answer for the host name.
+   * Whether it is a stand-in until the network is up, the interface has an address, or the host
+   * name resolves.
    */
   isProvisional?: boolean
 }
@@ -56,7 +56,7 @@ export interface AddressCriteria {
   /** The preferred one first. */
   families: readonly Family[]
   allowed: Networks
-  /** IP addresses of seeds and other members. The first one with a route of use decides. */
+  /** IP addresses of seeds and other members. The first one with a usable route decides. */
   peers: readonly string[]
 }
 
@@ -76,8 +76,8 @@ export function chooseAddress(wanted: AddressCriteria, machine: Machine): Chosen
 }
 
 /**
- * The address that a peer can answer to; undefined if the route to it shows none that
- * other machines reach.
+ * The address that a peer can reach; undefined if the route to it has no source that other hosts
+ * can reach.
  */
 export function addressFor(
   peer: string,
@@ -88,8 +88,7 @@ export function addressFor(
   const source = families.includes(family) ? unzoned(machine.routed(family, peer) ?? '') : ''
   const name = interfaceOf(source, machine.interfaces)
   if (source === '' || (name !== undefined && machine.isInternal?.(name))) return undefined
-  // A seed may be this machine, by an address that moves between machines. Its interface
-  // has a lasting one.
+  // A seed may be a floating IP of this host. Its interface also has a stable address.
   const isOwn = source === unzoned(peer) && name !== undefined
   const ip = isOwn ? mainAddress(family, machine.interfaces[name]) : source
   const isOfUse = ['private', 'public'].includes(scopeOf(ip)) && allowed.allows(parseIp(ip) ?? EMPTY)
@@ -104,10 +103,7 @@ export function interfaceOf(ip: string, interfaces: Interfaces): string | undefi
   return found?.[0]
 }
 
-/**
- * The first address of an interface that is part of a network, since an address that
- * moves has none.
- */
+/** The first address of an interface that belongs to a subnet, which a floating IP does not. */
 function mainAddress(family: Family, infos: Interfaces[string] = []): string {
   const own = infos.filter(
     (info) => info.family === family && !info.internal && scopeOf(info.address) !== 'link',

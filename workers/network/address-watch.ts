@@ -1,17 +1,17 @@
 /**
- * Checks every second whether this machine still has the advertised address, and finds another one
- * if it has not. Gossip decides what follows.
+ * Checks every second whether this host still has the advertised address, and finds another one if
+ * not. Gossip decides what happens next.
  *
- *     the address is there                        nothing; every fifth time, whether there is a better one
- *     the address is provisional                  the proper one, as soon as it is there
- *     it is gone, its interface has another one   that one, at once: DHCP, or a laptop in another network
- *     it is gone, only other interfaces have one  that one, after a while: an interface that is restarted gets its address back
+ *     the address is present          nothing; every fifth check looks for a better one
+ *     the address is provisional      the proper one, as soon as it appears
+ *     gone, its interface has another that one, immediately: DHCP, or a laptop that has moved
+ *     gone, only other interfaces do  one of those, after a delay: the interface may be restarting
  *
- * Other addresses may come and go beside it, such as one that moves between two machines. Gossip is
- * told, since a seed may be this member itself by now.
+ * Other addresses, such as a floating IP, may come and go. Gossip is notified, since a seed may now
+ * be this member itself.
  *
  * If `bind` names an interface or a host name, the sockets are bound to its address. If that
- * address is gone, they are bound to the new one first.
+ * address is gone, they are rebound first.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -33,9 +33,9 @@ import {
 } from './addresses.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** Every this many checks, a better address is looked for. */
+/** Every this many checks, look for a better address. */
 const CHECKS_PER_RESELECTION = 5
-/** Time for the restart of an interface, in milliseconds. */
+/** The time that an interface may take to restart. */
 const INTERFACE_RESTART_MS = 4_000
 
 export type WatchSettings = Pick<
@@ -44,7 +44,7 @@ export type WatchSettings = Pick<
 > &
   Pick<AddressSettings, 'rejoin'>
 
-/** The machine and its clock. Tests make up another one. */
+/** The host and its clock. Tests substitute their own. */
 export interface WatchedMachine {
   /** The present network configuration. */
   configuration(): Machine
@@ -53,7 +53,7 @@ export interface WatchedMachine {
    * is down for a moment.
    */
   canBind(ip: string): Promise<boolean>
-  /** Milliseconds of the wall clock, which goes on while the machine sleeps. */
+  /** The wall clock in milliseconds, which keeps running while the host sleeps. */
   now(): number
 }
 
@@ -65,7 +65,7 @@ export class AddressWatch {
   #bindIp: string
   /** The addresses that reached the sockets at the last check. */
   #boundIps: readonly string[] | undefined
-  /** The address of the last member that was met; empty before. */
+  /** The address of the last peer contacted; initially empty. */
   #peer = ''
   /** The last interface with this address, and the time of the last check that found it. */
   #interfaceName: string | undefined
@@ -115,16 +115,16 @@ export class AddressWatch {
   }
 
   /**
-   * The address of the last member that was met; empty before. It decides which address
-   * is the right one.
+   * The address of the last peer contacted; initially empty. It determines which local address is
+   * right.
    */
   get peer(): string {
     return this.#peer
   }
 
   /**
-   * A member was met at this address. Returns the address of this machine for packets to it, unless
-   * the options fix one or the route shows none.
+   * Records contact with a peer. Returns this host's source address for it, unless the options fix
+   * one or there is no route.
    */
   addressFor(peer: string): string | undefined {
     if (!this.isOn || this.#isFixed || !this.#isAutomatic) return undefined
@@ -133,7 +133,7 @@ export class AddressWatch {
     return ip
   }
 
-  /** Checks once, unless a check is under way. Never rejects. */
+  /** Checks once, unless a check is in progress. Never rejects. */
   check(): Promise<void> {
     if (!this.isOn) return Promise.resolve()
     this.#checking ??= this.#check()
@@ -145,7 +145,7 @@ export class AddressWatch {
     return this.#checking
   }
 
-  /** Stops. Resolves when no check is under way. */
+  /** Stops, and resolves when no check is in progress. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
     this.#current = ''

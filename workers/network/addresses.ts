@@ -35,8 +35,8 @@ import { sourceFor } from './routes.ts'
 export type { Machine } from './address-choice.ts'
 
 /**
- * The real machine. `dnsServers` replace the system's resolver, if there are any. Host names are
- * resolved for sockets that are bound to `bindIp`.
+ * The real host. `dnsServers`, if any, replace the system's resolver. Host names are resolved for
+ * sockets that are bound to `bindIp`.
  */
 export function thisMachine(dnsServers: readonly string[] = [], bindIp = '::'): Machine {
   const dns = new Dns(dnsServers, familiesOf(bindIp))
@@ -114,7 +114,7 @@ export type AddressSettings = Pick<Settings, 'advertiseIp' | 'bindIp'> &
 /**
  * The IP address to advertise. Each call resolves names again, and keeps `current` if it is still
  * one of their addresses. Rejects with InvalidOption for a name without an address. `peer` is the
- * address of a member that was met; without one, the seeds with an IP address count.
+ * last peer contacted; without one, the seeds with an IP address are used.
  */
 export async function addressToAdvertise(
   { advertiseIp, bindIp, dnsServers = [], cidrsAllowed = [], rejoin }: AddressSettings,
@@ -174,7 +174,7 @@ async function addressByName(
     const { ip } = chooseAddress(wanted, machine)
     return { ip, reason: `no name server says yet what ${name} stands for`, isProvisional: true }
   }
-  // The name servers of the options read no hosts file, so what they say is meant.
+  // Configured name servers ignore the hosts file, so their answer is intended.
   if (infos === undefined && dnsServers.length === 0 && isUselessName(name, ips)) {
     const { ip } = isUnspecified(bindIp) ? chooseAddress(wanted, machine) : { ip: unzoned(bindIp) }
     return { ip, reason: `other hosts cannot reach ${ips.join(' or ')}, which ${name} stands for` }
@@ -191,8 +191,7 @@ async function addressByName(
 }
 
 /**
- * Debian and Ubuntu write the name of the host with 127.0.1.1 into its hosts file. Whoever names
- * `localhost` wants loopback.
+ * Debian and Ubuntu map the host's own name to 127.0.1.1. Only `localhost` is meant to be loopback.
  */
 function isUselessName(name: string, ips: readonly string[]): boolean {
   const isLocalhost = /^localhost$|\.localhost$/i.test(name)
@@ -208,7 +207,7 @@ async function addressesOf(name: string, { resolve }: Machine): Promise<string[]
   }
 }
 
-/** Errors of look-ups without an answer. The name may exist. */
+/** Errors of lookups that got no response. The name may exist. */
 const TRANSIENT_DNS_CODES = ['EAI_AGAIN', 'ETIMEOUT', 'ECONNREFUSED', 'ESERVFAIL', 'ECANCELLED']
 
 /** The address to bind after a crash. The name in the options may have another address by now. */
@@ -251,10 +250,13 @@ export function boundIps(bindIp: string, interfaces: Interfaces = interfacesWith
   return Object.values(interfaces).flatMap((infos) => (infos ?? []).map(({ address }) => address))
 }
 
-/** Addresses on the internet, from networks for documentation. No packet is sent to them. */
+/**
+ * Addresses from the documentation ranges, which route like the internet. No packet is sent to
+ * them.
+ */
 const INTERNET_ADDRESSES: Record<Family, string> = { IPv4: '192.0.2.1', IPv6: '2001:db8::1' }
 
-/** Tries to bind an IPv6 socket, since the system may have IPv6 switched off. */
+/** Tries to bind an IPv6 socket, since IPv6 may be disabled. */
 async function hasIpv6(): Promise<boolean> {
   try {
     const socket = createSocket('udp6')

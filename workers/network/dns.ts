@@ -1,7 +1,7 @@
 /**
  * Resolves the names of seeds. A and AAAA records come from the system's resolver (`getaddrinfo`,
- * with the hosts file and search domains), SRV records from its name servers. Gossip does this, and
- * not the detector, since a look-up occupies libuv's thread pool and may take seconds.
+ * with the hosts file and search domains), and SRV records from its name servers. This runs in
+ * gossip and not in the detector, since a lookup occupies libuv's thread pool and may take seconds.
  */
 import { lookup, Resolver } from 'node:dns/promises'
 import type { ResolvedAddress } from '../../src/actors/mail.ts'
@@ -11,9 +11,9 @@ import { sleep } from '../runtime/timers.ts'
 const MAX_SRV_TARGETS = 64
 /** Addresses of one name. More are ignored. */
 const MAX_ADDRESSES = 256
-/** Time for each answer of a name server in milliseconds, and number of attempts. */
+/** The timeout per response in milliseconds, and the number of attempts. */
 const RESOLVER_OPTIONS = { timeout: 2_000, tries: 2 }
-/** Milliseconds for the addresses of the other family, once those of one are known. */
+/** How long to wait for the other address family once one has resolved. */
 const SECOND_FAMILY_TIMEOUT_MS = 1_000
 
 type Family = 4 | 6
@@ -24,9 +24,8 @@ export class Dns {
   readonly #families: readonly Family[]
 
   /**
-   * Name servers as `ip[:port]` replace the system's resolver, unless there are none. Only
-   * addresses of `families` are asked for: some name servers answer questions for IPv4 and never
-   * those for IPv6, and the system waits ten seconds for both.
+   * `servers` (`ip[:port]`), if any, replace the system's resolver. Only `families` are queried:
+   * some name servers answer A queries but never AAAA, and the system waits ten seconds for both.
    */
   constructor(servers: readonly string[], families = ALL_FAMILIES) {
     this.#servers = servers
@@ -57,7 +56,7 @@ export class Dns {
 
   async #hosts(host: string, port: number): Promise<ResolvedAddress[]> {
     const ips = await this.#ips(host, this.#families).catch((error: unknown) => {
-      // Addresses of the other family alone tell the caller why the name is of no use.
+      // If only the other family has addresses, they tell the caller why the name is unusable.
       const others = ALL_FAMILIES.filter((family) => !this.#families.includes(family))
       if (others.length === 0 || !isMissing(error)) throw error
       return this.#ips(host, others).catch(() => Promise.reject(error))
@@ -65,7 +64,7 @@ export class Dns {
     return ips.map((ip) => ({ ip, port }))
   }
 
-  /** The addresses of these families. One that is silent delays those of the other by a second. */
+  /** The addresses of these families. One that does not respond delays the other by a second. */
   async #ips(host: string, families: readonly Family[]): Promise<string[]> {
     const found = new Map<Family, string[]>()
     const questions = families.map(async (family) => found.set(family, await this.#ask(host, family)))

@@ -9,7 +9,7 @@ import { formatIp, parseIp } from '../../src/wire/address.ts'
 
 export type Interfaces = ReturnType<typeof networkInterfaces>
 
-/** The folder in which Linux describes its interfaces. */
+/** The directory in which Linux describes its interfaces. */
 const SYSFS_NET_DIRECTORY = '/sys/class/net'
 
 /** Interfaces that are up and have addresses. Empty if the system does not list them. */
@@ -28,7 +28,7 @@ export function zoneOfInterface(name: string, interfaces: Interfaces): string {
   return String(interfaces[name]?.find(({ scopeid }) => scopeid)?.scopeid ?? 0)
 }
 
-/** Why the system does not list the interfaces, and what helps; undefined where it does. */
+/** Why the system does not list its interfaces, with advice; undefined if it does. */
 export function whyUnlisted(): string | undefined {
   try {
     networkInterfaces()
@@ -59,9 +59,9 @@ const INTERNAL_NAMES =
   /^(docker\d+|br-[0-9a-f]{12}|virbr\d+|cni\d+|podman\d+|lxcbr\d+|lxdbr\d+|vboxnet\d+|vmnet\d+|bridge1\d\d)$|^vEthernet \((WSL|Default Switch|nat)/
 
 /**
- * Whether an interface is a bridge inside this machine, such as docker0, to which only containers
- * and virtual machines are connected. Other machines cannot reach its address, and often have a
- * bridge with the same one.
+ * Whether an interface is a host-internal bridge such as docker0, which connects only containers
+ * and virtual machines. Other hosts cannot reach its address, and often have a bridge with the same
+ * one.
  */
 export function isInternalBridge(name: string, directory = SYSFS_NET_DIRECTORY): boolean {
   if (!isPlainName(name) || !existsSync(join(directory, name))) return INTERNAL_NAMES.test(name)
@@ -103,9 +103,9 @@ const UNSTABLE_FLAGS = TEMPORARY_FLAG | 0x08 | 0x20 | 0x40
 const NETWORK_DIGITS = 16
 
 /**
- * The lasting address of the same network for a temporary IPv6 address (RFC 8981); any other
- * address as it is. Systems prefer temporary ones for what they send, and replace them daily.
- * Systems other than Linux do not tell them apart.
+ * For a temporary IPv6 address (RFC 8981), the stable address in the same network; any other
+ * address unchanged. Systems prefer temporary addresses as the source, and replace them daily. Only
+ * Linux reveals which is which.
  */
 export function lastingAddress(ip: string, file = IPV6_FILE): string {
   const bytes = ip.includes(':') ? parseIp(ip) : undefined

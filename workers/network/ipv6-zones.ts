@@ -1,13 +1,13 @@
 /**
  * Zones of link-local IPv6 addresses, such as `%eth0`. Such an address is valid on one link only,
- * and messages carry no zone. So the zone is removed from addresses that come in, and added to
- * those that packets are sent to. It is the zone of the bound address, or else the one with which
- * the address was last seen.
+ * and messages carry no zone. The zone is therefore stripped from incoming addresses and added to
+ * outgoing ones. It is that of the bound address, or else the one with which the address was last
+ * seen.
  */
 import { BoundedMap } from '../../src/util/bounded-map.ts'
 
 const LINK_LOCAL = 'fe80:'
-/** Addresses whose zones are kept. Beyond it the oldest is forgotten. */
+/** Beyond this, the oldest is evicted. */
 const MAX_ADDRESSES = 1_024
 
 export class Ipv6Zones {

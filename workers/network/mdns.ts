@@ -12,7 +12,7 @@ const TTL_SECONDS = 120
 const GROUP_IPV6 = 'ff02::fb'
 /** The name that the package `multicast-dns` has for class IN with the bit for unicast answers. */
 const UNICAST_IN = 'UNKNOWN_32769'
-/** Answers in one second. More queries than this are a flood. Floods of 6,000 a second do occur. */
+/** More queries than this are a flood. Floods of 6,000 a second do occur. */
 const MAX_ANSWERS_PER_SECOND = 50
 
 export interface MdnsOptions {
@@ -29,7 +29,7 @@ export interface MdnsContext {
   member(): { readonly name: string; readonly address: string; readonly port: number } | undefined
   /** Called with the address of each member that answers, as `ip:port`, this one included. */
   found(address: string): void
-  /** Another program can have the port. Then this member does not answer, but still queries. */
+  /** Another program may hold the port. This member then does not answer, but still queries. */
   failed(error: Error): void
 }
 
@@ -122,8 +122,8 @@ export class MdnsService {
               { ...named, name: instance, type: 'TXT', data: `Serf '${this.#name}' cluster` },
             ],
       },
-      // As in Serf, the answer goes to the sender only. Behind an ephemeral port it would
-      // not get multicast.
+      // As in Serf, the answer is unicast: a sender on an ephemeral port would not receive
+      // multicast.
       { address: from.address, port: from.port },
     )
   }
@@ -168,8 +168,8 @@ async function socketsOf(
   // catch the error.
   const unlisted = whyUnlisted()
   if (unlisted !== undefined) throw failure(unlisted)
-  // The listeners are added before the first wait, since an error event without a listener
-  // would end the process.
+  // Add the listeners before the first await, since an unhandled error event would crash the
+  // process.
   const heard = (mdns: MulticastDNS) => mdns.on('error', failed).on('warning', () => undefined)
   const all = interfacesWithAddresses()
   const addresses = (family: 'IPv4' | 'IPv6') =>

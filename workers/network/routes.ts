@@ -1,6 +1,6 @@
 /**
- * Which of its addresses this machine puts on its packets to a peer. The system only looks up the
- * route, and sends nothing.
+ * Finds this host's source address for a peer. The system only looks up the route, and sends
+ * nothing.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -12,8 +12,7 @@ const ANY_PORT = 9
 /** The source address of packets to an IP address; undefined without a route. */
 export function sourceFor(peer: string): string | undefined {
   const family = isIPv6(peer) ? 6 : 4
-  // With a look-up of our own, which answers at once, the socket is connected when
-  // `connect` returns.
+  // With a synchronous custom lookup, the socket is connected when `connect` returns.
   const socket = createSocket({
     type: family === 6 ? 'udp6' : 'udp4',
     lookup: (host, _options, done) => done(null, host, family),

@@ -1,6 +1,6 @@
 /**
- * TCP connections that this member dials, by number. The detector uses only these; `tcp-server.ts`
- * adds a listener for gossip.
+ * Outgoing TCP connections, by ID. The detector uses only these; `tcp-server.ts` adds a listener
+ * for gossip.
  */
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { StreamEvents, Streams } from '../../src/actors/transport.ts'
@@ -27,17 +27,17 @@ export class TcpConnections implements Streams {
     return Promise.reject(new Error('these connections are dialled, not accepted'))
   }
 
-  /** Connects to an IP address. `options` are further ones of the socket. */
+  /** Connects to an IP address. `options` are passed to the socket. */
   dial(stream: number, ip: string, port: number, options: Partial<TcpNetConnectOpts> = {}): Socket {
     const socket = connect({
       host: this.zones.add(ip),
       port,
-      // The peer may end its side of a push/pull while this side still writes.
+      // The peer may half-close a push/pull while this side is still writing.
       allowHalfOpen: true,
       noDelay: true,
       ...options,
-      // Where Node refuses the network, this option would end the process. Without it the
-      // socket fails.
+      // If Node denies network access, this option would crash the process. Without it, the socket
+      // just fails.
       ...(options.localAddress !== undefined && isNetRefused() && { localAddress: undefined }),
     })
     this.adopt(stream, socket)
@@ -53,8 +53,7 @@ export class TcpConnections implements Streams {
   }
 
   /**
-   * Ends this side when everything is written. The connection closes when the peer has
-   * ended its side too.
+   * Half-closes once everything is written. The connection closes when the peer has done so too.
    */
   end(stream: number): void {
     // The socket is not destroyed here. With unread bytes of the peer, the system would discard

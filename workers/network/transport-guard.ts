@@ -1,25 +1,22 @@
 /**
- * Protects an actor from the application's own transport. Errors that the transport throws are
- * counted and logged. Events that it emits during a call come after the actor's turn. Malformed
- * events are dropped, and a `bind` or `close` that never ends is given up.
+ * Protects an actor from a custom transport. Errors that the transport throws are counted and
+ * logged. Events that it emits during a call are deferred until after the actor's turn. Malformed
+ * events are dropped, and `bind` and `close` time out.
  */
 import { isIP } from 'node:net'
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
 import { clearTimeout, setImmediate, setTimeout } from '../runtime/timers.ts'
 
 const TIMEOUTS_MS = { bind: 10_000, close: 1_000 }
-/**
- * Events that may wait for the end of a turn. Of further ones, packets are lost, and
- * streams are closed.
- */
+/** Beyond this, packets are dropped and streams are closed. */
 const MAX_QUEUED_EVENTS = 65_536
 
-/** Gets each fault of the transport, with the name of the function or event. */
+/** Receives each fault of the transport, with the name of the function or event. */
 export type ReportFault = (where: string, error: unknown) => void
 
 /**
- * Keeps calls of the transport and its events apart, so that no event comes inside a call. Shared
- * by all sockets of an actor.
+ * Prevents re-entrancy: no event is delivered during a call to the transport. Shared by all sockets
+ * of an actor.
  */
 class CallGuard {
   readonly report: ReportFault
@@ -49,8 +46,8 @@ class CallGuard {
   }
 
   /**
-   * Emits an event: at once, or after the call that is under way. Events stay in order. Returns
-   * false if too many wait.
+   * Emits an event now, or after the current call. Events stay in order. Returns false if too many
+   * are queued.
    */
   emit(event: () => void): boolean {
     if (this.#calls > 0 || this.#waiting.length > 0) return this.defer(event)
@@ -66,8 +63,8 @@ class CallGuard {
   }
 
   /**
-   * Events that are added meanwhile wait for the next turn. Otherwise two members that answer each
-   * other at once would never stop.
+   * Events that are added meanwhile wait for the next iteration. Otherwise two members that respond
+   * to each other synchronously would never yield.
    */
   #emitWaiting(): void {
     const count = this.#waiting.length

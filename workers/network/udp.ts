@@ -1,7 +1,7 @@
 /**
- * The UDP socket of a member. It sends to IP addresses only, with a look-up function that
- * returns them at once. By default Node calls `dns.lookup` for every packet, which waits for
- * libuv's thread pool.
+ * A member's UDP socket. It sends only to IP addresses, with a lookup function that returns them
+ * synchronously. By default Node calls `dns.lookup` for every packet, which waits for libuv's
+ * thread pool.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -23,9 +23,7 @@ export class Udp implements Packets {
   readonly #zones: Ipv6Zones
   #socket: Socket | undefined
   readonly #buffers: UdpBuffers
-  /**
-   * Whether the socket is bound to `::`, for IPv4 too. Then IPv4 addresses have their IPv6 form.
-   */
+  /** Whether the socket is dual-stack (bound to `::`). IPv4 addresses are then IPv4-mapped. */
   #isForBoth = false
 
   constructor(
@@ -80,20 +78,20 @@ export class Udp implements Packets {
     if (socket !== undefined) await new Promise<void>((resolve) => socket.close(() => resolve()))
   }
 
-  /** The callback of all packets without a ping, so that none is allocated for each. */
+  /** The shared callback for packets without a ping, which avoids an allocation per packet. */
   readonly #onSent = (error: Error | null): void => {
     if (error !== null) this.#events.unsent(0, error)
   }
 }
 
-/** The address of a peer. IPv4 addresses from a socket for both families lose their IPv6 form. */
+/** A peer's address, with the IPv4-mapped prefix of a dual-stack socket removed. */
 export function plainIp(address: string): string {
   return address.startsWith(MAPPED_PREFIX) ? address.slice(MAPPED_PREFIX.length) : address
 }
 
 /**
- * Sets the size of a buffer. If the system refuses, it tries half of it, and so on. Linux never
- * refuses, but may set less.
+ * Sets the size of a buffer, halving it until the system accepts. Linux always accepts, but may set
+ * less.
  */
 function enlarge(wanted: number, set: (size: number) => void): void {
   for (let size = wanted; size >= MIN_BUFFER_BYTES; size = Math.floor(size / 2)) {
@@ -101,7 +99,7 @@ function enlarge(wanted: number, set: (size: number) => void): void {
       set(size)
       return
     } catch {
-      // This system does not allow so much.
+      // Too large for this system.
     }
   }
 }

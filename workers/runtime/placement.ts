@@ -1,4 +1,4 @@
-/** The actors of a member as the main thread calls them, wherever they run. */
+/** The main thread's interface to a member's actors, wherever they run. */
 import type { Reply } from '../../src/actors/actor.ts'
 import { type Command, isFor, type RestoredState } from '../../src/actors/commands.ts'
 import type { Self, ToDispatch, ToRelay } from '../../src/actors/mail.ts'
@@ -7,10 +7,10 @@ import type { DetectorRuntime } from './detector-runtime.ts'
 import type { DispatchRuntime } from './dispatch-runtime.ts'
 import type { GossipRuntime } from './gossip-runtime.ts'
 
-/** Calls reject with ActorExited when the thread of an actor has ended. */
+/** Calls reject with ActorExited if an actor's thread has exited. */
 export interface Placement {
   ask(command: Command): Promise<Reply<unknown>>
-  /** Mail to dispatch, which gets no answer. */
+  /** Sends mail to dispatch, without a reply. */
   tell(mail: ToDispatch): void
   /** Mail to gossip's relay of links. */
   relay(mail: ToRelay): void
@@ -20,7 +20,7 @@ export interface Placement {
   begin(actor: 'gossip' | 'detector', self: Self, restored?: RestoredState): Promise<void>
   /** Prepares the other processes of a share to take over. Returns whether there are any. */
   handOver(): Promise<boolean>
-  /** Ends the actors and their threads. */
+  /** Stops the actors and their threads. */
   close(): Promise<void>
 }
 

@@ -1,6 +1,6 @@
 /**
  * Mailboxes between actors: a MessagePort to another thread, or a queue in the same thread. Both
- * count the mail that waits, by lane, so that a sender sees how much the receiver has not read yet.
+ * count their backlog by lane, so that a sender can see how far behind the receiver is.
  *
  * Packed mail is transferred: its buffer moves to the receiver, and the sender can no longer read
  * it. Buffers in shared memory stay readable for both.
@@ -26,7 +26,7 @@ export interface Mail {
 
 const LANES: Record<Lane, number> = { alive: 0, others: 1 }
 
-/** Counters of the waiting mail of one mailbox, by lane, in memory that both threads share. */
+/** The backlog counters of one mailbox, by lane, in shared memory. */
 export function mailboxCounters(): Int32Array<SharedArrayBuffer> {
   return new Int32Array(new SharedArrayBuffer(8))
 }
@@ -82,14 +82,11 @@ export function readPort<Sent extends Mail>(
   })
 }
 
-/** Limits of one turn: number of mails, and milliseconds. Then sockets and timers are served. */
+/** After either limit, the mailbox yields to sockets and timers. */
 const MAX_MAILS_PER_TURN = 256
 const MAX_TURN_MS = 10
 
-/**
- * A mailbox in the same thread. Mail waits in a queue, so that no turn of an actor runs
- * inside another.
- */
+/** A mailbox in the same thread. Mail is queued, so that no actor's turn runs inside another's. */
 export class LocalMailbox<Sent extends Mail> implements Mailbox<Sent> {
   readonly #queue: Sent[] = []
   readonly #counts = { alive: 0, others: 0 }
@@ -113,7 +110,7 @@ export class LocalMailbox<Sent extends Mail> implements Mailbox<Sent> {
     return this.#counts[lane]
   }
 
-  /** Delivers all mail that waits. Not to be called inside a turn of an actor. */
+  /** Delivers all queued mail. Must not be called inside an actor's turn. */
   flush(): void {
     while (this.#queue.length > 0 && !this.#isClosed) {
       clearImmediate(this.#immediate)
@@ -121,7 +118,7 @@ export class LocalMailbox<Sent extends Mail> implements Mailbox<Sent> {
     }
   }
 
-  /** Drops all mail that waits, and all later mail. */
+  /** Drops all queued and future mail. */
   close(): void {
     this.#isClosed = true
     clearImmediate(this.#immediate)
@@ -149,9 +146,8 @@ export class LocalMailbox<Sent extends Mail> implements Mailbox<Sent> {
 }
 
 /**
- * The error of an actor, thrown again to end its thread. Node copies only the simple fields of
- * an uncaught error to the main thread. So the name of the actor and the original error are
- * plain objects inside.
+ * An actor's error, rethrown to stop its thread. Node copies only the simple fields of an uncaught
+ * error to the main thread, so the actor's name and the original error are stored as plain objects.
  */
 export class Crashed extends Error {
   readonly crash: { actor: ActorName; error: SerializedError }
@@ -163,22 +159,22 @@ export class Crashed extends Error {
 }
 
 /**
- * The actor and its original error, from an uncaught error of a thread. Other errors are returned
- * unchanged, as those of `actor`.
+ * Extracts the actor and its original error from a thread's uncaught error. Other errors are
+ * returned unchanged, and attributed to `actor`.
  */
 export function crashOf(error: unknown, actor: ActorName): { actor: ActorName; cause: unknown } {
   if (!isCrashed(error)) return { actor, cause: error }
   return { actor: error.crash.actor, cause: deserializeError(error.crash.error) }
 }
 
-/** The copied error is no instance of the class, so its field is checked. */
+/** The copied error is not an instance of the class, so its field is checked. */
 function isCrashed(error: unknown): error is Crashed {
   return typeof error === 'object' && error !== null && 'crash' in error
 }
 
-// The port between the main thread and a worker thread. Commands go as plain mail, since comlink
-// costs more than most commands. Comlink starts and ends the actors. Both use the same port, so
-// that the end does not overtake a command.
+// The port between the main thread and a worker thread. Commands are plain mail, since comlink
+// costs more than most commands; comlink only starts and stops the actors. Both use the same port,
+// so that a shutdown cannot overtake a command.
 
 type Listener = Parameters<Endpoint['addEventListener']>[1]
 

@@ -1,6 +1,4 @@
-/**
- * The common part of all thread entries: their data, their mail to the main thread, and their end.
- */
+/** What all thread entries share: their data, their mail to the main thread, and their shutdown. */
 import { type MessagePort, parentPort } from 'node:worker_threads'
 import { expose } from 'comlink'
 import type { ToDispatch, ToFacade, ToRelay } from '../../src/actors/mail.ts'
@@ -35,13 +33,13 @@ export interface ThreadData {
   /** Commands of the main thread come here. */
   commands: MessagePort
   heartbeats: Heartbeats
-  /** Memory that outlives a crash: see `crash-memory.ts`. */
+  /** Memory that survives a crash: see `crash-memory.ts`. */
   memory: SharedArrayBuffer
   /** Actors in other threads that the actor of this thread exchanges mail with. */
   neighbours: Partial<Record<ActorName, PortPair>>
 }
 
-/** Log lines per second at most. Without a limit, a flood of warnings would be a flood of mail. */
+/** Without a limit, a flood of warnings would become a flood of mail. */
 const MAX_LINES_PER_SECOND = 50
 
 function sendToFacade(mail: ToFacade): void {
@@ -50,8 +48,8 @@ function sendToFacade(mail: ToFacade): void {
 }
 
 /**
- * The context of an actor in a worker thread. An error that the actor throws ends the thread, and
- * the main thread notices that.
+ * The context of an actor in a worker thread. An error that the actor throws stops the thread,
+ * which the main thread detects.
  */
 export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
   let lines = 0
@@ -75,7 +73,7 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
       return Object.fromEntries(backlogs)
     },
     heartbeats: () => Atomics.load(data.heartbeats, 0),
-    // The turn of a command runs inside a promise, and a rejection does not end every thread.
+    // A command's turn runs inside a promise, and a rejection does not always stop the thread.
     crashed: (error: unknown) =>
       queueMicrotask(() => {
         throw new Crashed(actor, error)
@@ -86,20 +84,20 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
 }
 
 /**
- * Lets the main thread call the actors of this thread. After `close` all ports are closed, and the
- * thread ends.
+ * Lets the main thread call the actors of this thread. After `close`, all ports are closed and the
+ * thread exits.
  */
 export function serve(data: ThreadData, actors: Runtimes, placement = placementOf(actors)): void {
   const { commands, neighbours } = data
-  // A diagnostic report looks up the names of all peers, for seconds, while this thread stands
-  // still. Each thread has its own flag. Bun and Deno have no reports.
+  // A diagnostic report resolves the names of all peers, which blocks this thread for seconds. Each
+  // thread has its own flag. Bun and Deno have no reports.
   Object.assign(process.report ?? {}, { excludeNetwork: true })
   const end = async (): Promise<void> => {
     await placement.close()
     // The reply to this very call still has to go out.
     setImmediate(() => {
       for (const { port } of Object.values(neighbours)) port.close()
-      // Deno's port has no `close`, and its thread ends without it.
+      // Deno's port has no `close`, and its thread exits without it.
       parentPort?.close?.()
       commands.close()
     })

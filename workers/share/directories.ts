@@ -5,7 +5,7 @@
  *     share: 'web'         /tmp/folkmoot-UID/web
  *                          /tmp/folkmoot-UID-RANDOM/web, if another user has taken that name
  *
- * Processes look in all of these, because they can create different ones concurrently.
+ * Processes search all of these, because they can create different ones concurrently.
  */
 import { chmodSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, type Stats } from 'node:fs'
 import { isAbsolute, join } from 'node:path'

@@ -36,7 +36,7 @@ export interface Contender {
   readonly hasClaim: boolean
 }
 
-/** `keep` and `release` are about the claim. Both mean that the process looks again later. */
+/** `keep` and `release` refer to the claim. Both mean that the process polls again later. */
 export type ElectionStep = 'run' | 'claim' | 'keep' | 'release'
 
 export class Election {

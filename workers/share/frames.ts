@@ -1,7 +1,10 @@
 /**
- * Mail over a local socket.
+ * Frames mail on a local socket.
  *
- *     length u32 | V8's serialization, which keeps bytes and numbers, or a JSON object, which all versions can read
+ *     length u32 | body
+ *
+ * The body is in V8's serialization, which preserves bytes and numbers, or is a JSON object, which
+ * all versions can read.
  */
 import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
@@ -14,7 +17,7 @@ const JSON_START = 0x7b
 export class Frames<Sent, Received> {
   readonly socket: Socket
   readonly #receive: (mail: Received) => void
-  /** Bytes that are no whole mail yet. They are joined when it is complete. */
+  /** The chunks of an incomplete frame. They are joined when it is complete. */
   #chunks: Buffer[] = []
   #length = 0
   #needed = HEADER_BYTES
@@ -22,13 +25,13 @@ export class Frames<Sent, Received> {
   constructor(socket: Socket, receive: (mail: Received) => void) {
     this.socket = socket
     this.#receive = receive
-    // Its end is what matters, and `close` tells it.
+    // Only the end of the connection matters, and `close` reports that.
     socket.on('error', () => undefined)
     keepReadingAfterWriteErrors(socket)
     socket.on('data', (chunk: Buffer) => this.#add(chunk))
   }
 
-  /** Bytes that the other process has not taken yet. */
+  /** Bytes that the other process has not read yet. */
   get backlog(): number {
     return this.socket.writableLength
   }

@@ -109,7 +109,7 @@ export class HostState {
     this.#expectedUntil = environment.now() + RETURN_TIMEOUT_MS
   }
 
-  /** To be called about once per second, and more often during a hand-over. */
+  /** Call this about once a second, and more often during a hand-over. */
   tick(): void {
     if (this.#environment.now() >= this.#expectedUntil) this.#expected = 0
     this.#review()
@@ -278,7 +278,8 @@ export class HostState {
       this.#respond(id, admission)
       return disconnect(id)
     }
-    // A waiting process takes work too, so the member has its tags and does not leave without it.
+    // A waiting process serves requests too, so the member has its tags and does not leave without
+    // it.
     processes.add(id, hasRoomForTags ? hello.tags : {})
     if (admission.state === 'wait') {
       if (!this.#waiting.has(id)) this.#respond(id, { ...admission, self: this.#self })
@@ -294,7 +295,7 @@ export class HostState {
     tell({ type: 'attach', facade: id, received: hello.received })
   }
 
-  /** Draws the consequences of any change among the processes. */
+  /** Reacts to any change among the processes. */
   #review(): void {
     if (this.#isClosing) return
     for (const [id, hello] of this.#waiting) this.#admit(id, hello)
@@ -391,7 +392,7 @@ export class HostState {
     for (const id of this.#attached.keys()) this.#environment.send(id, { type: 'replica', replica })
   }
 
-  /** Moves the number in a command to the range of its process, and notes what that has open. */
+  /** Maps the number in a command to its process's range, and tracks what that process has open. */
   #renumbered(id: number, command: Command): Command {
     const { queries, readers } = this.#attached.get(id) ?? {}
     const moved = (number: number, open?: Set<number>) => {

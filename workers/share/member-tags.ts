@@ -25,7 +25,7 @@ export class MemberTags {
     return textOf(this.#processes.tags()) === textOf(this.#published)
   }
 
-  /** To be called when a process has attached or has gone. */
+  /** Call this when a process has attached or has gone. */
   update(): void {
     if (!this.isCurrent) this.#publish(() => undefined)
   }
@@ -41,7 +41,7 @@ export class MemberTags {
     const [tags, overrides] = [processes.tagsOf(id), processes.overrides]
     processes.overrides = processes.overridesAfter(id, own)
     processes.setTags(id, own)
-    // The other processes still take work, so other members need not learn of this drain.
+    // The other processes are still ready, so other members need not learn of this drain.
     if (Object.hasOwn(own, DRAIN_TAG) && this.isCurrent)
       return reply(0, serializeError(new BroadcastTimeout('tags')))
     this.#publish((result) => {

@@ -52,9 +52,9 @@ export class Processes {
   }
 
   /**
-   * The tags that a process has after a call of `setTags()`. Programs often take those of the
-   * member and change one. Where these join the values of several processes, the process keeps its
-   * own.
+   * A process's tags after a call of `setTags()`. Applications often copy the member's tags and
+   * change one. For a tag that joins the values of several processes, the process keeps its own
+   * value.
    */
   ownTags(id: number, given: Tags): Tags {
     const own = this.tagsOf(id)

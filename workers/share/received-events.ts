@@ -12,7 +12,7 @@ import { RecentEvents } from '../../src/dispatch/delivery/recent-events.ts'
 import { BoundedMap } from '../../src/util/bounded-map.ts'
 import { crashMemoryOf } from './member-state.ts'
 
-/** As in dispatch. Beyond it, the oldest query cannot be answered after a hand-over. */
+/** As in dispatch. Beyond this, the oldest query cannot be answered after a hand-over. */
 const MAX_QUERIES = 4_096
 
 export class ReceivedEvents {

@@ -1,9 +1,9 @@
 /**
  * The files by which the processes of a share find each other. `election.ts` has the rules.
  *
- *     ID.claim     a socket of each process that wants to run the member. The kernel closes it when the process exits
- *     ID.port      the port that it binds to take over a member. The file is touched until the member runs
- *     ID.member    the socket of the member, to which the other processes attach
+ *     ID.claim    a socket of each candidate process. The kernel closes it when the process exits
+ *     ID.port     the port that it binds for a takeover. The file is touched until the member runs
+ *     ID.member   the socket of the member, to which the other processes attach
  *
  * Windows has named pipes instead of files. A pipe's name can be taken only once, so all processes
  * use the same ID there.
@@ -86,7 +86,7 @@ export class Rendezvous {
     return (await Promise.all(found)).filter((claimant) => claimant !== undefined)
   }
 
-  /** Resolves with whether another process serves the member within so many milliseconds. */
+  /** Resolves with whether another process serves the member within `within` milliseconds. */
   async served(within: number): Promise<boolean> {
     for (const end = performance.now() + within; performance.now() < end; await sleep(SERVED_INTERVAL_MS))
       if ((await this.others()).some(({ isServing }) => isServing)) return true

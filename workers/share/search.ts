@@ -16,7 +16,7 @@ import { replicaOf } from './member-state.ts'
 import { BEAT_INTERVAL_MS, type Claimant, type Rendezvous } from './rendezvous.ts'
 import { type Inheritance, PreparedThread, runMember, type SharedMemberSettings } from './take-over.ts'
 
-/** The pause between two looks grows from the first value to the second, plus up to 100% jitter. */
+/** The delay between two polls grows from the first value to the second, plus up to 100% jitter. */
 const FIRST_RETRY_MS = 15
 const MAX_RETRY_MS = 100
 /** The longest time that `create()` waits for a host process that does not respond. */
@@ -175,7 +175,7 @@ export class Search {
     this.#prepared = undefined
     const starting =
       prepared && inherited ? prepared.run(inherited) : runMember(settings, actorEvents, inherited)
-    // Files that remain only cost the next look some time.
+    // Leftover files only slow down the next poll.
     const [supervisor] = await Promise.all([starting, rendezvous.clean().catch(() => undefined)])
     this.#inherited = undefined
     rendezvous.removePort()

@@ -24,7 +24,7 @@ export interface Inheritance {
   readonly userEvents: ReceivedEvents | undefined
 }
 
-/** Rejects as `startActors` does. */
+/** Rejects like `startActors`. */
 export function runMember(
   settings: SharedMemberSettings,
   events: ActorEvents,

@@ -1,10 +1,10 @@
 /**
- * Filters of queries: whether a query is for a member. The patterns for tags are those of RE2, as
- * in Serf: unanchored, without look-around and back-references, and matched in linear time.
+ * Query filters, which decide whether a query is for a member. Tag patterns use RE2, as in Serf:
+ * unanchored, without look-around or back-references, and matched in linear time.
  *
  * Linear time is not enough if other members choose the pattern, since a count such as `a{1000}`
- * makes a short pattern large. So the cost of a pattern is estimated before it is compiled, and a
- * pattern above the limit is refused like an invalid one.
+ * makes a short pattern large. The cost of a pattern is therefore estimated before it is compiled,
+ * and a pattern above the limit is treated as invalid.
  */
 
 import { RE2JS } from 're2js'
@@ -32,10 +32,7 @@ export const LOCAL_PATTERN_LIMITS: PatternBounds = { longest: 1_048_576, mostCos
 
 /** Steps of a Unicode class, which takes long to compile. */
 const CLASS_STEPS = 16
-/**
- * Patterns that are kept, compiled or known to be invalid. Beyond it the least recently
- * used one is dropped.
- */
+/** Compiled and invalid patterns are cached. Beyond this, the least recently used is evicted. */
 const MAX_CACHED_PATTERNS = 64
 
 export class Patterns {
@@ -79,9 +76,9 @@ function compile(pattern: string, { longest, mostCost }: PatternBounds): RE2JS |
 }
 
 /**
- * A group of the pattern while it is read, with the steps and the cost of its items so far. A count
- * multiplies the last item. A letter costs little, since a search rarely gets beyond the first
- * letters of a word. Of alternatives, each is tried at every place of the text.
+ * A group of the pattern during parsing, with the steps and cost of its items so far. A count
+ * multiplies the last item. A letter is cheap, since a search rarely gets past the first letters of
+ * a word. Each alternative is tried at every position of the text.
  */
 interface Group {
   steps: number
@@ -95,7 +92,7 @@ const FOLDED_LETTER_COST = 1 / 2
 const FOLDS_CASE = /\(\?\w*i/
 const ALTERNATIVE_COST = 2
 const NO_COST = { steps: 0, cost: 0 }
-/** Characters that are no letters outside a class. */
+/** Characters that are not literals outside a class. */
 const OPERATORS = '.*+?|^$'
 
 const COUNT = /^\{(\d{1,4})(?:(,)(\d{1,4})?)?\}/
@@ -191,7 +188,7 @@ function endOfEscape(pattern: string, start: number): number {
   return end < 0 ? pattern.length : Math.min(end + 1, pattern.length)
 }
 
-/** The highest cost of all patterns of a query together. A query with more is for no member. */
+/** The limit for the total cost of a query's patterns. A query above it matches no member. */
 const MAX_QUERY_COST = 2_048
 
 /** Whether the patterns of a query are together within the limit. */
@@ -201,9 +198,9 @@ export function isAffordable(filters: readonly Filter[]): boolean {
 }
 
 /**
- * Whether all filters fit a member (`shouldProcessQuery` in Serf). A missing tag counts
- * as an empty text. `isShared`: the member may be shared, so a pattern is also tried on each value
- * of a joined tag.
+ * Whether all filters match a member (Serf's `shouldProcessQuery`). A missing tag counts as an
+ * empty string. `isShared`: the member may be shared, so a pattern is also tried on each value of a
+ * joined tag.
  */
 export function fits(
   filters: readonly Filter[],

@@ -1,15 +1,15 @@
 /**
- * TCP streams: one message each way, and one deadline for all of it. The environment has the
- * sockets; here are only bytes and deadlines.
+ * TCP streams, with one message in each direction and one deadline for the whole exchange. The
+ * environment owns the sockets; this file handles only bytes and deadlines.
  *
  *     accepted --> message --+-- ping ------> ack
- *                            +-- ping that asks to be watched: ack, and the stream stays open (`watched-streams.ts`)
- *                            +-- ping that opens a link: the stream goes to `link-relay.ts`
- *                            +-- push/pull -> handed on, answered with the state of this node
- *                            '-- user ------> handed on
- *     dialled  --> connected --> request --> answer
+ *                            +-- watch ping: ack, and the stream stays open (`watched-streams.ts`)
+ *                            +-- link ping: the stream goes to `link-relay.ts`
+ *                            +-- push/pull -> forwarded, answered with this node's state
+ *                            '-- user ------> forwarded
+ *     dialled  --> connected --> request --> response
  *
- * The deadline is absolute, so a peer that sends single bytes cannot keep a stream open.
+ * The deadline is absolute, so a peer cannot keep a stream open by trickling bytes.
  */
 
 import type { ToGossip } from '../../actors/mail.ts'
@@ -47,14 +47,13 @@ export type StreamMail = Extract<ToGossip, { type: `stream-${string}` }>
 export type RemoteState = Extract<StreamStep, { kind: 'push-pull' }>
 
 /**
- * A message that a peer has sent on a stream of its own. A push/pull must be answered by
- * `answer` or `refuse`.
+ * A message on a stream that a peer opened. A push/pull must be followed by `answer` or `refuse`.
  */
 export type StreamMessage = RemoteState | Extract<StreamStep, { kind: 'user' }>
 
 /**
- * What this node asks on a stream that it dials. One of `answered` and `failed` is called, unless
- * the stream is cancelled.
+ * A request on an outgoing stream. Either `answered` or `failed` is called, unless the stream is
+ * cancelled.
  */
 export interface StateRequest {
   kind: 'push-pull'
@@ -75,7 +74,9 @@ interface PingRequest {
 interface Stream extends InboundStream, StreamEnds {
   readonly id: number
   received: number
-  /** Undefined once the message is complete, so that its bytes do not stay until the deadline. */
+  /**
+   * Undefined once the message is complete, so that its buffer is not retained until the deadline.
+   */
   reader: StreamReader | undefined
   /** Undefined on streams that peers opened. */
   readonly request: StateRequest | PingRequest | undefined
@@ -97,9 +98,7 @@ export interface LinkRequest {
 /** A stream that a peer has opened. */
 export type PeerStream = Pick<Stream, 'id' | 'ip'>
 
-/**
- * Most bytes of incomplete messages on all streams together. The stream that exceeds it is closed.
- */
+/** The total for incomplete messages on all streams. The stream that exceeds it is closed. */
 const MAX_BUFFERED_BYTES = 256 * 1024 * 1024
 
 export class TcpStreams {
@@ -116,8 +115,8 @@ export class TcpStreams {
   #dialled = 0
 
   /**
-   * `onMessage` gets complete messages of peers, and `onWatchedEnded` the member whose process does
-   * not hold its stream any more.
+   * `onMessage` receives complete messages from peers, and `onWatchedEnded` the member whose
+   * process no longer holds its stream.
    */
   constructor(
     context: GossipContext,
@@ -149,21 +148,21 @@ export class TcpStreams {
   }
 
   /**
-   * Dials a member for a push/pull. Returns the number of the stream: dialled streams count
-   * down, accepted ones up.
+   * Dials a member for a push/pull. Returns the stream's ID: dialled streams count down, accepted
+   * ones up.
    */
   dial(ip: string, port: number, request: StateRequest): number {
     const { self, clock, settings } = this.#context
     this.#dialled -= 1
-    // A muted node must look dead, so its streams time out at once.
+    // A muted node must appear dead, so its streams time out immediately.
     this.#add(this.#dialled, request, ip, self.isMuted ? clock.now : clock.now + settings.tcpTimeout)
     if (!self.isMuted) this.#environment.dial(this.#dialled, ip, port)
     return this.#dialled
   }
 
   /**
-   * Pings a member by its name. `done` gets an empty text if it answers within `timeout`
-   * milliseconds, else the error.
+   * Pings a member by name. `done` receives an empty string if it responds within `timeout`
+   * milliseconds, and otherwise the error.
    */
   ping(ip: string, port: number, name: Uint8Array, timeout: number, done: Exchange['done']): void {
     const { clock, settings } = this.#context
@@ -242,7 +241,7 @@ export class TcpStreams {
 
   #onData(id: number, bytes: Uint8Array): void {
     if (this.watched.has(id) && bytes[0] === CLOSE_REASON.restart) return this.#endWatched(id, 'restart')
-    // The member says that others watch it now, and that it is about to close this stream.
+    // The member announces that others watch it now, and that it is about to close this stream.
     if (this.watched.remove(id) !== undefined) return this.#environment.destroy(id)
     const stream = this.#open.get(id)
     if (stream?.reader === undefined || stream.isSettled) return
@@ -290,7 +289,7 @@ export class TcpStreams {
   #onClosed(id: number, error: string): void {
     if (this.watched.has(id)) return this.#endWatched(id, 'unannounced')
     const stream = this.#open.get(id)
-    // A peer may end its side before it has its answer. The deadline closes the stream.
+    // A peer may half-close before it has the response. The deadline closes the stream.
     if (stream?.isSettled) return ended(stream, 'theirs')
     if (stream === undefined) return
     this.#close(stream)
@@ -303,7 +302,7 @@ export class TcpStreams {
     } else if ((stream.reader?.received ?? 0) > 0) this.#context.counters.add('drop.stream-cut-short')
   }
 
-  /** Closes the streams whose deadline is over. */
+  /** Closes the streams whose deadline has passed. */
   wake(): void {
     const { clock, settings } = this.#context
     for (const stream of this.#open.values()) {
@@ -399,9 +398,7 @@ export class TcpStreams {
     this.#finish(stream)
   }
 
-  /**
-   * Keeps the stream open until the process of this member ends. Returns false if there is no room.
-   */
+  /** Keeps the stream open until this member's process exits. Returns false if there is no room. */
   #watch({ id, ip }: Stream, name: string): boolean {
     const before = this.watched.find(name, ip)
     if (before === undefined && this.watched.size >= MAX_WATCHED_STREAMS) return false
@@ -426,7 +423,7 @@ export class TcpStreams {
     this.#write(stream, writeStream(writePing({ seqNo, node: name, ...source }), framing, 'opener'))
   }
 
-  /** Logs refusals that a wrong label or key causes. */
+  /** Logs rejections that are caused by a wrong label or key. */
   #warnOfUnknownPeer({ ip }: Stream, reason: string): void {
     const { now } = this.#context.clock
     if (reason === 'label') this.#framingWarnings.onOtherLabel('streams', ip, undefined, now)
@@ -448,7 +445,7 @@ export class TcpStreams {
     }
   }
 
-  /** The likely reason of an error in a peer's own words. */
+  /** The likely cause of an error message from a peer. */
   get #likelyRefusal(): Refusal {
     const { label, encryption } = this.#context.framing
     if (label.length > 0) return 'label'
