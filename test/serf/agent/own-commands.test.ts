@@ -348,15 +348,13 @@ describe('beyond the original', { concurrency: 2 }, () => {
     const pictures = () => terminal.text.split('\u001b[H\u001b[2J').slice(1)
     const shows = (lines: RegExp) =>
       eventually(String(lines), () => pictures().some((text) => lines.test(text)), WAIT)
-    // The command may have missed the start of n1. It sees this change, and only then the join of
-    // n2, so each has a line of its own.
-    assert.equal((await folkmootAt(agent, 'tags', '-set=role=web')).exit, 0)
-    await shows(/^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\n/)
+    // The window has room for one event, and the agent coalesces events. So each change waits for
+    // the line of the one before. The join of n1 can still share a line with that of n2.
     const other = await startPeer(t, 'n2', { tags: { role: 'db' } })
     await other.join([agent.ip])
-    await shows(
-      /^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\nn2 {2}\S+ {2}alive .* s ago {2}role=db\r\n\r\n\d+ s ago {2}n2 joined\r\n/,
-    )
+    await shows(/\nn2 {2}\S+ {2}alive .* s ago {2}role=db\r\n\r\n\d+ s ago {2}.*n2 joined\r\n/)
+    assert.equal((await folkmootAt(agent, 'tags', '-set=role=web')).exit, 0)
+    await shows(/^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\nn2 .*\r\n\r\n\d+ s ago {2}n1 changed tags/)
     await shows(/\nn2 {2}\S+ {2}alive {2}\d+\.\d+ ms {2}/)
     await eventually('n2 in the pipe', () => /\nn1 .*\nn2 .*role=db\n/.test(piped.text), WAIT)
     assert.ok(!piped.text.includes('\u001b'))
