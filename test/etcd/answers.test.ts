@@ -54,6 +54,7 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
 // `runtime/errors.go` of grpc-gateway.
 describe('other versions of etcd', { skip: without('etcd') }, () => {
   const error = (status: number, message: string) => ({ status, body: { message }, index: 0 })
+  const ok = (fields = {}) => ({ status: 200, body: { header: { revision: '1' }, ...fields }, index: 0 })
 
   test('a server that cannot serve is passed over', async (t) => {
     const healthy = await EtcdServer.start(t)
@@ -70,11 +71,19 @@ describe('other versions of etcd', { skip: without('etcd') }, () => {
     }
   })
 
+  test('an outdated token is replaced, although etcd 3.4.16 reports it with 500', async (t) => {
+    let tokens = 0
+    const url = await standIn(t, ({ path, headers }) => {
+      if (path.endsWith('/authenticate')) return ok({ token: `token-${++tokens}` })
+      return headers.authorization === 'token-1' ? error(500, 'auth: revision in header is old') : ok()
+    })
+    await using store = etcd({ url, user: { name: 'shop', password: 'secret' } })
+    assert.deepEqual([await store.seeds('shop')(), tokens], [[], 2])
+  })
+
   test('`user` is accepted by etcd 3.4 without authentication', async (t) => {
     const url = await standIn(t, ({ path }) =>
-      path.endsWith('/authenticate')
-        ? error(412, 'etcdserver: authentication is not enabled')
-        : { status: 200, body: { header: { revision: '1' } }, index: 0 },
+      path.endsWith('/authenticate') ? error(412, 'etcdserver: authentication is not enabled') : ok(),
     )
     await using store = etcd({ url, user: { name: 'shop', password: 'secret' } })
     assert.deepEqual(await store.seeds('shop')(), [])

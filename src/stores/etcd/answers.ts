@@ -20,6 +20,8 @@ export const ETCD: AnswerRules = {
     // Signed tokens name the state of users and roles, and each change there makes them old. etcd's
     // own client gets a new one for the same answers.
     [400, /revision of auth store is old|revision in header is old|user name is empty/, 'unauthenticated'],
+    // Early releases of etcd 3.4 have no gRPC code for it.
+    [500, /revision in header is old/, 'unauthenticated'],
     // 429 stands for a store that is full or busy, and also for a message that is too long.
     [429, /larger than max/, 'refused'],
   ],
