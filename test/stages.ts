@@ -31,6 +31,8 @@ export const STAGES = {
   simulator: ['simulator/', 'fuzz/', 'bench/', 'mutations/'],
   /** The packed package: needs the npm registry. */
   package: ['packaging/'],
+  /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
+  platforms: ['platforms/wine.release', 'platforms/one-address.release'],
   /** Real processes and timers: needs Serf, Consul, etcd, Chromium and root. */
   processes: [''],
 } as const satisfies Record<string, readonly string[]>
