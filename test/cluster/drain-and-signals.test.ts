@@ -21,6 +21,7 @@ import {
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { until } from '../helpers/malformed-input.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
+import { onWindows } from '../helpers/platform.ts'
 
 async function start(t: TestContext, nodeName: string, options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await Cluster.create({
@@ -360,7 +361,7 @@ for (const [how, signal] of [
   ['300', 'SIGINT'],
 ] as const) {
   test(`${how === 'leave' ? 'leaves' : 'drains and leaves'} on ${signal} with handleSignals()`, {
-    skip: process.platform === 'win32' && 'the signals of Unix',
+    skip: onWindows('POSIX signals'),
   }, async (t) => {
     const seed = await start(t, 'seed')
     const { child, output } = await signalled(t, seed, how)
@@ -374,7 +375,7 @@ for (const [how, signal] of [
 }
 
 test('ends the process at a second signal', {
-  skip: process.platform === 'win32' && 'the signals of Unix',
+  skip: onWindows('POSIX signals'),
 }, async (t) => {
   const seed = await start(t, 'seed')
   const { child } = await signalled(t, seed, '60000')

@@ -8,7 +8,8 @@ import { test } from 'node:test'
 import ts from 'typescript'
 import { root, rowsOf, textOf } from './pages.ts'
 
-const SOURCES = join(root, 'src')
+/** With slashes, which TypeScript also uses on Windows. */
+const SOURCES = join(root, 'src').replaceAll('\\', '/')
 /** Options that the page does not list with each call. */
 const NAMED = ['ClusterOptions', 'MemberFilter']
 

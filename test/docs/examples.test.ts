@@ -11,20 +11,15 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import ts from 'typescript'
 import { killGroup } from '../../harness/processes/child-process.ts'
-import { type Block, blocksOf, pages, root } from './pages.ts'
+import { type Block, blocksOf, pages, patternOf, root } from './pages.ts'
 
+const IS_WINDOWS = process.platform === 'win32'
 const blocks = pages.filter((page) => page !== 'README.ko.md').flatMap(blocksOf)
 const programs = blocks.filter(({ info }) => info === 'js' || info === 'ts')
 const fragments = blocks.filter(({ info }) => info === 'js fragment' || info === 'ts')
 
 /** Kinds of code blocks that another test runs, or that are data. */
 const KNOWN = /^(js|ts|js fragment|js bundle|js recipe|sh|sh agent|text|json|yaml|ini)$/
-
-/** The expected output as a pattern. */
-function patternOf(output: string): RegExp {
-  const escaped = output.trimEnd().replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
-  return new RegExp(`^${escaped.replaceAll('…', '[\\s\\S]*?')}\\s*$`)
-}
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   // In this folder the name `folkmoot` leads to the compiled sources.
@@ -36,7 +31,8 @@ async function run({ code, info, output, page, line }: Block): Promise<void> {
   writeFileSync(join(folder, 'program.mjs'), program)
   const child = spawn(process.execPath, [join(folder, 'program.mjs'), 'one'], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
+    // On Windows this would open a console window.
+    detached: !IS_WINDOWS,
   })
   // A program that fails leaves the processes behind that it has started.
   const endGroup = () => killGroup(child)
@@ -60,7 +56,8 @@ async function run({ code, info, output, page, line }: Block): Promise<void> {
   process.off('exit', endGroup)
   endGroup()
   rmSync(folder, { recursive: true, force: true })
-  assert.equal(status, 0, `${page}:${line}\n${printed}`)
+  // Windows cannot send SIGINT to a child, and terminates it instead.
+  assert.equal(status, isInterrupted && IS_WINDOWS ? null : 0, `${page}:${line}\n${printed}`)
   if (wanted !== undefined) assert.match(printed, wanted, `${page}:${line}`)
 }
 

@@ -20,7 +20,7 @@ export const pages: readonly string[] = [
   ...readdirSync(root).filter((file) => /^README.*\.md$/.test(file)),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.md'))
-    .map((file) => join('docs', file)),
+    .map((file) => `docs/${file.replaceAll('\\', '/')}`),
 ].sort()
 
 export function textOf(page: string): string {
@@ -41,6 +41,12 @@ export function blocksOf(page: string): Block[] {
       output: next?.[1] === 'text' && between?.trim() === '' ? next[2] : undefined,
     }
   })
+}
+
+/** The expected output as a pattern. */
+export function patternOf(output: string): RegExp {
+  const escaped = output.trimEnd().replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
+  return new RegExp(`^${escaped.replaceAll('…', '[\\s\\S]*?')}\\s*$`)
 }
 
 /** The rows of all tables in a text, as cells. */

@@ -6,7 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+// Paths within the checkout have slashes on every system.
+import { dirname, join } from 'node:path/posix'
 import { test } from 'node:test'
 import ts from 'typescript'
 import { checkout } from '../helpers/checkout.ts'
@@ -60,7 +61,7 @@ function sources(...folders: string[]): Source[] {
   return folders.flatMap((folder) =>
     readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' })
       .filter((file) => file.endsWith('.ts') && !file.includes('node_modules'))
-      .map((file) => join(folder, file))
+      .map((file) => join(folder, file.replaceAll('\\', '/')))
       .map((path) => parse(path, readFileSync(join(checkout, path), 'utf8'))),
   )
 }

@@ -24,7 +24,7 @@ test('loads only the RPC client for the command members', () => {
     ...loadedWith(join(dist, 'src/cli/process.js')),
     ...loadedWith(join(dist, 'src/cli/commands/members.js')),
   ])
-  const modules = [...found].map((file) => relative(dist, file))
+  const modules = [...found].map((file) => relative(dist, file).replaceAll('\\', '/'))
   assert.ok(modules.includes('src/agent/rpc/client.js') && modules.includes('src/cli/command.js'))
   const needed =
     /^(src\/cli|src\/agent\/(rpc|go|agent-api)|src\/util\/(durations|printable)|src\/wire\/(address|msgpack))/

@@ -12,6 +12,7 @@ import { memberPath } from '../../../workers/share/rendezvous.ts'
 import { helloOf, OK, SELF } from '../../helpers/actors/lone-host.ts'
 import { bytesOf, FakeSocket } from '../../helpers/fake-socket.ts'
 import { folderOf } from '../../helpers/local.ts'
+import { onWindows } from '../../helpers/platform.ts'
 
 const settings = checkOptions({ share: 'web', nodeName: 'web' }, 'host')
 
@@ -47,7 +48,9 @@ test('a thread of another build does not start', (t) => {
   assert.throws(() => hostOf(t, '0.0.1'), /Folkmoot was updated to .* Restart the process/)
 })
 
-test('the socket exists from the start of the detector until the member closes', async (t) => {
+test('the socket exists from the start of the detector until the member closes', {
+  skip: onWindows('Unix sockets'),
+}, async (t) => {
   const { served, calls, connect, path } = hostOf(t)
   await served.ask({ type: 'restore' })
   await served.begin('gossip', SELF)

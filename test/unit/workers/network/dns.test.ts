@@ -1,7 +1,7 @@
 /** `Dns` with a name server on loopback, and with the system's resolver. */
 
 import assert from 'node:assert/strict'
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ import { Dns, familiesOf } from '../../../../workers/network/dns.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
 import { FakeDns } from '../../../helpers/fake-dns.ts'
 import { freshIp } from '../../../helpers/networks/addresses.ts'
+import { withoutMounts } from '../../../helpers/platform.ts'
 
 const many = Array.from({ length: 50 }, (_, i) => `10.1.0.${i + 1}`)
 
@@ -80,10 +81,8 @@ test("uses the system's resolver without name servers", async () => {
   assert.ok(found.some(({ ip, port }) => ip === '127.0.0.1' && port === 0))
 })
 
-const mayUnshare = process.platform === 'linux' && spawnSync('unshare', ['-m', 'true']).status === 0
-
 test('uses the search domains of the system', {
-  skip: !mayUnshare && 'needs root, to show a process another /etc/resolv.conf',
+  skip: withoutMounts(),
 }, async (t) => {
   const ip = freshIp()
   const dns = await FakeDns.start(

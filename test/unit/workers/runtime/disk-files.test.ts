@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import {
-  chmodSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -18,6 +17,7 @@ import type { FileOutcome } from '../../../../src/actors/mail.ts'
 import { FileRequests } from '../../../../src/dispatch/files/file-requests.ts'
 import { DiskFiles } from '../../../../workers/runtime/disk-files.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
+import { onWindows, withoutMounts } from '../../../helpers/platform.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 
@@ -52,11 +52,13 @@ test('replaces a file with the given mode, and leaves no other file', async (t) 
     bytes: new Uint8Array(0),
   })
   assert.equal(readFileSync(path, 'utf8'), 'secret')
-  assert.equal(statSync(path).mode & 0o777, 0o600)
+  if (process.platform !== 'win32') assert.equal(statSync(path).mode & 0o777, 0o600)
   assert.deepEqual(readdirSync(folder), ['file'])
 })
 
-test('replaces the file that a link points to, not the link', async (t) => {
+test('replaces the file that a link points to, not the link', {
+  skip: onWindows('symbolic links for ordinary users'),
+}, async (t) => {
   const { files, done, path, folder } = createFiles(t)
   writeFileSync(path, 'old')
   const link = join(folder, 'link')
@@ -77,16 +79,17 @@ test('reports errors with the code of the system', async (t) => {
   assert.equal(await code((end) => files.read(nowhere, end)), 'ENOTDIR', 'never to be made')
   assert.equal(await code((end) => files.append(nowhere, utf8('x'), 0o644, 'buffer', end)), 'ENOENT')
   assert.equal(await code((end) => files.replace(nowhere, utf8('x'), 0o644, end)), 'ENOENT')
-  assert.equal(await code((end) => files.replace(folder, utf8('x'), 0o644, end)), 'EISDIR')
+  const ontoDirectory = await code((end) => files.replace(folder, utf8('x'), 0o644, end))
+  // Windows can open a directory for writing, and fails later with another code.
+  assert.match(ontoDirectory, process.platform === 'win32' ? /^E[A-Z]+$/ : /^EISDIR$/)
   assert.equal(existsSync(`${folder}.new`), false)
   // Root may write to any file, so a full device stands for a disk that refuses.
-  if (existsSync('/dev/full')) {
+  if (process.platform === 'linux') {
     assert.equal(await code((end) => files.append('/dev/full', utf8('x'), 0o644, 'buffer', end)), 'ENOSPC')
   }
-  chmodSync(folder, 0o700)
 })
 
-test('leaves a complete file after a crash if the file is a mount point', (t) => {
+test('leaves a complete file after a crash if the file is a mount point', { skip: withoutMounts() }, (t) => {
   const { folder } = createFiles(t)
   const program = modulePath('test/helpers/programs/mounted-files.ts')
   const shown = execFileSync('unshare', ['--mount', process.execPath, program, folder], { encoding: 'utf8' })
