@@ -170,7 +170,7 @@ const COMMAND_LINE = {
 }
 
 /** Members and short commands share these small modules. */
-const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(bytes|durations|printable))\.ts$/) }
+const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(async-queue|bytes|durations|fifo|printable))\.ts$/) }
 
 /** What the main thread of a program and the thread of a member both load. Without this it would be twenty files, and a program pays for each at its start. */
 const MEMBER = { name: 'member-parts', test: matching(/\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/), minShareCount: 5 }
