@@ -164,9 +164,9 @@ function assembled(segments: Segment[]): Uint8Array {
   for (const segment of inOrder) {
     const at = offset(segment)
     if (at > end) break
-    const news = segment.bytes.subarray(end - at)
-    parts.push(news)
-    end += news.length
+    const fresh = segment.bytes.subarray(end - at)
+    parts.push(fresh)
+    end += fresh.length
   }
   const whole = new Uint8Array(end)
   let at = 0

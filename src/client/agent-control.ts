@@ -59,7 +59,7 @@ export class AgentControl {
     waits(true)
     try {
       yield* await agent.monitor(level)
-      if (!over.aborted) throw errorOf('agent.monitor', address, await agent.whyEnded())
+      if (!over.aborted) throw errorOf('agent.monitor', address, await agent.endReason())
     } finally {
       waits(false)
       agent.close()

@@ -55,7 +55,7 @@ export class AgentSession {
   readonly #rpc: RpcClient
   #hasEnded = false
   /** When the agent was last heard. */
-  heardAt = 0
+  lastSeenAt = 0
 
   constructor({ write, close }: RpcConnection) {
     this.#rpc = new RpcClient({
@@ -69,7 +69,7 @@ export class AgentSession {
 
   /** `now`: milliseconds of the wall clock. */
   data(bytes: Uint8Array, now: number): void {
-    this.heardAt = now
+    this.lastSeenAt = now
     this.#rpc.data(bytes)
   }
 
@@ -80,7 +80,7 @@ export class AgentSession {
   }
 
   /** The reason of the end. */
-  async whyEnded(): Promise<unknown> {
+  async endReason(): Promise<unknown> {
     return this.#rpc.call('stats').then(
       () => undefined,
       (error: unknown) => error,

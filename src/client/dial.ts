@@ -68,7 +68,7 @@ export async function dial<Value>(
       hold.delete(socket)
       over?.removeEventListener('abort', abort)
       agent.ended()
-      void agent.whyEnded().then(ended)
+      void agent.endReason().then(ended)
     })
     stop.signal.addEventListener('abort', () => agent.close(), { once: true })
     try {

@@ -132,7 +132,7 @@ export class Feed {
   }
 
   lost(agent: AgentSession, error: Error): void {
-    this.#lastSeenAt = agent.heardAt
+    this.#lastSeenAt = agent.lastSeenAt
     this.#context.emit({ type: 'disconnected', error })
   }
 

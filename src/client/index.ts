@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type AgentAddress, addressToDial } from '../agent/service/address.ts'
 import { InvalidOption } from '../errors/errors.ts'
-import { assertKnownOptions, wholeNumber } from '../options/checks.ts'
+import { assertKnownOptions, integerOption } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import { messageOf } from '../util/error-text.ts'
 import { decodeText } from '../util/json-text.ts'
@@ -96,14 +96,14 @@ export async function connect(
   const { connectTimeout = 10_000, timeout = 30_000, logger } = options
   const hold = new Hold()
   const target = {
-    address: wholePath(addressToDial(address)),
+    address: absolutePath(addressToDial(address)),
     token: tokenOf(options),
     hold,
   }
   return start({
     address,
-    connectTimeout: wholeNumber('connectTimeout', connectTimeout, TIMEOUT_BOUNDS_MS),
-    timeout: wholeNumber('timeout', timeout, TIMEOUT_BOUNDS_MS),
+    connectTimeout: integerOption('connectTimeout', connectTimeout, TIMEOUT_BOUNDS_MS),
+    timeout: integerOption('timeout', timeout, TIMEOUT_BOUNDS_MS),
     logger,
     hold,
     dial: (within, prepare, ended, over) => dial(target, within, prepare, ended, over),
@@ -111,7 +111,7 @@ export async function connect(
 }
 
 /** The program may change its working directory later. */
-function wholePath(address: AgentAddress): AgentAddress {
+function absolutePath(address: AgentAddress): AgentAddress {
   return 'path' in address ? { path: resolve(address.path) } : address
 }
 

@@ -85,7 +85,7 @@ export interface Discovery {
    * The addresses of the members that answer, this one included. Rejects if multicast DNS
    * does not work.
    */
-  look(): Promise<readonly string[]>
+  query(): Promise<readonly string[]>
   close(): Promise<void>
 }
 

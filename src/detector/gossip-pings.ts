@@ -10,7 +10,7 @@ const MAX_PENDING_PINGS = 256
 
 export class GossipPings {
   readonly #context: DetectorContext
-  readonly #waiting = new Set<number>()
+  readonly #pending = new Set<number>()
   /**
    * Whether to notify gossip when a peer pings this node by name, which shows that the peer lists
    * this node.
@@ -28,13 +28,13 @@ export class GossipPings {
       { name, ip, port },
       {
         onAck: () => {
-          this.#waiting.delete(seqNo)
+          this.#pending.delete(seqNo)
           environment.gossip.send({ type: 'ping-acked', number })
         },
       },
     )
-    this.#waiting.add(seqNo)
-    if (this.#waiting.size > MAX_PENDING_PINGS) this.#forgetOldest()
+    this.#pending.add(seqNo)
+    if (this.#pending.size > MAX_PENDING_PINGS) this.#forgetOldest()
   }
 
   /**
@@ -48,8 +48,8 @@ export class GossipPings {
   }
 
   #forgetOldest(): void {
-    const [oldest] = this.#waiting
-    this.#waiting.delete(oldest)
+    const [oldest] = this.#pending
+    this.#pending.delete(oldest)
     this.#context.pings.forget(oldest)
   }
 }

@@ -44,14 +44,14 @@ interface MtuPath {
   /** Full pings lost in a row, while the short ones beside them were acked. */
   lost: number
   /** From this time on, a large packet triggers a full ping; `Infinity` while one is in flight. */
-  askAt: number
+  testAt: number
 }
 
 export class PathMtu {
   readonly #context: DetectorContext
   readonly #paths = new BoundedMap<string, MtuPath>(MAX_PATHS)
   /** The earliest time at which another peer may be tested. */
-  #nextAskAt = 0
+  #nextTestAt = 0
   /** The earliest time at which another peer may be reported. */
   #nextReportAt = 0
 
@@ -63,7 +63,8 @@ export class PathMtu {
   get small(): number {
     const { now } = this.#context.clock
     let count = 0
-    for (const { lost, askAt } of this.#paths.values()) if (lost >= MIN_LOST_PINGS && askAt > now) count += 1
+    for (const { lost, testAt } of this.#paths.values())
+      if (lost >= MIN_LOST_PINGS && testAt > now) count += 1
     return count
   }
 
@@ -72,7 +73,7 @@ export class PathMtu {
     const packet = writePacket(message, checksum, framing)
     const mayGoWhole = packet.length <= SAFE_PACKET_BYTES || message[0] !== MESSAGE.compound
     if (mayGoWhole || this.#passes(ip, port)) return packetSender.sendPacket(packet, ip, port)
-    for (const part of divide(message, maxMessageBytes(SAFE_PACKET_BYTES, framing)))
+    for (const part of split(message, maxMessageBytes(SAFE_PACKET_BYTES, framing)))
       packetSender.send(part, ip, port, checksum)
   }
 
@@ -88,21 +89,21 @@ export class PathMtu {
 
   #passes(ip: string, port: number): boolean {
     const address = formatAddress(ip, port)
-    const path = this.#paths.get(address) ?? { ip, port, passes: false, lost: 0, askAt: 0 }
+    const path = this.#paths.get(address) ?? { ip, port, passes: false, lost: 0, testAt: 0 }
     if (!this.#paths.has(address)) this.#paths.set(address, path)
     const { now } = this.#context.clock
-    if (now >= Math.max(path.askAt, this.#nextAskAt)) {
-      this.#nextAskAt = now + PROBE_SPACING_MS
-      this.#ask(path)
+    if (now >= Math.max(path.testAt, this.#nextTestAt)) {
+      this.#nextTestAt = now + PROBE_SPACING_MS
+      this.#test(path)
     }
     return path.passes
   }
 
-  #ask(path: MtuPath): void {
+  #test(path: MtuPath): void {
     const { pings, packetSender, self } = this.#context
     const { ip, port } = path
     let isShortAcked = false
-    path.askAt = Number.POSITIVE_INFINITY
+    path.testAt = Number.POSITIVE_INFINITY
     const short = pings.expectAck({
       onAck: () => {
         isShortAcked = true
@@ -126,8 +127,8 @@ export class PathMtu {
     const { clock } = this.#context
     path.passes = result === 'passes'
     path.lost = result === 'lost' ? path.lost + 1 : 0
-    if (result === 'lost' && path.lost < MIN_LOST_PINGS) return this.#ask(path)
-    path.askAt = result === 'silent' ? clock.now : clock.now + RESULT_TTL_MS
+    if (result === 'lost' && path.lost < MIN_LOST_PINGS) return this.#test(path)
+    path.testAt = result === 'silent' ? clock.now : clock.now + RESULT_TTL_MS
     if (result === 'lost') this.#report(path)
   }
 
@@ -153,10 +154,10 @@ export class PathMtu {
 }
 
 /**
- * Splits a compound into several of at most `longest` bytes each, except for single messages. The
+ * Splits a compound into several of at most `maxBytes` bytes each, except for single messages. The
  * last messages come first, since gossip puts the newest events in front.
  */
-function divide(compound: Uint8Array, longest: number): Uint8Array[] {
+function split(compound: Uint8Array, maxBytes: number): Uint8Array[] {
   const parts = partsOf(compound)
   const packets: Uint8Array[] = []
   while (parts.length > 0) {
@@ -165,7 +166,7 @@ function divide(compound: Uint8Array, longest: number): Uint8Array[] {
     do {
       start -= 1
       length += COMPOUND.perPart + parts[start].length
-    } while (start > 0 && length + COMPOUND.perPart + parts[start - 1].length <= longest)
+    } while (start > 0 && length + COMPOUND.perPart + parts[start - 1].length <= maxBytes)
     const some = parts.splice(start)
     packets.push(some.length === 1 ? some[0] : makeCompound(some))
   }

@@ -45,7 +45,7 @@ export class Pings implements TimedPart {
   readonly #counters: Counters
   readonly #sequenceNumbers: SequenceNumbers
   readonly #deadlines: DeadlineQueue
-  readonly #waiting = new Map<number, PingHandlers>()
+  readonly #pending = new Map<number, PingHandlers>()
   /** The newest sequence numbers of user events, encoded for `ping`. */
   newestEvents: Uint8Array = new Uint8Array(0)
 
@@ -68,10 +68,10 @@ export class Pings implements TimedPart {
   /** Returns the sequence number for a ping that the caller sends. */
   expectAck(handlers: PingHandlers): number {
     const seqNo = this.#sequenceNumbers.next()
-    this.#waiting.set(seqNo, handlers)
+    this.#pending.set(seqNo, handlers)
     if (handlers.onTimeout !== undefined) {
       this.#deadlines.start(seqNo, () => {
-        this.#waiting.delete(seqNo)
+        this.#pending.delete(seqNo)
         handlers.onTimeout?.()
       })
     }
@@ -80,25 +80,25 @@ export class Pings implements TimedPart {
 
   /** Cancels the callbacks of this ping. */
   forget(seqNo: number): void {
-    this.#waiting.delete(seqNo)
+    this.#pending.delete(seqNo)
     this.#deadlines.cancel(seqNo)
   }
 
   onAck(ack: Ack, ip: string, port: number): void {
-    const handlers = this.#waiting.get(ack.seqNo)
+    const handlers = this.#pending.get(ack.seqNo)
     if (handlers === undefined) return this.#counters.add('ack.stray')
     this.forget(ack.seqNo)
     handlers.onAck(ack, ip, port)
   }
 
   onNack(seqNo: number, ip: string, port: number): void {
-    const handlers = this.#waiting.get(seqNo)
+    const handlers = this.#pending.get(seqNo)
     if (handlers?.onNack === undefined) return this.#counters.add('nack.stray')
     handlers.onNack(ip, port)
   }
 
   onUnsent(seqNo: number): void {
-    this.#waiting.get(seqNo)?.onUnsent?.()
+    this.#pending.get(seqNo)?.onUnsent?.()
   }
 
   get wakeAt(): number {

@@ -1,7 +1,7 @@
 /** Options that hold addresses: of this node, of name servers, and of the members to join. */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import { formatAddress, parseAddress, parseIp } from '../wire/address.ts'
-import { flag, texts, wholeNumber } from './checks.ts'
+import { flag, integerOption, texts } from './checks.ts'
 import type { DiscoveryOption } from './discovery.ts'
 
 /** The valid values of `bind` and `advertise`, for their errors. */
@@ -188,8 +188,8 @@ export function checkRejoin({
   }
   const { keepSeeds = true, minInterval = MIN_INTERVAL_MS, maxInterval = MAX_INTERVAL_MS } = rejoin
   flag('rejoin.keepSeeds', keepSeeds)
-  wholeNumber('rejoin.minInterval', minInterval, INTERVAL_BOUNDS_MS)
-  wholeNumber('rejoin.maxInterval', maxInterval, INTERVAL_BOUNDS_MS)
+  integerOption('rejoin.minInterval', minInterval, INTERVAL_BOUNDS_MS)
+  integerOption('rejoin.maxInterval', maxInterval, INTERVAL_BOUNDS_MS)
   if (minInterval > maxInterval) {
     const bound = `at most rejoin.maxInterval, which is ${maxInterval}`
     throw new InvalidOption('rejoin.minInterval', minInterval, bound)

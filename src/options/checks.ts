@@ -9,7 +9,7 @@ export function flag(option: string, value: unknown): boolean {
   throw new InvalidOption(option, value, 'true or false')
 }
 
-export function wholeNumber(
+export function integerOption(
   option: string,
   value: unknown,
   [min, max]: readonly [min: number, max: number],

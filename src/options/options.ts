@@ -14,7 +14,7 @@ import {
   type SeedOptions,
 } from './addresses.ts'
 import { type AdmissionOptions, type AdmissionSettings, checkAdmission } from './admission.ts'
-import { flag, oneOf, texts, wholeNumber } from './checks.ts'
+import { flag, integerOption, oneOf, texts } from './checks.ts'
 import { BOUNDS, COUPLED_PAIRS, type Numbers, ORDERED_PAIRS, PROFILES, type Profile } from './defaults.ts'
 import { checkDiscover, type DiscoveryOption } from './discovery.ts'
 import { checkKeys, checkLabel, checkPacketSize, type FramingSettings } from './encryption.ts'
@@ -354,7 +354,7 @@ function assertKnownNames(options: ClusterOptions): void {
 function checkNumbers(options: ClusterOptions, profile: Numbers): Numbers {
   const numbers = { ...profile }
   for (const name of Object.keys(BOUNDS).filter(isNumberName)) {
-    if (options[name] !== undefined) numbers[name] = wholeNumber(name, options[name], BOUNDS[name])
+    if (options[name] !== undefined) numbers[name] = integerOption(name, options[name], BOUNDS[name])
   }
   for (const [smaller, larger, reason] of ORDERED_PAIRS) {
     if (numbers[smaller] < numbers[larger]) continue

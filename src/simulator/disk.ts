@@ -34,7 +34,7 @@ export class SimulatedDisk {
   readonly #makeRandom: () => SeededRandom
   #made: SeededRandom | undefined
   readonly #files = new Map<string, File>()
-  #underWay: PendingOperation[] = []
+  #inFlight: PendingOperation[] = []
   readonly #freeAt = new Map<string, number>()
   /** Bytes for all files together. A write beyond it is cut off, and fails. */
   capacity = Number.POSITIVE_INFINITY
@@ -71,11 +71,11 @@ export class SimulatedDisk {
     const startAt = Math.max(this.#schedule.now, this.#freeAt.get(path) ?? 0)
     const at = startAt + this.#random.next() * MAX_LATENCY_MS + this.delay
     this.#freeAt.set(path, at)
-    const underWay = { operation, isLost: false }
-    this.#underWay.push(underWay)
+    const inFlight = { operation, isLost: false }
+    this.#inFlight.push(inFlight)
     this.#schedule.at(at, () => {
-      if (underWay.isLost) return
-      this.#underWay = this.#underWay.filter((one) => one !== underWay)
+      if (inFlight.isLost) return
+      this.#inFlight = this.#inFlight.filter((one) => one !== inFlight)
       finished(number, this.#do(operation))
     })
   }
@@ -85,9 +85,9 @@ export class SimulatedDisk {
    * replacement completely or not at all.
    */
   crash(): void {
-    for (const underWay of this.#underWay) {
-      underWay.isLost = true
-      const { operation } = underWay
+    for (const inFlight of this.#inFlight) {
+      inFlight.isLost = true
+      const { operation } = inFlight
       // Operations run in order. If one did not happen, the later ones did not either.
       const share = this.#random.next()
       if (operation.type === 'append')
@@ -95,8 +95,8 @@ export class SimulatedDisk {
       else if (operation.type === 'replace' && share < 0.5) this.#do(operation)
       if (operation.type !== 'read') break
     }
-    for (const underWay of this.#underWay) underWay.isLost = true
-    this.#underWay = []
+    for (const inFlight of this.#inFlight) inFlight.isLost = true
+    this.#inFlight = []
     this.#freeAt.clear()
   }
 

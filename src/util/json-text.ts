@@ -67,7 +67,7 @@ export function parseJson(text: string): unknown {
     return JSON.parse(text)
   } catch {
     // The message of `JSON.parse` would quote the input.
-    const { at, why: reason } = new FaultFinder(text).find()
+    const { at, reason } = new FaultFinder(text).find()
     const before = text.slice(0, at)
     throw new Error(`line ${lineOf(before)}, column ${at - before.lastIndexOf('\n')}: ${reason}`)
   }
@@ -75,7 +75,7 @@ export function parseJson(text: string): unknown {
 
 interface Fault {
   at: number
-  why: string
+  reason: string
 }
 
 /**
@@ -114,7 +114,7 @@ class FaultFinder {
       if (fault !== undefined) return fault
     }
     const reason = this.#text.trim() === '' ? 'the file is empty' : 'the text ends too early'
-    return { at: this.#text.length, why: reason }
+    return { at: this.#text.length, reason }
   }
 
   /** A bracket, comma or colon. */
@@ -122,7 +122,7 @@ class FaultFinder {
     const reason = structureFault(letter, this.#expected, this.#open.at(-1))
     if (reason !== '') {
       const isBeforeBracket = reason === TRAILING_COMMA && letter !== ','
-      return { at: isBeforeBracket ? this.#lastComma : this.#at, why: reason }
+      return { at: isBeforeBracket ? this.#lastComma : this.#at, reason }
     }
     if (letter === '{' || letter === '[') {
       this.#open.push(letter)
@@ -144,7 +144,7 @@ class FaultFinder {
     const at = this.#at
     const isName = this.#expected === 'first-name' || this.#expected === 'name'
     const reason = describeCharacter(letter) || missingBefore(this.#expected)
-    if (reason !== '') return { at, why: reason }
+    if (reason !== '') return { at, reason }
     if (letter === '"') {
       const end = textEnd(this.#text, at)
       if (typeof end !== 'number') return end
@@ -152,7 +152,7 @@ class FaultFinder {
     } else {
       const word = /^[^\s,:{}[\]"]+/.exec(this.#text.slice(at))?.[0] ?? letter
       const wrong = isName ? 'a name without quotation marks' : wordFault(word)
-      if (wrong !== '') return { at, why: wrong }
+      if (wrong !== '') return { at, reason: wrong }
       this.#at += word.length
     }
     this.#expected = isName ? 'colon' : this.#afterValue
@@ -220,12 +220,14 @@ function textEnd(text: string, start: number): number | Fault {
   for (let at = start + 1; at < text.length; at++) {
     const letter = text[at]
     if (letter === '"') return at + 1
-    if (letter === '\n' || letter === '\r') return { at: start, why: 'the closing quotation mark is missing' }
-    if (letter < ' ') return { at, why: 'a tab or another control character in a text: write a tab as \\t' }
+    if (letter === '\n' || letter === '\r')
+      return { at: start, reason: 'the closing quotation mark is missing' }
+    if (letter < ' ')
+      return { at, reason: 'a tab or another control character in a text: write a tab as \\t' }
     if (letter !== '\\') continue
     if (!/^\\(["\\/bfnrt]|u[\dA-Fa-f]{4})/.test(text.slice(at, at + 6)))
-      return { at, why: 'a single backslash: write two' }
+      return { at, reason: 'a single backslash: write two' }
     at += 1
   }
-  return { at: start, why: 'the closing quotation mark is missing' }
+  return { at: start, reason: 'the closing quotation mark is missing' }
 }

@@ -288,7 +288,7 @@ const SHARED = new Set([
   'prometheusText',
   'decodeText',
   'parseJson',
-  'readKept',
+  'readMemberFile',
   'distance',
   'printable',
   'UNPRINTABLE',

@@ -21,7 +21,7 @@ export class LocalDiscovery implements Discovery {
     this.#context = context
   }
 
-  async look(): Promise<readonly string[]> {
+  async query(): Promise<readonly string[]> {
     if (this.#isClosed) return []
     this.#service ??= this.#open()
     const service = await this.#service.catch((error: unknown) => {

@@ -17,18 +17,18 @@ import { startActors } from './start.ts'
 const KEY_BYTES = 32
 
 /** Resolves the paths now, since the working directory may change. An empty path means no file. */
-function wholePaths({ snapshotPath, tagsFile, keyringFile }: Settings): Partial<Settings> {
-  const whole = (path: string) => (path === '' ? '' : resolve(path))
+function absolutePaths({ snapshotPath, tagsFile, keyringFile }: Settings): Partial<Settings> {
+  const absolute = (path: string) => (path === '' ? '' : resolve(path))
   return {
-    snapshotPath: whole(snapshotPath),
-    tagsFile: whole(tagsFile),
-    keyringFile: whole(keyringFile),
+    snapshotPath: absolute(snapshotPath),
+    tagsFile: absolute(tagsFile),
+    keyringFile: absolute(keyringFile),
   }
 }
 
 export const mainThread: MainThread = {
   startActors: async (given, events, transport) => {
-    const settings = { ...given, ...wholePaths(given) }
+    const settings = { ...given, ...absolutePaths(given) }
     const { share } = settings
     return share === undefined
       ? startActors(settings, events, transport)

@@ -37,7 +37,7 @@ export interface Machine {
   /** Whether this system supports IPv6. */
   hasIpv6?(): Promise<boolean>
   /** The stable address that corresponds to a temporary one; any other address unchanged. */
-  lasting?(ip: string): string
+  stable?(ip: string): string
 }
 
 export interface ChosenAddress {
@@ -92,7 +92,7 @@ export function addressFor(
   const isOwn = source === unzoned(peer) && name !== undefined
   const ip = isOwn ? mainAddress(family, machine.interfaces[name]) : source
   const isOfUse = ['private', 'public'].includes(scopeOf(ip)) && allowed.allows(parseIp(ip) ?? EMPTY)
-  return isOfUse ? (machine.lasting?.(ip) ?? ip) : undefined
+  return isOfUse ? (machine.stable?.(ip) ?? ip) : undefined
 }
 
 /** The name of the interface that has an address. */
@@ -127,15 +127,15 @@ interface Candidate {
 }
 
 function addressWithoutPeer({ families, allowed }: AddressCriteria, machine: Machine): ChosenAddress {
-  const { interfaces, isInternal = () => false, lasting = (ip) => ip } = machine
+  const { interfaces, isInternal = () => false, stable = (ip) => ip } = machine
   const routes = families.map((family) => machine.routed(family)).filter((ip) => ip !== undefined)
-  const routed = routes.map((ip) => ({ ip: lasting(unzoned(ip)), name: '', isRouted: true }))
+  const routed = routes.map((ip) => ({ ip: stable(unzoned(ip)), name: '', isRouted: true }))
   const others = Object.entries(interfaces).flatMap(([name, infos]) =>
     (infos ?? [])
       // Many machines may have the same address on their loopback interface, as behind a
       // load balancer.
       .filter(({ internal }) => !internal && !isInternal(name))
-      .map(({ address }) => ({ ip: lasting(unzoned(address)), name, isRouted: false })),
+      .map(({ address }) => ({ ip: stable(unzoned(address)), name, isRouted: false })),
   )
   const candidates: Candidate[] = [...routed, ...others].filter(({ ip }) =>
     allowed.allows(parseIp(ip) ?? EMPTY),

@@ -26,7 +26,7 @@ import {
   interfacesWithAddresses,
   isInterface,
   isInternalBridge,
-  lastingAddress,
+  stableAddress,
   whyUnlisted,
   zoneOfInterface,
 } from './interfaces.ts'
@@ -50,7 +50,7 @@ export function thisMachine(dnsServers: readonly string[] = [], bindIp = '::'): 
     isInternal: isInternalBridge,
     isInterface,
     hasIpv6,
-    lasting: lastingAddress,
+    stable: stableAddress,
   }
 }
 
@@ -69,7 +69,7 @@ export async function addressToBind(
   if (isIP(address) !== 0) return { ip: bindIp, reason: '' }
   const infos = interfaces[bindIp]
   if (infos !== undefined) {
-    const ips = infos.map(({ address }) => machine.lasting?.(address) ?? address)
+    const ips = infos.map(({ address }) => machine.stable?.(address) ?? address)
     // A link-local address needs its zone.
     const zone = zoneOfInterface(bindIp, interfaces)
     const [ip] = inOrder(ips).map((one) => (isLinkLocal(one) ? `${unzoned(one)}%${zone}` : one))
@@ -169,7 +169,7 @@ async function addressByName(
   if (infos === undefined && machine.isInterface?.(name))
     return { ip: LOOPBACK, reason: `the interface ${name} has no address yet`, isProvisional: true }
   const ips =
-    infos?.map(({ address }) => machine.lasting?.(address) ?? address) ?? (await addressesOf(name, machine))
+    infos?.map(({ address }) => machine.stable?.(address) ?? address) ?? (await addressesOf(name, machine))
   if (ips === 'unanswered') {
     const { ip } = chooseAddress(wanted, machine)
     return { ip, reason: `no name server says yet what ${name} stands for`, isProvisional: true }

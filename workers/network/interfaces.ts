@@ -107,7 +107,7 @@ const NETWORK_DIGITS = 16
  * address unchanged. Systems prefer temporary addresses as the source, and replace them daily. Only
  * Linux reveals which is which.
  */
-export function lastingAddress(ip: string, file = IPV6_FILE): string {
+export function stableAddress(ip: string, file = IPV6_FILE): string {
   const bytes = ip.includes(':') ? parseIp(ip) : undefined
   if (bytes === undefined) return ip
   const wanted = Buffer.from(bytes).toString('hex')
@@ -116,11 +116,11 @@ export function lastingAddress(ip: string, file = IPV6_FILE): string {
   const own = rows.find(([address]) => address === wanted)
   if (own === undefined || !has(own[4], TEMPORARY_FLAG)) return ip
   const network = wanted.slice(0, NETWORK_DIGITS)
-  const lasting = rows.find(
+  const stable = rows.find(
     ([address, , , , flags, name]) =>
       name === own[5] && address.startsWith(network) && !has(flags, UNSTABLE_FLAGS),
   )
-  return lasting === undefined ? ip : formatIp(Buffer.from(lasting[0], 'hex'))
+  return stable === undefined ? ip : formatIp(Buffer.from(stable[0], 'hex'))
 }
 
 function linesOf(file: string): string[] {

@@ -52,7 +52,7 @@ class MemoryPackets implements Packets {
   readonly #sockets: Map<string, MemoryPackets>
   readonly #fate: (crossing: Crossing) => Fate
   #port = 0
-  #underWay = 0
+  #inFlight = 0
 
   constructor(
     ip: string,
@@ -87,10 +87,10 @@ class MemoryPackets implements Packets {
   }
 
   #receive(packet: Uint8Array, ip: string, port: number, wait: number): void {
-    if (this.#underWay >= MAX_IN_FLIGHT) return
-    this.#underWay += 1
+    if (this.#inFlight >= MAX_IN_FLIGHT) return
+    this.#inFlight += 1
     after(wait, () => {
-      this.#underWay -= 1
+      this.#inFlight -= 1
       if (this.#sockets.get(addressKey(this.#ip, this.#port)) === this) this.#events.packet(packet, ip, port)
     })
   }

@@ -59,7 +59,7 @@ export class DiskFiles {
   #do(operation: FileOperation): Promise<Uint8Array> {
     switch (operation.type) {
       case 'read':
-        return readKept(operation.path)
+        return readMemberFile(operation.path)
       case 'append':
         return this.#append(operation)
       case 'replace':
@@ -134,7 +134,7 @@ function isThere(path: string): Promise<boolean> {
 }
 
 /** Reads one of a member's files, after completing any change that a crash interrupted. */
-export async function readKept(path: string): Promise<Uint8Array> {
+export async function readMemberFile(path: string): Promise<Uint8Array> {
   await finishChange(await realpath(path).catch(() => path))
   const handle = await openToRead(path)
   try {

@@ -19,26 +19,26 @@ export class ReceivedEvents {
   readonly #clock: { readonly now: number }
   readonly #attachedAt: number
   readonly #first: number
-  readonly #heard: () => EventPosition | undefined
+  readonly #tracker: () => EventPosition | undefined
   readonly #recent: RecentEvents
   readonly #queries = new BoundedMap<string, { origin: QueryOrigin; deadline: number }>(MAX_QUERIES)
 
   /**
-   * `memory`: the member's crash memory at the time when this process first attached. `heard`: how
+   * `memory`: the member's crash memory at the time when this process first attached. `tracker`: how
    * far the application has got in each sender's stream.
    */
-  constructor(memory: Uint8Array, clock: { readonly now: number }, heard: () => EventPosition | undefined) {
+  constructor(memory: Uint8Array, clock: { readonly now: number }, tracker: () => EventPosition | undefined) {
     this.#first = crashMemoryOf(memory).memory.recall().eventTime
     this.#clock = clock
     this.#attachedAt = clock.now
-    this.#heard = heard
+    this.#tracker = tracker
     this.#recent = new RecentEvents(clock)
   }
 
   /** Where gossip resumes if this process takes over. */
   get position(): EventPosition {
     const first = this.#first
-    const { next = 0, series = [] } = this.#heard() ?? {}
+    const { next = 0, series = [] } = this.#tracker() ?? {}
     return { first, next: Math.max(first, next), series, ageMs: this.#clock.now - this.#attachedAt }
   }
 

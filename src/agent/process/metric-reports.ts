@@ -63,11 +63,11 @@ function keepForDump(hostName: string, metrics: () => Promise<readonly Metric[]>
   let timer: NodeJS.Timeout
   const arm = () => {
     timer = setTimeout(
-      look,
+      poll,
       DUMP_INTERVAL_MS - ((Date.now() + TIMER_SLACK_MS) % DUMP_INTERVAL_MS) + TIMER_SLACK_MS,
     )
   }
-  const look = () => {
+  const poll = () => {
     const now = Date.now()
     // As in Go, intervals begin at multiples of their length. The timer can fire a little early.
     const began = new Date(Math.round(now / DUMP_INTERVAL_MS) * DUMP_INTERVAL_MS - DUMP_INTERVAL_MS)

@@ -7,7 +7,7 @@ import { accessSync, closeSync, constants, existsSync, openSync, readFileSync } 
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { interfacesWithAddresses, isInterface, whyUnlisted } from '../../../workers/network/interfaces.ts'
-import { readKept } from '../../../workers/runtime/disk-files.ts'
+import { readMemberFile } from '../../../workers/runtime/disk-files.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
 import { parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
@@ -208,7 +208,7 @@ async function jsonIn(
   file: 'tags' | 'keyring',
   setup: (reason: string) => ConfigError,
 ): Promise<unknown> {
-  const bytes = await readKept(path).catch((error: unknown) => {
+  const bytes = await readMemberFile(path).catch((error: unknown) => {
     throw setup(`Failed to read ${file} file: read ${path}: ${goReason(error)}`)
   })
   try {

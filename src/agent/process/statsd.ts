@@ -19,7 +19,7 @@ const endpointOf = (address: string) => splitHostPort(withPort(address, STATSD_P
 type Send = (lines: readonly string[]) => void
 
 /** A connection that is opened again after an error. Metrics are dropped in the meantime. */
-function lasting(open: (ready: (send: Send) => void, failed: () => void) => () => void): Sink {
+function reconnecting(open: (ready: (send: Send) => void, failed: () => void) => () => void): Sink {
   let send: Send = () => undefined
   let close: () => void = () => undefined
   let retry: NodeJS.Timeout | undefined
@@ -52,7 +52,7 @@ function lasting(open: (ready: (send: Send) => void, failed: () => void) => () =
  */
 export function statsd(address: string): Sink {
   const { host, port } = endpointOf(address)
-  return lasting((ready, failed) => {
+  return reconnecting((ready, failed) => {
     const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4').unref()
     socket.on('error', failed)
     socket.on('connect', () =>
@@ -70,7 +70,7 @@ export function statsd(address: string): Sink {
 
 export function statsite(address: string): Sink {
   const { host, port } = endpointOf(address)
-  return lasting((ready, failed) => {
+  return reconnecting((ready, failed) => {
     const socket = connect({ host, port }).unref()
     socket.on('error', () => undefined)
     socket.on('close', failed)

@@ -31,7 +31,7 @@ export class Fields {
     const value = this.#values.get(name) ?? null
     if (value === null || value instanceof Uint8Array) return value
     if (typeof value === 'string') return ENCODER.encode(value)
-    if (Array.isArray(value) && value.every((item) => isWhole(item) && item >= 0 && item < 256)) {
+    if (Array.isArray(value) && value.every((item) => isInteger(item) && item >= 0 && item < 256)) {
       return Uint8Array.from(value, Number)
     }
     throw refused(name, 'bytes')
@@ -46,12 +46,12 @@ export class Fields {
 
   /** A whole number within bounds that a double holds exactly. */
   int(name: string, min: number, max: number): number {
-    return Number(wholeFrom(name, this.#values.get(name), BigInt(min), BigInt(max)))
+    return Number(integerFrom(name, this.#values.get(name), BigInt(min), BigInt(max)))
   }
 
   /** A whole number of up to 64 bits. It is a bigint only if a number would not be exact. */
   long(name: string, min: bigint, max: bigint): number | bigint {
-    return exact(wholeFrom(name, this.#values.get(name), min, max))
+    return exact(integerFrom(name, this.#values.get(name), min, max))
   }
 
   float(name: string): number {
@@ -87,7 +87,7 @@ export class Fields {
     if (!(value instanceof Map)) throw refused(name, 'a map')
     const entries = [...value].map(([key, count]): [string, number] => [
       textFrom(name, key),
-      Number(wholeFrom(name, count, -(2n ** 53n), 2n ** 53n)),
+      Number(integerFrom(name, count, -(2n ** 53n), 2n ** 53n)),
     ])
     return new Map(entries)
   }
@@ -130,13 +130,13 @@ function textFrom(name: string, value: unknown): string {
   throw refused(name, 'text')
 }
 
-function isWhole(value: unknown): value is number | bigint {
+function isInteger(value: unknown): value is number | bigint {
   return typeof value === 'bigint' || Number.isInteger(value)
 }
 
-function wholeFrom(name: string, value: unknown, min: bigint, max: bigint): bigint {
+function integerFrom(name: string, value: unknown, min: bigint, max: bigint): bigint {
   const given = value ?? 0
-  if (isWhole(given)) {
+  if (isInteger(given)) {
     const whole = BigInt(given)
     if (whole >= min && whole <= max) return whole
   }

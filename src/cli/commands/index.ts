@@ -19,7 +19,7 @@ export function allCommands(version: () => string): Commands {
     reachability: async () => (await import('./query.ts')).reachability,
     rtt: async () => (await import('./info.ts')).rtt,
     tags: async () => (await import('./membership.ts')).tags,
-    why: async () => (await import('./diagnosis.ts')).why,
+    why: async () => (await import('./diagnosis.ts')).reason,
     version: async () => (await import('./info.ts')).versionCommand(version()),
   }
 }

@@ -42,9 +42,9 @@ export const members: Command = {
     }
     const filter = { tags, status: flags.text('status'), name: flags.text('name') }
     return withAgent(flags, environment, async (client) => {
-      const look = () => attempt('Error retrieving members', client.call('members-filtered', filter))
-      if (flags.isSet('watch')) return watch(client, look, flags, environment)
-      const found = await look()
+      const poll = () => attempt('Error retrieving members', client.call('members-filtered', filter))
+      if (flags.isSet('watch')) return watch(client, poll, flags, environment)
+      const found = await poll()
       // An empty table is an empty line.
       environment.out(
         formatOf(flags) === 'json'
@@ -58,7 +58,7 @@ export const members: Command = {
 
 async function watch(
   client: RpcClient,
-  look: () => Promise<RpcMember[]>,
+  poll: () => Promise<RpcMember[]>,
   flags: Flags,
   environment: CliEnvironment,
 ): Promise<number> {
@@ -69,7 +69,7 @@ async function watch(
   try {
     const view = environment.isTerminal ? await startLiveView(client, environment) : undefined
     while (!isOver) {
-      const found = (await look()).sort((a, b) => (a.name < b.name ? -1 : 1))
+      const found = (await poll()).sort((a, b) => (a.name < b.name ? -1 : 1))
       environment.out((await view?.picture(found)) ?? `${asText(found, flags, environment)}\n`)
       await environment.sleep(REFRESH_INTERVAL_MS)
     }

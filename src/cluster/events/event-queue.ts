@@ -141,7 +141,7 @@ export class EventQueue {
     const startedAt = this.#eventLoop.now()
     let events = 0
     for (let delivery = this.#deliveries[0]; delivery !== undefined; delivery = this.#deliveries[0]) {
-      if (this.#areUnheard) {
+      if (this.#hasNoListeners) {
         for (const unheard of [...this.#deliveries]) this.#finish(unheard)
         return
       }
@@ -162,7 +162,7 @@ export class EventQueue {
    * after them. Then the records need not be read: those of a large cluster would take more time
    * than all else that the main thread does in a join.
    */
-  get #areUnheard(): boolean {
+  get #hasNoListeners(): boolean {
     const last = this.#deliveries.at(-1)
     return (
       this.#run === 0 &&

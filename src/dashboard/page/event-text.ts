@@ -27,7 +27,7 @@ const MAX_NAMED_MEMBERS = 3
 export function toneOf({ type }: DescribedEvent): Tone {
   if (type === 'member-failed' || type === 'conflict-lost' || type === 'disk-error') return 'bad'
   if (type === 'member-join' || type === 'refuted' || type === 'host-recovered') return 'good'
-  const isNews = [
+  const isRoutine = [
     'member-leave',
     'member-update',
     'member-reap',
@@ -35,7 +35,7 @@ export function toneOf({ type }: DescribedEvent): Tone {
     'query',
     'connection',
   ].includes(type)
-  return isNews ? 'news' : 'doubt'
+  return isRoutine ? 'news' : 'doubt'
 }
 
 /** The parts with the blanks between them. */

@@ -50,10 +50,10 @@ export function drawMap(
   )
   const size = spots.length > 1_000 ? 1.5 : spots.length > 200 ? 3 : 4.5
   const hasDetours = drawn.filter(({ row }) => row.condition === 'half-open').length <= MAX_DETOURS
-  const placed: Spot[] = []
+  const visible: Spot[] = []
   for (const { row, point, isChosen } of drawn) {
     const spot = { row, x: middle.x + point.x * radius, y: middle.y + point.y * radius }
-    placed.push(spot)
+    visible.push(spot)
     // Many members lie on each other, and the colour shows how many.
     const strength = row.condition === 'alive' && spots.length > 500 ? 0.5 : 1
     context.globalAlpha = isChosen ? strength : strength * 0.15
@@ -62,15 +62,15 @@ export function drawMap(
   }
   context.globalAlpha = 1
   const taken = drawRingNames(context, circles, middle, radius, colors)
-  const marked = placed.find(({ row }) => row.member.name === selected)
+  const marked = visible.find(({ row }) => row.member.name === selected)
   if (marked !== undefined) drawMark(context, marked, size, colors.text)
   drawNames(
     context,
-    placed.filter((_, i) => drawn[i].isChosen).toReversed(),
+    visible.filter((_, i) => drawn[i].isChosen).toReversed(),
     { selected, self, width, taken },
     colors,
   )
-  return placed
+  return visible
 }
 
 type Colors = Readonly<Record<Condition | 'text' | 'faint' | 'line' | 'card', string>>

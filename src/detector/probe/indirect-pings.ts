@@ -27,7 +27,7 @@ export const MAX_INDIRECT_PINGS = 1_024
 export class IndirectPings implements TimedPart {
   readonly #context: DetectorContext
   /** By sequence number, like `#nacks`. */
-  readonly #waiting = new Set<number>()
+  readonly #pending = new Set<number>()
   readonly #nacks: DeadlineQueue
 
   constructor(context: DetectorContext) {
@@ -38,7 +38,7 @@ export class IndirectPings implements TimedPart {
 
   /** The number of in-flight pings. */
   get size(): number {
-    return this.#waiting.size
+    return this.#pending.size
   }
 
   /** Pings the target. The response goes to the address in the request, or else to its source. */
@@ -48,19 +48,19 @@ export class IndirectPings implements TimedPart {
     const hasSource = sourceIp !== '' && sourcePort > 0
     const peer = hasSource ? { ip: sourceIp, port: sourcePort } : { ip, port }
     if (!isUnicast(targetIp) || !isUnicast(peer.ip)) return counters.add('drop.destination')
-    if (this.#waiting.size >= MAX_INDIRECT_PINGS) return counters.add('drop.relay-full')
+    if (this.#pending.size >= MAX_INDIRECT_PINGS) return counters.add('drop.relay-full')
     counters.add('relay.asked')
     const target = { name, ip: targetIp, port: request.port === 0 ? self.bindPort : request.port }
     const seqNo = pings.send(target, {
       onAck: () => {
-        this.#waiting.delete(seqNo)
+        this.#pending.delete(seqNo)
         this.#nacks.cancel(seqNo)
         counters.add('relay.acked')
         packetSender.sendWithBroadcasts(writeAck(number, null), peer.ip, peer.port)
       },
-      onTimeout: () => this.#waiting.delete(seqNo),
+      onTimeout: () => this.#pending.delete(seqNo),
     })
-    this.#waiting.add(seqNo)
+    this.#pending.add(seqNo)
     if (!request.nack) return
     this.#nacks.start(seqNo, () => {
       counters.add('relay.nacked')
@@ -79,11 +79,11 @@ export class IndirectPings implements TimedPart {
   /** Cancels all pings. After this node was suspended, a nack would wrongly blame the target. */
   abandon(): void {
     const { pings, counters } = this.#context
-    counters.add('relay.abandoned', this.#waiting.size)
-    for (const seqNo of this.#waiting) {
+    counters.add('relay.abandoned', this.#pending.size)
+    for (const seqNo of this.#pending) {
       pings.forget(seqNo)
       this.#nacks.cancel(seqNo)
     }
-    this.#waiting.clear()
+    this.#pending.clear()
   }
 }

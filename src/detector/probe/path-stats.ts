@@ -33,7 +33,7 @@ interface PeerPath extends Path {
   /** The probed address if the peer did not respond directly; otherwise empty. */
   address: string
   /** When the last packet arrived from that address. */
-  heardAt: number
+  lastPacketAt: number
 }
 
 /**
@@ -76,7 +76,7 @@ export class PathStats {
   /** The number of peers whose packets arrive although direct probes fail: a one-way path. */
   get oneWay(): number {
     let count = 0
-    for (const entry of this.#impaired.values()) if (this.#isHeard(entry)) count += 1
+    for (const entry of this.#impaired.values()) if (this.#hasInbound(entry)) count += 1
     return count
   }
 
@@ -87,7 +87,14 @@ export class PathStats {
       this.keepOnly(row, instance)
       const key = toLatin(name)
       const counts = { direct: 0, indirect: 0, tcp: 0, none: 0 }
-      entry = { name: key, instance, ...counts, last: path, address: '', heardAt: Number.NEGATIVE_INFINITY }
+      entry = {
+        name: key,
+        instance,
+        ...counts,
+        last: path,
+        address: '',
+        lastPacketAt: Number.NEGATIVE_INFINITY,
+      }
       this.#entries.set(row, entry)
       this.#rows.set(key, row)
     }
@@ -100,7 +107,7 @@ export class PathStats {
   onPacket(ip: string, port: number): void {
     if (this.#impaired.size === 0) return
     const entry = this.#impaired.get(addressKey(ip, port))
-    if (entry !== undefined) entry.heardAt = this.#clock.now
+    if (entry !== undefined) entry.lastPacketAt = this.#clock.now
   }
 
   /** Drops the record of a row unless it belongs to this instance. */
@@ -118,7 +125,7 @@ export class PathStats {
     const entry = row === undefined ? undefined : this.#entries.get(row)
     if (entry === undefined) return undefined
     const { direct, indirect, tcp, none, last } = entry
-    return { direct, indirect, tcp, none, last, heard: this.#isHeard(entry) ? 'heard' : 'unheard' }
+    return { direct, indirect, tcp, none, last, heard: this.#hasInbound(entry) ? 'heard' : 'unheard' }
   }
 
   /** Lists the peer as impaired at this address. An empty address removes it from the list. */
@@ -126,12 +133,12 @@ export class PathStats {
     if (entry.address === address) return
     if (this.#impaired.get(entry.address) === entry) this.#impaired.delete(entry.address)
     entry.address = address
-    entry.heardAt = Number.NEGATIVE_INFINITY
+    entry.lastPacketAt = Number.NEGATIVE_INFINITY
     if (address !== '') this.#impaired.set(address, entry)
   }
 
-  #isHeard({ heardAt }: PeerPath): boolean {
-    return this.#clock.now - heardAt < INBOUND_TTL_MS
+  #hasInbound({ lastPacketAt }: PeerPath): boolean {
+    return this.#clock.now - lastPacketAt < INBOUND_TTL_MS
   }
 }
 

@@ -30,7 +30,7 @@ export class Facades implements TimedPart {
   /** Undefined unless the member is shared. */
   readonly #recent: RecentEvents | undefined
   /** Facades that reattached recently, with the user events that they have already received. */
-  readonly #returned = new Map<number, { heard: SummedEvents; until: number }>()
+  readonly #returned = new Map<number, { received: SummedEvents; until: number }>()
   #through = 0
   #isFlushing = false
   #connection: ConnectionChange | undefined
@@ -68,7 +68,7 @@ export class Facades implements TimedPart {
     if (this.#attached.size > 0) {
       // Shared memory cannot be sent to another process.
       const own = bytes.buffer instanceof SharedArrayBuffer ? bytes.slice() : bytes
-      for (const [facade, one] of this.#attached) one.add(this.#unheard(facade, own), through)
+      for (const [facade, one] of this.#attached) one.add(this.#withoutReceived(facade, own), through)
     }
     this.own.add(bytes, through)
     if (this.#isFlushing) this.flush()
@@ -118,7 +118,7 @@ export class Facades implements TimedPart {
     if (received !== undefined && this.#recent !== undefined) {
       const heard = new SummedEvents()
       heard.merge(received)
-      this.#returned.set(facade, { heard, until: this.#clock.now + CATCH_UP_MS })
+      this.#returned.set(facade, { received: heard, until: this.#clock.now + CATCH_UP_MS })
       const missed = this.#recent.missedBy(heard)
       appendRecord(records, missed.records)
       first = { earlier: this.#recent.all.summary, lagged: missed.dropped }
@@ -148,14 +148,14 @@ export class Facades implements TimedPart {
    * After a takeover, the member refetches events that the other processes already received from
    * the previous host process.
    */
-  #unheard(facade: number, bytes: Uint8Array): Uint8Array {
+  #withoutReceived(facade: number, bytes: Uint8Array): Uint8Array {
     const returned = this.#returned.get(facade)
     if (returned === undefined) return bytes
     if (this.#clock.now > returned.until) this.#returned.delete(facade)
-    const unheard = bytes.slice()
-    for (const reader = new EventReader(unheard); !reader.atEnd; reader.next())
-      if (reader.kind === EVENT.userEvent && returned.heard.has(reader)) skipRecord(reader)
-    return unheard
+    const fresh = bytes.slice()
+    for (const reader = new EventReader(fresh); !reader.atEnd; reader.next())
+      if (reader.kind === EVENT.userEvent && returned.received.has(reader)) skipRecord(reader)
+    return fresh
   }
 
   #known(areNew: boolean): ByteBuffer {

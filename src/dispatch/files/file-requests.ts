@@ -17,7 +17,7 @@ const MAX_OPERATIONS = 64
 
 export class FileRequests {
   readonly #start: (operation: FileOperation) => void
-  readonly #waiting = new Map<number, OnOutcome>()
+  readonly #pending = new Map<number, OnOutcome>()
   #last = 0
 
   /** `start` performs an operation, whose result is then passed to `finished`. */
@@ -26,7 +26,7 @@ export class FileRequests {
   }
 
   get inFlight(): number {
-    return this.#waiting.size
+    return this.#pending.size
   }
 
   read(path: string, onOutcome: OnOutcome): void {
@@ -49,8 +49,8 @@ export class FileRequests {
 
   /** Handles the result of an operation. */
   finished(id: number, outcome: FileOutcome): void {
-    const onOutcome = this.#waiting.get(id)
-    this.#waiting.delete(id)
+    const onOutcome = this.#pending.get(id)
+    this.#pending.delete(id)
     onOutcome?.(outcome)
   }
 
@@ -60,7 +60,7 @@ export class FileRequests {
   }
 
   #run(operation: FileOperation, onOutcome: OnOutcome): void {
-    if (this.#waiting.size >= MAX_OPERATIONS) {
+    if (this.#pending.size >= MAX_OPERATIONS) {
       onOutcome({
         ok: false,
         code: 'EBUSY',
@@ -68,7 +68,7 @@ export class FileRequests {
       })
       return
     }
-    this.#waiting.set(operation.number, onOutcome)
+    this.#pending.set(operation.number, onOutcome)
     this.#start(operation)
   }
 }

@@ -218,15 +218,15 @@ function readFiles(
     restored: { memberTime: 0, eventTime: 0, queryTime: 0, members: [] },
     keys: undefined,
   }
-  const refuse = (file: KeptFile, path: string, reason: string) =>
+  const reject = (file: KeptFile, path: string, reason: string) =>
     reply(failed(new FileUnreadable(file, path, reason)))
 
   const readTheTags = () => {
     const path = settings.tagsFile
     readIfThere(files, path, (outcome) => {
-      if (!outcome.ok) return refuse('tags', path, outcome.message)
+      if (!outcome.ok) return reject('tags', path, outcome.message)
       const tags = outcome.bytes && readTags(outcome.bytes, settings.protocolVersion, settings.fixedTags)
-      if (typeof tags === 'string') return refuse('tags', path, tags)
+      if (typeof tags === 'string') return reject('tags', path, tags)
       if (tags !== undefined) found.restored.tags = tags
       readTheKeys()
     })
@@ -234,9 +234,9 @@ function readFiles(
   const readTheKeys = () => {
     const path = settings.keyringFile
     readIfThere(files, path, (outcome) => {
-      if (!outcome.ok) return refuse('keyring', path, outcome.message)
+      if (!outcome.ok) return reject('keyring', path, outcome.message)
       const keys = outcome.bytes && readKeyring(outcome.bytes)
-      if (typeof keys === 'string') return refuse('keyring', path, keys)
+      if (typeof keys === 'string') return reject('keyring', path, keys)
       found.keys = keys
       readTheSnapshot()
     })
@@ -244,7 +244,7 @@ function readFiles(
   const readTheSnapshot = () => {
     if (snapshot === undefined) return reply({ ok: true, value: found, after: 0 })
     snapshot.restore((outcome) => {
-      if (!outcome.ok) return refuse('snapshot', settings.snapshotPath, outcome.message)
+      if (!outcome.ok) return reject('snapshot', settings.snapshotPath, outcome.message)
       const { clocks, alive, failed } = outcome.content
       const members = [
         ...Array.from(alive, ([name, address]) => ({ name, address, status: 'alive' as const })),

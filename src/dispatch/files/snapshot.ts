@@ -73,9 +73,9 @@ export class Snapshot implements TimedPart {
   #size = 0
   #isBusy = false
   /** Whether the file and the pending lines together are complete. */
-  #isWhole = true
+  #isComplete = true
   /** Whether the file may end in the middle of a line. */
-  #isCutOff = false
+  #isTruncated = false
   /** The next append after this time is synced to disk. */
   #syncAt = Number.NEGATIVE_INFINITY
   /** A large file is not compacted before this time. */
@@ -101,7 +101,7 @@ export class Snapshot implements TimedPart {
       if (outcome.ok) this.#recover(outcome.bytes)
       else if (CONFIGURATION_ERRORS.includes(outcome.code)) return done(outcome)
       else if (outcome.code !== 'ENOENT') {
-        this.#isWhole = false
+        this.#isComplete = false
         this.#report(outcome)
       }
       done({ ok: true, content: this.#content })
@@ -165,8 +165,8 @@ export class Snapshot implements TimedPart {
     this.#size = file.length
     if (damaged === 0) return
     this.#services.counters.add('folkmoot.snapshot.damaged-lines', damaged)
-    this.#isWhole = false
-    this.#isCutOff = file.at(-1) !== LINE_FEED
+    this.#isComplete = false
+    this.#isTruncated = file.at(-1) !== LINE_FEED
   }
 
   #addMember(reader: EventReader): void {
@@ -216,7 +216,7 @@ export class Snapshot implements TimedPart {
     this.#pending += text
     if (this.#pending.length <= MAX_PENDING_BYTES) return
     this.#services.counters.add('folkmoot.snapshot.overrun')
-    this.#isWhole = false
+    this.#isComplete = false
     this.#pending = ''
   }
 
@@ -224,7 +224,7 @@ export class Snapshot implements TimedPart {
   #writeNext(): void {
     if (this.#isBusy) return
     if (this.wakeAt !== Number.POSITIVE_INFINITY) return this.#dropPending()
-    if (!this.#isWhole || this.#isLong) return this.#replace()
+    if (!this.#isComplete || this.#isLong) return this.#replace()
     if (this.#pending !== '' || this.#onSynced.length > 0) this.#append()
   }
 
@@ -243,8 +243,8 @@ export class Snapshot implements TimedPart {
       this.#size += bytes.length
       if (outcome.ok) return
       // A part of it may have been written.
-      this.#isWhole = false
-      this.#isCutOff = true
+      this.#isComplete = false
+      this.#isTruncated = true
       this.#pause(outcome)
     })
   }
@@ -256,11 +256,11 @@ export class Snapshot implements TimedPart {
     this.#write('replace', bytes, 'sync', (outcome) => {
       if (outcome.ok) {
         this.#size = bytes.length
-        this.#isWhole = true
-        this.#isCutOff = false
+        this.#isComplete = true
+        this.#isTruncated = false
         return
       }
-      if (!this.#isWhole) return this.#appendAll(outcome)
+      if (!this.#isComplete) return this.#appendAll(outcome)
       this.#pending = pending + this.#pending
       this.#replaceAt = this.#services.clock.now + RETRY_DELAY_MS
       this.#report(outcome)
@@ -269,12 +269,12 @@ export class Snapshot implements TimedPart {
 
   /** The fallback if the file could not be replaced. */
   #appendAll(reason: FileError): void {
-    const bytes = fromLatin(`${this.#isCutOff ? TRUNCATED_MARK : ''}leave\n${this.#content.lines()}`)
+    const bytes = fromLatin(`${this.#isTruncated ? TRUNCATED_MARK : ''}leave\n${this.#content.lines()}`)
     this.#write('append', bytes, 'sync', (outcome) => {
       this.#size += bytes.length
-      this.#isCutOff = !outcome.ok
+      this.#isTruncated = !outcome.ok
       if (!outcome.ok) return this.#pause(reason)
-      this.#isWhole = true
+      this.#isComplete = true
       this.#replaceAt = this.#services.clock.now + RETRY_DELAY_MS
       this.#report(reason)
     })

@@ -36,7 +36,7 @@ const CLASS_STEPS = 16
 const MAX_CACHED_PATTERNS = 64
 
 export class Patterns {
-  readonly #kept = new BoundedMap<string, RE2JS | 'invalid'>(MAX_CACHED_PATTERNS)
+  readonly #cache = new BoundedMap<string, RE2JS | 'invalid'>(MAX_CACHED_PATTERNS)
   readonly #bounds: PatternBounds
 
   constructor(bounds: PatternBounds = REMOTE_PATTERN_LIMITS) {
@@ -55,13 +55,13 @@ export class Patterns {
   }
 
   get kept(): number {
-    return this.#kept.size
+    return this.#cache.size
   }
 
   #compiled(pattern: string): RE2JS | 'invalid' {
-    const compiled = this.#kept.get(pattern) ?? compile(pattern, this.#bounds)
+    const compiled = this.#cache.get(pattern) ?? compile(pattern, this.#bounds)
     // Set again, so that the order of the map is that of the last use.
-    this.#kept.set(pattern, compiled)
+    this.#cache.set(pattern, compiled)
     return compiled
   }
 }

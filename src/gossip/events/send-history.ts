@@ -45,8 +45,8 @@ export class SendHistory {
   }
 
   /** Adds the marks of another member. */
-  merge(told: readonly AgedMark[], now: number): void {
-    const all = [...this.#marks, ...told.map(({ seq, ageMs }) => ({ seq, at: now - ageMs }))]
+  merge(marks: readonly AgedMark[], now: number): void {
+    const all = [...this.#marks, ...marks.map(({ seq, ageMs }) => ({ seq, at: now - ageMs }))]
     all.sort((a, b) => a.at - b.at)
     this.#marks = []
     for (const mark of all) if (mark.seq > (this.#marks.at(-1)?.seq ?? 0)) this.#marks.push(mark)

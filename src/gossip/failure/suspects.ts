@@ -469,7 +469,7 @@ export class Suspects implements TimedPart {
     if (verdict === 'exempt') return
     const [witness = ''] = [...exit.watchers, ...exit.accusers]
     const kind = verdict === 'disconnected' ? EVIDENCE.connection : EVIDENCE.refusal
-    this.#membership.declareEarly(suspect.row, { sign: kind, witness: fromLatin(witness) })
+    this.#membership.declareEarly(suspect.row, { kind, witness: fromLatin(witness) })
   }
 
   #observe(row: number, exit: ExitEvidence, failingSince: number): Observations {

@@ -27,13 +27,13 @@ export function followers(
   count: number,
   counts: (state: number) => boolean,
 ): number[] {
-  const from = placeOf(members, row)
+  const from = ringPositionOf(members, row)
   const rows: number[] = []
   const distances: number[] = []
   for (let i = 0; i < members.list.size; i++) {
     const other = members.list.at(i)
     if (other === row || !counts(members.state[other])) continue
-    let distance = (placeOf(members, other) - from) >>> 0
+    let distance = (ringPositionOf(members, other) - from) >>> 0
     if (rows.length === count && distance >= distances[count - 1]) continue
     if (members.sharesAddress(row, other)) distance += RING_SIZE
     if (rows.length === count && distance >= distances[count - 1]) continue
@@ -54,12 +54,12 @@ export function followers(
  * nobody, so the members behind it are watched by the next one on the ring.
  */
 export function followed(members: MemberTable, row: number): number[] {
-  const own = placeOf(members, row)
+  const own = ringPositionOf(members, row)
   const before: { row: number; distance: number }[] = []
   for (let i = 0; i < members.list.size; i++) {
     const other = members.list.at(i)
     if (other === row || !isActive(members.state[other])) continue
-    const distance = (own - placeOf(members, other)) >>> 0
+    const distance = (own - ringPositionOf(members, other)) >>> 0
     if (before.length === MAX_PREDECESSORS && distance >= before[MAX_PREDECESSORS - 1].distance) continue
     let at = before.length
     while (at > 0 && before[at - 1].distance > distance) at -= 1
@@ -81,7 +81,7 @@ function isAlive(state: number): boolean {
   return state === NODE_STATE.alive
 }
 
-function placeOf(members: MemberTable, row: number): number {
+function ringPositionOf(members: MemberTable, row: number): number {
   const name = members.name(row)
   return hashOf(RING_SEED, name, 0, name.length)
 }

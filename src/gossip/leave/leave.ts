@@ -26,7 +26,7 @@ export class GracefulLeave {
   #step: LeaveStep = 'none'
   #hasPeers = false
   /** Peers that have acknowledged the intent. */
-  #told = 0
+  #acked = 0
   /** Peers that may still acknowledge it. The detector reports their number. */
   #awaited = Number.POSITIVE_INFINITY
   #isIntentSent = false
@@ -75,7 +75,7 @@ export class GracefulLeave {
    * pending.
    */
   onAcknowledged(count: number, awaited: number): void {
-    this.#told = count
+    this.#acked = count
     this.#awaited = awaited
     this.#checkIntent()
   }
@@ -113,7 +113,7 @@ export class GracefulLeave {
   }
 
   #answer(): void {
-    for (const id of this.#commands) this.#context.outbox.reply<'leave'>(id, { told: this.#told })
+    for (const id of this.#commands) this.#context.outbox.reply<'leave'>(id, { told: this.#acked })
     this.#commands = []
   }
 }

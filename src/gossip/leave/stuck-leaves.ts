@@ -59,7 +59,7 @@ export class StuckLeaves {
 
   #planNext(): void {
     const { clock, settings } = this.#context
-    const longestLeave = settings.broadcastTimeout + settings.leavePropagateDelay
-    this.#nextAt = clock.now + CHECK_INTERVAL_FACTOR * longestLeave
+    const maxLeaveMs = settings.broadcastTimeout + settings.leavePropagateDelay
+    this.#nextAt = clock.now + CHECK_INTERVAL_FACTOR * maxLeaveMs
   }
 }

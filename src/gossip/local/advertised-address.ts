@@ -273,11 +273,11 @@ export class AdvertisedAddress {
     const { members, self, outbox, clock } = this.#context
     this.#sendsLeft -= 1
     this.#sendAt = this.#sendsLeft > 0 ? clock.now + SEND_INTERVAL_MS : Number.POSITIVE_INFINITY
-    let told = 0
-    for (let row = 0; row < members.rowCount && told < MAX_DIRECT_PEERS; row++) {
+    let notified = 0
+    for (let row = 0; row < members.rowCount && notified < MAX_DIRECT_PEERS; row++) {
       const isPeer = members.isUsed(row) && row !== self.row && members.state[row] <= NODE_STATE.dead
       if (!isPeer) continue
-      told += 1
+      notified += 1
       outbox.addPlainPacket(formatIp(members.address(row)), members.port[row], this.#message)
     }
     outbox.sendPackets()

@@ -59,7 +59,7 @@ export class History {
     accuser: string,
     confirmations: number,
     at: number,
-    seen?: { sign: number; witness: string },
+    seen?: { kind: number; witness: string },
   ): void {
     const index = this.#next
     if (index === this.#ats.length) this.#grow()
@@ -137,10 +137,10 @@ export class History {
   }
 }
 
-function evidenceText(accuser: string, seen: { sign: number; witness: string } | undefined): string {
+function evidenceText(accuser: string, seen: { kind: number; witness: string } | undefined): string {
   if (seen === undefined) return 'silent'
   const names = [accuser, seen.witness].filter((name) => name !== '').map(shown)
-  if (seen.sign === EVIDENCE.refusal) return `refused, seen by ${names.join(' and ')}`
+  if (seen.kind === EVIDENCE.refusal) return `refused, seen by ${names.join(' and ')}`
   return `its ${names.length > 1 ? 'connections' : 'connection'} to ${names.join(' and ')} ended`
 }
 

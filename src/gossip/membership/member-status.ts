@@ -61,8 +61,8 @@ export class MemberStatuses {
     this.#restarts = new RestartDetection(context)
   }
 
-  /** Whether there are no buffered intents about members outside the table. */
-  get isUntold(): boolean {
+  /** Whether no intents are buffered, and no addresses of members that left are recorded. */
+  get tracksOnlyTableMembers(): boolean {
     return this.#intents.size === 0 && this.#leftAddresses.size === 0
   }
 

@@ -38,7 +38,7 @@ export class Newcomers {
    * Returns the index at which it stopped.
    */
   add(claims: ClaimList, from: number, to: number): number {
-    if (!this.#areUnquestioned) return from
+    if (!this.#canUseFastPath) return from
     const { members, settings, counters } = this.#context
     const end = Math.min(to, from + Math.max(0, settings.maxMembers - members.size))
     let index = from
@@ -69,8 +69,10 @@ export class Newcomers {
    * Whether the fast path applies: there is no admission check, Serf knows nothing about new
    * members, and each gets a row that was never used.
    */
-  get #areUnquestioned(): boolean {
+  get #canUseFastPath(): boolean {
     const { members } = this.#context
-    return this.#admission.isOpen && this.#statuses.isUntold && members.rowCount === members.size
+    return (
+      this.#admission.isOpen && this.#statuses.tracksOnlyTableMembers && members.rowCount === members.size
+    )
   }
 }

@@ -65,7 +65,7 @@ export class InvariantChecks {
     const { inside } = node
     const life = this.#lives.get(node)
     if (inside === undefined || life === undefined) return
-    life.table.look(inside.gossip.context.members)
+    life.table.check(inside.gossip.context.members)
     const before = life.clocks
     const clocks = Object.values(inside.gossip.context.lamport).map(({ time }) => time)
     if (clocks.some((time, i) => time < before[i] || !Number.isSafeInteger(time))) {

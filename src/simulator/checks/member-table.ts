@@ -99,7 +99,7 @@ export class TableChecks {
     this.#seen = seen
   }
 
-  look(table: MemberTable): void {
+  check(table: MemberTable): void {
     for (let row = 0; row < table.rowCount; row++) {
       const before = this.#rows[row]
       if (!table.isUsed(row)) {

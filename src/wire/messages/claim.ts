@@ -36,7 +36,7 @@ export class Claim {
    * One of `EVIDENCE`. Only suspect and dead messages have evidence and a witness, which is another
    * member that observed it.
    */
-  sign = 0
+  evidenceKind = 0
   witnessStart = 0
   witnessEnd = 0
   addressStart = 0
@@ -55,7 +55,7 @@ export class Claim {
     this.port = 0
     this.nodeStart = this.nodeEnd = 0
     this.fromStart = this.fromEnd = 0
-    this.sign = 0
+    this.evidenceKind = 0
     this.witnessStart = this.witnessEnd = 0
     this.addressStart = this.addressEnd = 0
     this.metaStart = this.metaEnd = 0
@@ -110,7 +110,7 @@ function suspectFields(claim: Claim, reader: Reader): void {
     if (field === 0) from(claim, reader)
     else if (field === 1) claim.incarnation = reader.uint(U32)
     else if (field === 2) node(claim, reader)
-    else if (field === 3) claim.sign = reader.uint(U8)
+    else if (field === 3) claim.evidenceKind = reader.uint(U8)
     else witness(claim, reader)
   }
 }
@@ -216,7 +216,7 @@ export function writeAlive(writer: Writer, fields: AliveFields): void {
 /** The evidence that a process has exited, and the name of a witness (empty for none). */
 export interface Evidence {
   /** One of `EVIDENCE`. */
-  readonly sign: number
+  readonly kind: number
   readonly witness: Uint8Array
 }
 
@@ -237,7 +237,7 @@ export function writeSuspect(
   writer.raw(fields.name)
   if (evidence === undefined) return
   writer.key(Sign)
-  writer.uint(evidence.sign)
+  writer.uint(evidence.kind)
   writer.key(Witness)
   writer.raw(evidence.witness)
 }

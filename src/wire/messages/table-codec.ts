@@ -206,9 +206,9 @@ function encodeValue(name: string, kind: Kind, value: Value, writer: Writer): vo
   else if (kind === 'texts-by-text') encodeTable(name, 'text', value, writer)
   else if (kind === 'times-by-text') encodeTable(name, 'u64', value, writer)
   else if (kind === 'u8' || kind === 'u16' || kind === 'u32')
-    writeWhole(name, value, 0n, BigInt(MAX_UNSIGNED[kind]), writer)
-  else if (kind === 'u64') writeWhole(name, value, 0n, 2n ** 64n - 1n, writer)
-  else if (kind === 'i64') writeWhole(name, value, -(2n ** 63n), MAX_I64, writer)
+    writeInteger(name, value, 0n, BigInt(MAX_UNSIGNED[kind]), writer)
+  else if (kind === 'u64') writeInteger(name, value, 0n, 2n ** 64n - 1n, writer)
+  else if (kind === 'i64') writeInteger(name, value, -(2n ** 63n), MAX_I64, writer)
   else if (value instanceof Uint8Array) writer.raw(value)
   else if (kind === 'bytes') throw wrong(name, value, 'a Uint8Array')
   else writer.raw(encodeNested(kind, value))
@@ -238,7 +238,7 @@ function writeText(name: string, value: Value, writer: Writer): void {
   writer.raw(textBytes(name, value))
 }
 
-function writeWhole(name: string, value: Value, min: bigint, max: bigint, writer: Writer): void {
+function writeInteger(name: string, value: Value, min: bigint, max: bigint, writer: Writer): void {
   const isWhole = typeof value === 'bigint' || (typeof value === 'number' && Number.isSafeInteger(value))
   if (!isWhole || value < min || value > max)
     throw wrong(name, value, `an integer from ${min} to ${max}, a bigint beyond 2^53`)

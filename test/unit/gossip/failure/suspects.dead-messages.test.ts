@@ -21,7 +21,7 @@ function cluster(): LoneGossip {
 
 function earlyDeath(witness = 'third'): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: EVIDENCE.connection, witness: utf8(witness) }
+  const evidence = { kind: EVIDENCE.connection, witness: utf8(witness) }
   writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8('other'), evidence })
   return writer.copy()
 }

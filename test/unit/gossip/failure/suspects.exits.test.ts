@@ -61,14 +61,14 @@ function answerFor(lone: LoneGossip, milliseconds: number, result: CheckResult, 
 
 function watcherSuspicion(from: string, name = 'peer', incarnation = 5): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: EVIDENCE.connection, witness: new Uint8Array(0) }
+  const evidence = { kind: EVIDENCE.connection, witness: new Uint8Array(0) }
   writeSuspect(writer, MESSAGE.suspect, { incarnation, name: utf8(name), from: utf8(from), evidence })
   return writer.copy()
 }
 
 function earlyDeath(from: string, witness: string): Uint8Array {
   const writer = new Writer()
-  const evidence = { sign: EVIDENCE.connection, witness: utf8(witness) }
+  const evidence = { kind: EVIDENCE.connection, witness: utf8(witness) }
   writeSuspect(writer, MESSAGE.dead, { incarnation: 5, name: utf8('peer'), from: utf8(from), evidence })
   return writer.copy()
 }

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { isInterface, isInternalBridge, lastingAddress } from '../../../../workers/network/interfaces.ts'
+import { isInterface, isInternalBridge, stableAddress } from '../../../../workers/network/interfaces.ts'
 
 test('recognises bridges whose ports all stay inside this machine', (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'interfaces-'))
@@ -53,8 +53,8 @@ test('finds the lasting address beside a temporary one', (t) => {
   ]
   writeFileSync(file, lines.join(''))
   const found = ['fd00:77::a1', 'fd00:77::7', 'fd00:78::a2', 'fd00::1', '10.0.0.1'].map((ip) =>
-    lastingAddress(ip, file),
+    stableAddress(ip, file),
   )
   assert.deepEqual(found, ['fd00:77::9', 'fd00:77::7', 'fd00:78::a2', 'fd00::1', '10.0.0.1'])
-  assert.equal(lastingAddress('fd00:77::a1', join(folder, 'missing')), 'fd00:77::a1')
+  assert.equal(stableAddress('fd00:77::a1', join(folder, 'missing')), 'fd00:77::a1')
 })
