@@ -44,8 +44,8 @@ export class Destination implements PeerGroup {
   /** Whether nothing is lost by forgetting it. */
   get isDisposable(): boolean {
     if (this.isHolding) return false
-    if (this.member === undefined && this.#listed?.status !== 'failed')
-      return !this.peers.some((peer) => peer.hasLink)
+    const isOver = this.member === undefined && this.#listed?.status !== 'failed'
+    if (isOver && !this.peers.some((peer) => peer.hasLink)) return true
     const isDone = (peer: Peer) =>
       peer.presence === 'gone' || (!peer.hasGap && peer.outbox.bytes === 0 && peer.isFlushed)
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
@@ -78,7 +78,7 @@ export class Destination implements PeerGroup {
 
   reroute(request: Request, from: Peer): boolean {
     const others = this.peers.filter((peer) => peer !== from && peer.presence === 'listed')
-    const healthy = others.filter(({ failures }) => failures === 0)
+    const healthy = others.filter(({ error }) => error === undefined)
     // Only a listed process can report that nobody subscribes.
     const peer = this.#choose(request, healthy) ?? (from.presence === 'listed' ? undefined : healthy[0])
     peer?.request(request)
@@ -102,6 +102,7 @@ export class Destination implements PeerGroup {
 
   /** Lists can be outdated, so each only adds processes, and only `from` can be found missing. */
   onProcesses(from: Peer, ids: readonly number[]): void {
+    if (ids.length === 0) return
     const known = new Map(this.peers.map((peer) => [peer.processId, peer]))
     for (const id of ids) {
       if (known.get(id)?.presence === 'listed' || known.size >= 2 * MAX_PROCESSES) continue
@@ -113,7 +114,7 @@ export class Destination implements PeerGroup {
         this.peers.push(peer)
         peer.inherit(from)
       }
-      peer.advance()
+      peer.advance(true)
     }
     if (ids.includes(from.processId)) return
     from.presence = from.processId === SOLE_PROCESS ? 'gone' : 'unlisted'
@@ -158,7 +159,7 @@ export class Destination implements PeerGroup {
   /** One of the processes that subscribe or might: by rendezvous hashing of the key, or round-robin. */
   #choose({ topic, call: { key } }: Request, peers: readonly Peer[]): Peer | undefined {
     const possible = peers.filter(({ topics }) => topics?.has(topic) ?? true)
-    const healthy = possible.filter(({ failures }) => failures === 0)
+    const healthy = possible.filter(({ error }) => error === undefined)
     const candidates = healthy.length > 0 ? healthy : possible
     if (candidates.length === 0) return undefined
     if (key === undefined) return candidates[this.#turn++ % candidates.length]

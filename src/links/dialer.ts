@@ -7,7 +7,10 @@ import type { LinkContext, LinkStreams } from './context.ts'
 import type { Link, Wire } from './link.ts'
 import { EMPTY } from './protocol.ts'
 
-/** A first `publish()` in a large cluster opens its links in groups, to keep the event loop responsive. */
+/**
+ * A first `publish()` in a large cluster opens its links in groups. That keeps the event loop
+ * responsive, and stays below the connections that a member accepts from one address at once.
+ */
 const MAX_CONCURRENT_DIALS = 32
 
 export interface Dial {
@@ -31,6 +34,7 @@ export class Dialer {
   readonly #open = new Map<number, Stream>()
   /** Dials that wait for their turn, and those that have started since the last tick. */
   readonly #queued = new Map<Link, Dial>()
+  readonly #urgent = new Set<Link>()
   readonly #active = new Set<Link>()
   #streams: Promise<LinkStreams> | undefined
   #senderId: number | undefined
@@ -48,13 +52,10 @@ export class Dialer {
     this.#advance()
   }
 
-  /** Starts a queued dial now. Requests do not wait behind the dials of a `publish()`. */
+  /** Requests do not wait behind the dials of a `publish()`. */
   expedite(link: Link): void {
-    const dial = this.#queued.get(link)
-    if (dial === undefined) return
-    this.#queued.delete(link)
-    this.#active.add(link)
-    this.#start(dial).catch((error: unknown) => link.close(messageOf(error)))
+    if (this.#queued.has(link)) this.#urgent.add(link)
+    this.#advance()
   }
 
   /** The link is open or closed. */
@@ -75,9 +76,19 @@ export class Dialer {
   }
 
   #advance(): void {
-    for (const link of this.#queued.keys()) {
-      if (this.#active.size >= MAX_CONCURRENT_DIALS) return
-      this.expedite(link)
+    this.#startAll(this.#urgent, 2 * MAX_CONCURRENT_DIALS)
+    this.#startAll(this.#queued.keys(), MAX_CONCURRENT_DIALS)
+  }
+
+  #startAll(links: Iterable<Link>, limit: number): void {
+    for (const link of links) {
+      if (this.#active.size >= limit) return
+      const dial = this.#queued.get(link)
+      this.#urgent.delete(link)
+      if (dial === undefined) continue
+      this.#queued.delete(link)
+      this.#active.add(link)
+      this.#start(dial).catch((error: unknown) => link.close(messageOf(error)))
     }
   }
 

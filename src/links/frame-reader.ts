@@ -30,7 +30,7 @@ interface Assembly {
 }
 
 export class FrameReader {
-  /** The cost of the frames that were read since the owner has reset it. */
+  /** The cost of the frames that were read completely since the owner has reset it. */
   cost = 0
   readonly #sink: FrameSink
   readonly #memory: LinkContext['memory']
@@ -39,6 +39,7 @@ export class FrameReader {
   /** Where the next `#missing` bytes of the stream belong. */
   #current: Assembly | undefined
   #missing = 0
+  #frameCost = 0
   /** The frame that arrives in parts. */
   #large: Assembly | undefined
   /** A copy of the current chunk from `#slabStart` on. */
@@ -80,16 +81,18 @@ export class FrameReader {
     const length = uint32At(bytes, at + 1)
     const number = uint32At(bytes, at + 5)
     const topic = this.#topicAt(bytes, at + HEADER_BYTES, start)
-    if (type !== FRAME.credit) this.cost += FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
+    this.#frameCost = type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
     if (type === FRAME.part) this.#beginPart(length)
     else if (length > MAX_PART_BYTES) this.#beginLarge(type, number, topic, length)
     else if (start + length > bytes.length) {
       this.#current = { frame: { type, number, topic, payload: new Uint8Array(length) }, filled: 0 }
       this.#missing = length
     } else {
+      this.cost += this.#frameCost
       this.#sink.onFrame({ type, number, topic, payload: this.#copy(bytes, start, length) })
       return start + length
     }
+    if (this.#missing === 0) this.cost += this.#frameCost
     return start
   }
 
@@ -119,7 +122,9 @@ export class FrameReader {
     frame.payload.set(bytes.subarray(at, at + length), assembly.filled)
     assembly.filled += length
     this.#missing -= length
-    if (this.#missing === 0) this.#current = undefined
+    if (this.#missing > 0) return at + length
+    this.#current = undefined
+    this.cost += this.#frameCost
     if (assembly.filled === frame.payload.length) {
       if (assembly === this.#large) this.#releaseLarge()
       this.#sink.onFrame(frame)

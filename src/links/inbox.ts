@@ -21,14 +21,16 @@ const TIME_SLICE_MS = 10
 /** A process that sends to this one. It outlives its links, so that the order holds across them. */
 export class Origin {
   readonly name: string
+  readonly id: number
   /** The topics that have running handlers or a backlog. */
   readonly lanes = new Map<string, Lane>()
   heldBytes = 0
   /** The serial number of the newest link that has carried its frames. */
   newestLink = 0
 
-  constructor(name: string) {
+  constructor(name: string, id: number) {
     this.name = name
+    this.id = id
   }
 }
 
@@ -108,7 +110,7 @@ class Lane {
   readonly backlog = new Fifo<Call>()
   runningCalls = 0
   runningBytes = 0
-  /** Ticks since a call has left the backlog. */
+  /** Ticks with a backlog in which no handler has started or finished. */
   idleTicks = 0
 }
 
@@ -216,7 +218,6 @@ export class Inbox {
       const call = lane.backlog.first
       if (call === undefined || !this.#mayRun(call, lane)) continue
       lane.backlog.shift()
-      lane.idleTicks = 0
       this.#backlogged.delete(lane)
       if (lane.backlog.length > 0) this.#backlogged.add(lane)
       this.#dequeued(call)
@@ -297,6 +298,7 @@ export class Inbox {
   }
 
   #countRunning(call: Call, lane: Lane, change: 1 | -1): void {
+    lane.idleTicks = 0
     lane.runningCalls += change
     lane.runningBytes += change * call.cost
     this.#hold(call, change * call.cost)

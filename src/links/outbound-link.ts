@@ -63,6 +63,7 @@ export class OutboundLink extends Link implements Carrier {
   protected handle({ type, number, topic, payload }: Frame): void {
     if (type === FRAME.response) return this.requests.get(number)?.respond(payload)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
+    if (type === FRAME.topics) this.send(FRAME.confirm, number)
     if (this.state === 'retired') return
     const { outbox } = this.#owner
     switch (type) {
@@ -73,7 +74,6 @@ export class OutboundLink extends Link implements Carrier {
         this.topics.delete(topic)
         return outbox.resume(topic)
       case FRAME.topics:
-        this.send(FRAME.confirm, number)
         if (this.state !== 'connecting') return
         this.state = 'open'
         return this.#owner.onOpen(this.topics)

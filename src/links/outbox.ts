@@ -109,7 +109,6 @@ export class Outbox {
 
   push(item: Outgoing): void {
     const lane = this.#laneOf(item.topic)
-    if (this.bytes === 0) this.#idleTicks = 0
     lane.queue.push(item)
     lane.bytes += item.cost
     this.bytes += item.cost
@@ -195,7 +194,7 @@ export class Outbox {
   }
 
   tick(): void {
-    this.#idleTicks += 1
+    this.#idleTicks = this.#unthrottledBytes > 0 ? this.#idleTicks + 1 : 0
     for (const lane of this.#throttled) lane.idleTicks += 1
     this.#releasePublishers()
   }
@@ -204,9 +203,13 @@ export class Outbox {
   #holdsUp(lane: Lane): boolean {
     if (this.#throttled.has(lane))
       return lane.idleTicks < STALL_TICKS && lane.bytes > HIGH_WATER_BYTES / this.#throttled.size
-    let bytes = this.bytes
-    for (const throttled of this.#throttled) bytes -= throttled.bytes
-    return this.#idleTicks < STALL_TICKS && bytes > HIGH_WATER_BYTES
+    return this.#idleTicks < STALL_TICKS && this.#unthrottledBytes > HIGH_WATER_BYTES
+  }
+
+  get #unthrottledBytes(): number {
+    let { bytes } = this
+    for (const lane of this.#throttled) bytes -= lane.bytes
+    return bytes
   }
 
   #releasePublishers(): void {

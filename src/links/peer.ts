@@ -3,6 +3,7 @@
  * direction has a separate link, so two processes that dial each other at once do not conflict.
  */
 import type { Member } from '../actors/member.ts'
+import { backoffDelay } from '../util/backoff.ts'
 import { SOLE_PROCESS } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import type { Dialer } from './dialer.ts'
@@ -12,7 +13,8 @@ import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Request } from './request.ts'
 import type { LinkInfo } from './types.ts'
 
-const FIRST_RETRY_MS = 50
+const MIN_RETRY_MS = 50
+const MAX_GRACE_RETRY_MS = 200
 const MAX_RETRY_MS = 5_000
 /** After a receiver has asked for a new link, failed dials do not fail requests for this long. */
 const RECONNECT_GRACE_MS = 2_000
@@ -38,8 +40,8 @@ export class Peer implements LinkOwner {
   hasSkipped = false
   /** `unlisted`: the shared member lacks this process, which may return. `gone`: it has not. */
   presence: 'listed' | 'unlisted' | 'gone' = 'listed'
-  /** Consecutive links that have failed. */
-  failures = 0
+  /** Why the last link has failed. Undefined once a link is open. */
+  error: string | undefined
   /** As the last open link has reported them. */
   topics: ReadonlySet<string> | undefined
   readonly #context: LinkContext
@@ -50,7 +52,7 @@ export class Peer implements LinkOwner {
   #retired: OutboundLink[] = []
   #retryAt = 0
   #graceEndsAt = 0
-  #error: string | undefined
+  #retries = 0
 
   constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, processId: number) {
     this.#context = context
@@ -66,7 +68,7 @@ export class Peer implements LinkOwner {
 
   /** Whether the receiver has read everything, or cannot be reached. */
   get isFlushed(): boolean {
-    return this.failures > 0 || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
+    return this.error !== undefined || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
   }
 
   /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
@@ -91,7 +93,7 @@ export class Peer implements LinkOwner {
   }
 
   /** Sends what is queued, and dials if that needs a link. */
-  advance(): void {
+  advance(needsLink = false): void {
     if (this.#link !== undefined) {
       if (this.#link.state === 'open' && (this.outbox.bytes > 0 || this.hasGap)) this.#link.flushSoon()
       return
@@ -99,7 +101,8 @@ export class Peer implements LinkOwner {
     const { member, isHolding } = this.#group
     if (this.presence === 'gone' || (member === undefined && !isHolding)) return this.#discard()
     // A publisher stays linked, since it must learn of new subscriptions.
-    if (member === undefined || !(this.outbox.bytes > 0 || this.hasGap || this.hasSkipped)) return
+    if (member === undefined || !(needsLink || this.outbox.bytes > 0 || this.hasGap || this.hasSkipped))
+      return
     if (this.#context.environment.now() >= this.#retryAt) this.#dial(member)
     else this.#context.wakeAt(this.#retryAt)
   }
@@ -119,8 +122,8 @@ export class Peer implements LinkOwner {
   /** Closes all links. */
   disconnect(reason: string): void {
     for (const link of [...this.#retired, this.#link]) link?.close(reason)
-    this.failures = 0
-    this.#retryAt = 0
+    this.error = undefined
+    this.#retryAt = this.#retries = 0
   }
 
   tick(): void {
@@ -148,8 +151,8 @@ export class Peer implements LinkOwner {
     const before = this.topics
     if (before !== undefined && [...topics].some((topic) => !before.has(topic))) this.onOverdue()
     this.topics = topics
-    this.failures = 0
-    this.#graceEndsAt = 0
+    this.error = undefined
+    this.#graceEndsAt = this.#retries = 0
     if (this.#link !== undefined) this.#dialer.finished(this.#link)
     this.outbox.remove((item) => this.#skips(item))
     if (this.processId !== SOLE_PROCESS) this.rerouteRequests(({ topic }) => !topics.has(topic))
@@ -181,18 +184,16 @@ export class Peer implements LinkOwner {
     const isInGrace = now < this.#graceEndsAt
     this.#unlink()
     if (this.#group.member === undefined) return this.advance()
-    counters.add('links.broken')
-    if (this.failures === 0 && !isInGrace) environment.probe(this.#group.name)
-    this.#error = reason
     this.#retryAt =
-      now + (isInGrace ? FIRST_RETRY_MS : Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** this.failures))
-    if (!isInGrace) {
-      this.failures += 1
-      if (this.presence === 'unlisted') this.presence = 'gone'
-      for (const request of this.#takeRequests(() => true))
-        if (!this.#group.reroute(request, this)) request.fail('unreachable', reason)
-    }
+      now + backoffDelay(this.#retries++, MIN_RETRY_MS, isInGrace ? MAX_GRACE_RETRY_MS : MAX_RETRY_MS)
     this.#context.wakeAt(this.#retryAt)
+    if (isInGrace) return
+    counters.add('links.broken')
+    if (this.error === undefined) environment.probe(this.#group.name)
+    this.error = reason
+    if (this.presence === 'unlisted') this.presence = 'gone'
+    for (const request of this.#takeRequests(() => true))
+      if (!this.#group.reroute(request, this)) request.fail('unreachable', reason)
   }
 
   describe(): LinkInfo[] {
@@ -207,11 +208,12 @@ export class Peer implements LinkOwner {
       pending: link?.requests.size ?? 0,
       sentBytes: link?.sentBytes ?? 0,
       receivedBytes: link?.receivedBytes ?? 0,
-      error: state === 'retrying' ? this.#error : undefined,
+      error: state === 'retrying' ? this.error : undefined,
     })
     const infos = this.#retired.filter(({ isClosed }) => !isClosed).map((link) => info(link, 'closing'))
     const link = this.#link
-    const isRetrying = this.failures > 0 && this.presence !== 'gone' && this.#group.member !== undefined
+    const isRetrying =
+      this.error !== undefined && this.presence !== 'gone' && this.#group.member !== undefined
     if (isRetrying) infos.push(info(link, 'retrying'))
     else if (link?.state === 'connecting' || link?.state === 'open') infos.push(info(link, link.state))
     else if (link !== undefined) infos.push(info(link, 'closing'))
@@ -234,7 +236,7 @@ export class Peer implements LinkOwner {
       onGreeting: ({ isAccepted, processes }) => {
         if (!isAccepted && this.#graceEndsAt === 0)
           this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
-        if (processes.length > 0) this.#group.onProcesses(this, processes)
+        this.#group.onProcesses(this, processes)
       },
     })
   }

@@ -1,6 +1,7 @@
 /** The receiving half of links: subscriptions, and the links that other processes have dialled. */
 import type { FromRelay } from '../actors/mail.ts'
 import { InvalidArgument } from '../errors/errors.ts'
+import { BoundedSet } from '../util/bounded-map.ts'
 import { writeProcesses } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
@@ -12,6 +13,8 @@ import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
 const READY_TIMEOUT_MS = 1_000
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const
+
+const MAX_OVERDUE_SENDERS = 4_096
 
 type Mail<Type> = Extract<FromRelay, { type: Type }>
 
@@ -32,7 +35,8 @@ export class Receiver implements InboundEvents {
   readonly #readies = new Map<number, () => void>()
   /** With `share`: senders that have links to other processes of the member, but not yet to this one. */
   #expected = new Set<number>()
-  #overdue = new Set<number>()
+  /** Senders that may have missed a subscription. Their next links are told. */
+  readonly #overdue = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
 
   constructor(context: LinkContext) {
     this.#context = context
@@ -153,6 +157,8 @@ export class Receiver implements InboundEvents {
 
   onClosed(link: InboundLink): void {
     this.links.delete(link)
+    const isBehind = this.#nextReady !== undefined || !hasConfirmed(link, this.#version)
+    if (isBehind && link.confirmedVersion !== undefined) this.#overdue.add(link.origin.id)
     this.onConfirmed(link)
   }
 
@@ -183,12 +189,14 @@ export class Receiver implements InboundEvents {
       this.#readies.delete(version)
       resolve()
     }
-    const cancel = environment.timer(READY_TIMEOUT_MS, () => {
+    const expire = (): void => {
       // These publishers may still skip messages of the new topics. They report that as a gap.
       for (const link of this.links) if (!hasConfirmed(link, version)) link.send(FRAME.overdue)
-      if (this.#expected.size > 0) [this.#overdue, this.#expected] = [this.#expected, new Set()]
+      for (const sender of this.#expected) this.#overdue.add(sender)
+      this.#expected.clear()
       finish()
-    })
+    }
+    const cancel = environment.timer(READY_TIMEOUT_MS, () => environment.defer(expire))
     this.#readies.set(version, finish)
   }
 
@@ -234,7 +242,7 @@ export class Receiver implements InboundEvents {
 
   #newLink(source: string, sender: number): InboundLink {
     const key = `${sender} ${source}`
-    const origin = this.#origins.get(key) ?? new Origin(source)
+    const origin = this.#origins.get(key) ?? new Origin(source, sender)
     const link = new InboundLink(this.#context, this.inbox, this, origin, ++this.#lastSerial)
     this.#origins.set(key, origin)
     this.links.add(link)
@@ -254,7 +262,6 @@ export class Receiver implements InboundEvents {
   }
 }
 
-/** A retiring link is replaced by one that starts with all topics. */
-function hasConfirmed({ confirmedVersion = -1, isRetiring }: InboundLink, version: number): boolean {
-  return isRetiring || confirmedVersion >= version
+function hasConfirmed({ confirmedVersion = -1 }: InboundLink, version: number): boolean {
+  return confirmedVersion >= version
 }

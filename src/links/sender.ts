@@ -13,8 +13,8 @@ import { Request } from './request.ts'
 import type { Reply, RequestOptions } from './types.ts'
 
 const DEFAULT_TIMEOUT_MS = 5_000
-/** A loop that awaits `publish()` would never let a socket be read, so it has to yield now and then. */
-const PUBLISHES_PER_TURN = 1_024
+/** A loop that awaits `publish()` would never let a socket be read, so it yields after either limit. */
+const MAX_PER_TURN = { messages: 1_024, bytes: 2 ** 20 } as const
 const RESOLVED = Promise.resolve()
 
 export class Sender {
@@ -26,7 +26,9 @@ export class Sender {
   /** The destinations of the member lists that were published to. */
   #routes = new WeakMap<readonly Member[], readonly Destination[]>()
   #lastId = 0
-  #published = 0
+  /** What was published since `publish()` has last yielded. */
+  #messages = 0
+  #bytes = 0
 
   /** `isSubscribed`: whether this process subscribes to a topic. */
   constructor(context: LinkContext, dialer: Dialer, isSubscribed: (topic: string) => boolean) {
@@ -61,7 +63,9 @@ export class Sender {
       else if (this.#isSubscribed(topic)) destination.publish(new Outgoing(frame, topic), waits)
     }
     if (waits.length > 0) return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
-    if (++this.#published % PUBLISHES_PER_TURN > 0) return RESOLVED
+    this.#bytes += frame.length
+    if (++this.#messages < MAX_PER_TURN.messages && this.#bytes < MAX_PER_TURN.bytes) return RESOLVED
+    this.#messages = this.#bytes = 0
     return new Promise((resolve) => environment.defer(resolve))
   }
 

@@ -1,8 +1,18 @@
-/** Links on real sockets and threads. Their rules are tested in virtual time, in `test/simulator/links/`. */
+/** Links on real sockets and threads. Their rules are tested in virtual time, in `test/unit/links/`. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { type Cluster, type ClusterOptions, MemoryNetwork } from 'folkmoot'
+import { consulPool } from 'folkmoot/consul'
+import { writeStream } from '../../src/wire/framing/stream-writer.ts'
+import { writeOffer } from '../../src/wire/messages/link-opener.ts'
+import { writePing } from '../../src/wire/messages/pings.ts'
+import { MAX_INBOUND_CONNECTIONS } from '../../workers/network/tcp-server.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
 import { freeAddress, startLocal } from '../share/local-members.ts'
@@ -80,4 +90,43 @@ test('reaches each process of a shared member, also after a hand-over', async (t
   await host.drain()
   await host.shutdown()
   await expect('after a hand-over', ['second', 'third'])
+})
+
+test('dials links with a transport that is given as a module', async (t) => {
+  const module = join(folderOf(t), 'transport.mjs')
+  writeFileSync(
+    module,
+    `export { sockets as default } from ${JSON.stringify(import.meta.resolve('folkmoot'))}`,
+  )
+  const a = await startLocal(t, { nodeName: 'a' })
+  const b = await joined(t, a, {
+    nodeName: 'b',
+    threads: 'one',
+    transport: { module: pathToFileURL(module).href },
+  })
+  a.subscribe('who', ({ source }) => source)
+  assert.equal((await b.request('a', 'who', '', PATIENT)).text(), 'b')
+})
+
+test('accepts more links than other connections', async (t) => {
+  const a = await startLocal(t, { nodeName: 'a' })
+  const framing = { compression: false, label: new Uint8Array(0) }
+  for (let sender = 0; sender < MAX_INBOUND_CONNECTIONS + 10; sender++) {
+    const link = writeOffer({ receiver: 0, sender, secret: new Uint8Array(32) })
+    const source = { sourceAddress: null, sourcePort: 0, sourceNode: Buffer.from(`peer ${sender}`) }
+    const socket = connect(a.localMember().port, '127.0.0.1').on('error', () => undefined)
+    t.after(() => socket.destroy())
+    socket.write(writeStream(writePing({ seqNo: 1, node: Buffer.from('a'), ...source, link }), framing))
+    const [greeting] = await Promise.race([once(socket, 'data'), once(socket, 'close')])
+    assert.equal(String(greeting)[0], 'L', `link ${sender}`)
+  }
+})
+
+test('advertises the protocol versions of Serf in a pool of Consul', async (t) => {
+  const node = await startLocal(t, {
+    ...consulPool({ nodeName: 'node', datacenter: 'dc1' }),
+    bind: '127.0.0.1:0',
+  })
+  assert.equal(node.localMember().delegate.min, 2)
+  await assert.rejects(node.request('node', 'topic'), { reason: 'no-links' })
 })

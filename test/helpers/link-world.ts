@@ -1,0 +1,379 @@
+/**
+ * Links in virtual time: real `Links` on real gossip actors, which only relay. The test decides who
+ * is a member. Unlike the simulator, it has shared members, crashes of gossip, and raw connections.
+ */
+import type { Reply } from '../../src/actors/actor.ts'
+import type { LinkOpener } from '../../src/actors/commands.ts'
+import type { FromRelay, ToGossip } from '../../src/actors/mail.ts'
+import type { Member, MemberStatus } from '../../src/actors/member.ts'
+import { Gossip } from '../../src/gossip/gossip.ts'
+import type { LinkStreams } from '../../src/links/context.ts'
+import { Links } from '../../src/links/links.ts'
+import type { MessageHandler, RequestOptions } from '../../src/links/types.ts'
+import { type ClusterOptions, checkOptions } from '../../src/options/options.ts'
+import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
+import { Schedule } from '../../src/simulator/schedule.ts'
+import { flatten } from '../../src/util/counters.ts'
+import { fillFrom, SeededRandom } from '../../src/util/random.ts'
+import { madeUpMember } from './made-up-member.ts'
+
+interface Receiver {
+  data(bytes: Uint8Array): void
+  closed(error: string): void
+}
+
+/** One end of a connection. */
+export class End {
+  other: End = this
+  receiver: Receiver | undefined
+  isClosed = false
+  readonly #world: LinkWorld
+  #lastAt = 0
+
+  constructor(world: LinkWorld) {
+    this.#world = world
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.isClosed) return
+    const copy = this.#world.tamper(new Uint8Array(bytes), this)
+    const { chunkBytes } = this.#world
+    for (let at = 0; at < copy.length; at += chunkBytes) {
+      const chunk = copy.subarray(at, at + chunkBytes)
+      this.#send(() => this.other.receiver?.data(chunk), chunk.length)
+    }
+  }
+
+  destroy(): void {
+    if (!this.isClosed) this.#send(() => this.other.reset(), 0)
+    this.isClosed = true
+  }
+
+  /** This end learns that the connection is broken. Bytes on their way to it are lost. */
+  reset(): void {
+    if (this.isClosed) return
+    this.destroy()
+    this.receiver?.closed('the connection was reset')
+  }
+
+  #send(arrive: () => void, bytes: number): void {
+    const { schedule, delay, bytesPerMs } = this.#world
+    this.#lastAt = Math.max(this.#lastAt, schedule.now + delay) + bytes / bytesPerMs
+    schedule.at(this.#lastAt, () => this.other.isClosed || arrive())
+  }
+}
+
+export class LinkWorld {
+  readonly schedule = new Schedule()
+  readonly random: SeededRandom
+  readonly hosts = new Map<string, Host>()
+  /** The dialling end of each connection. */
+  readonly connections: End[] = []
+  delay = 1
+  bytesPerMs = Number.POSITIVE_INFINITY
+  chunkBytes = 65_536
+  tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
+  #members: readonly Member[] = []
+
+  constructor(seed = 1) {
+    this.random = new SeededRandom(seed)
+  }
+
+  get now(): number {
+    return this.schedule.now
+  }
+
+  get members(): readonly Member[] {
+    return this.#members
+  }
+
+  get openConnections(): End[] {
+    return this.connections.filter((end) => !end.isClosed)
+  }
+
+  /** Starts a member with one process, and lists it. */
+  add(name: string, options: ClusterOptions = {}): LinkProcess {
+    const started = this.addUnlisted(name, options)
+    this.list(name, 'alive')
+    return started
+  }
+
+  addUnlisted(name: string, options: ClusterOptions = {}): LinkProcess {
+    const host = new Host(this, name, options)
+    this.hosts.set(name, host)
+    return host.attach()
+  }
+
+  /** Changes a member in the list that all processes share. */
+  list(name: string, status: MemberStatus, changes: Partial<Member> = {}): void {
+    const port = [...this.hosts.keys()].indexOf(name)
+    const member = { ...madeUpMember(name), address: '127.0.0.1', port, status, ...changes }
+    this.#members = [...this.#members.filter((one) => one.name !== name), member]
+    for (const { processes } of this.hosts.values())
+      for (const one of processes) one.thread.run(() => one.links.membersChanged())
+  }
+
+  /** Connects to a member. Returns undefined if nothing listens. */
+  connect(host: Host | undefined, receiver: Receiver, ip = '127.0.0.1'): End | undefined {
+    if (host?.gossip === undefined) return undefined
+    const [near, far] = [new End(this), new End(this)]
+    near.other = far
+    far.other = near
+    near.receiver = receiver
+    this.connections.push(near)
+    host.accept(far, ip)
+    return near
+  }
+
+  /** Lets time pass until the condition holds, or for `limit` milliseconds. Returns the time taken. */
+  async run(limit: number, isOver = (): boolean => false): Promise<number> {
+    const from = this.now
+    do {
+      // Long enough for the promise chains of links and of the tests' handlers.
+      for (let i = 0; i < 8; i++) await undefined
+    } while (!isOver() && this.schedule.step(from + limit))
+    return this.now - from
+  }
+
+  /** Lets time pass until the promise settles. Returns its value or its error. */
+  async outcome<Value>(promise: Promise<Value>, limit = 600_000): Promise<Value | Error> {
+    let result: { value: Value | Error } | undefined
+    const keep = (value: Value | Error) => {
+      result = { value }
+    }
+    promise.then(keep, keep)
+    await this.run(limit, () => result !== undefined)
+    if (result === undefined) throw new Error(`not settled within ${limit} ms`)
+    return result.value
+  }
+
+  sleep(milliseconds: number): Promise<void> {
+    return new Promise((resolve) => this.schedule.at(this.now + milliseconds, resolve))
+  }
+}
+
+/** A member: its gossip actor, and its processes. */
+export class Host {
+  readonly world: LinkWorld
+  readonly name: string
+  readonly options: ClusterOptions
+  processes: LinkProcess[] = []
+  gossip: Gossip | undefined
+  readonly #streams = new Map<number, End>()
+  readonly #replies = new Map<number, (reply: Reply<unknown>) => void>()
+  #lastStream = 0
+  #lastCommand = 0
+  #lastFacade = -1
+  #plannedAt = Number.POSITIVE_INFINITY
+
+  constructor(world: LinkWorld, name: string, options: ClusterOptions) {
+    this.world = world
+    this.name = name
+    this.options = options
+    this.start()
+  }
+
+  /** Starts gossip, also after `stop()`. */
+  start(): void {
+    const random = this.world.random.fork()
+    const nobody = { send: () => undefined, backlog: () => 0 }
+    this.#lastStream = 0
+    this.gossip = new Gossip(checkOptions({ nodeName: this.name, bind: '127.0.0.1', ...this.options }, ''), {
+      random,
+      fillRandom: fillFrom(random),
+      stopwatch: () => this.world.now,
+      detector: nobody,
+      dispatch: nobody,
+      dial: () => undefined,
+      write: (stream, bytes) => this.#streams.get(stream)?.write(bytes),
+      end: (stream) => this.#streams.get(stream)?.destroy(),
+      destroy: (stream) => this.#streams.get(stream)?.destroy(),
+      resolve: () => undefined,
+      reply: (id, reply) => this.#replies.get(id)?.(reply),
+      log: () => undefined,
+      toLinks: (mail, facade) => this.processes.find((one) => one.facade === facade)?.receive(mail),
+    })
+    this.tell({ type: 'begin', self: { name: this.name, ip: '127.0.0.1', port: 1, bindPort: 1 } })
+    this.share()
+  }
+
+  /** Ends gossip with its sockets, as a crash or a hand-over does. */
+  stop(): void {
+    this.gossip = undefined
+    for (const end of this.#streams.values()) end.destroy()
+    this.#streams.clear()
+    for (const one of this.processes) one.soon(() => one.links.receiver.closeRelayed())
+  }
+
+  attach(): LinkProcess {
+    const attached = new LinkProcess(this, ++this.#lastFacade)
+    this.processes.push(attached)
+    this.share()
+    return attached
+  }
+
+  /** Tells gossip the processes of a shared member. */
+  share(processes = this.processes): void {
+    if (this.options.share === undefined) return
+    const listed = processes.map(({ facade, id, hasLeft }) => ({ facade, id, hasLeft }))
+    this.tell({ type: 'link-share', processes: listed })
+  }
+
+  accept(end: End, ip: string): void {
+    const stream = ++this.#lastStream
+    this.#streams.set(stream, end)
+    end.receiver = {
+      data: (bytes) => this.tell({ type: 'stream-data', stream, bytes }),
+      closed: (error) => this.tell({ type: 'stream-closed', stream, error }),
+    }
+    this.tell({ type: 'stream-accepted', stream, ip, port: 1 })
+  }
+
+  ask<Value>(command: Extract<ToGossip, { type: 'command' }>['command']): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      if (this.gossip === undefined) return reject(new Error('gossip has ended'))
+      const id = ++this.#lastCommand
+      this.#replies.set(id, (reply) => (reply.ok ? resolve(reply.value as Value) : reject(reply.error)))
+      this.tell({ type: 'command', id, command })
+    })
+  }
+
+  setKeys(...keys: Uint8Array[]): void {
+    this.tell({ type: 'keyring', number: 1, keys })
+  }
+
+  counter(name: `drop.${string}`): number {
+    return this.gossip?.context.counters.get(name) ?? 0
+  }
+
+  tell(mail: ToGossip): void {
+    this.gossip?.receive(mail, this.world.now)
+    this.#plan()
+  }
+
+  #plan(): void {
+    const at = this.gossip?.wakeAt ?? Number.POSITIVE_INFINITY
+    if (at >= this.#plannedAt) return
+    this.#plannedAt = at
+    this.world.schedule.at(at, () => {
+      if (this.#plannedAt !== at) return
+      this.#plannedAt = Number.POSITIVE_INFINITY
+      this.gossip?.wake(this.world.now)
+      this.#plan()
+    })
+  }
+}
+
+/** The main thread of a process. */
+export class LinkProcess {
+  readonly host: Host
+  readonly facade: number
+  readonly id: number
+  readonly links: Links
+  readonly thread: SimulatedMainThread
+  /** Messages of `record()` as their text, and `messages-lost` as `lost`. */
+  readonly log: string[] = []
+  readonly failures: [topic: string, reason: string, error: unknown][] = []
+  readonly probed: string[] = []
+  hasLeft = false
+  /** Added to the clock, to stand for the time that synchronous handlers take. */
+  busyMs = 0
+  readonly #ends = new Map<number, End>()
+
+  constructor(host: Host, facade: number) {
+    const { world } = host
+    const { schedule, random } = world
+    this.host = host
+    this.facade = facade
+    this.id = 1 + random.below(2 ** 32 - 1)
+    this.thread = new SimulatedMainThread(schedule, (task) => task())
+    this.links = new Links({
+      nodeName: host.name,
+      isShared: host.options.share !== undefined,
+      now: () => schedule.now + this.busyMs,
+      defer: (run) => this.soon(run),
+      timer: (milliseconds, run) => {
+        let isActive = true
+        schedule.at(schedule.now + milliseconds, () => this.thread.run(() => isActive && run()))
+        return () => {
+          isActive = false
+        }
+      },
+      randomKey: () => Uint8Array.from({ length: 32 }, () => random.below(256)),
+      streams: async (events): Promise<LinkStreams> => ({
+        dial: (stream, _ip, port) => {
+          const end = world.connect([...world.hosts.values()][port], {
+            data: (bytes) => this.thread.run(() => events.data(stream, bytes)),
+            closed: (error) => this.thread.run(() => events.closed(stream, error)),
+          })
+          if (end !== undefined) this.#ends.set(stream, end)
+          this.soon(() => (end ? events.connected(stream) : events.closed(stream, 'ECONNREFUSED')))
+        },
+        write: (stream, bytes) => this.#ends.get(stream)?.write(bytes),
+        destroy: (stream) => this.#ends.get(stream)?.destroy(),
+        close: async () => undefined,
+      }),
+      member: (name) => world.members.find((member) => member.name === name),
+      opener: (name, offer) => host.ask<LinkOpener>({ type: 'link-opener', name, offer }),
+      relay: (mail) => host.tell(mail),
+      probe: (name) => this.probed.push(name),
+      messagesLost: () => this.log.push('lost'),
+      handlerFailed: (...failure) => this.failures.push(failure),
+    })
+  }
+
+  get stats(): Record<string, number> {
+    return flatten(this.links.report())
+  }
+
+  subscribe(topic: string, handler: MessageHandler) {
+    return this.links.receiver.subscribe(topic, handler)
+  }
+
+  /** Subscribes with a handler that adds each message to the log. */
+  record(topic: string) {
+    return this.subscribe(topic, (message) => void this.log.push(message.text()))
+  }
+
+  publish(topic: string, payload?: Uint8Array | string, name?: string): Promise<void> {
+    return this.links.sender.publish(topic, payload, name ?? this.host.world.members)
+  }
+
+  request(name: string | undefined, topic: string, payload?: Uint8Array | string, options?: RequestOptions) {
+    return this.links.sender.request(name, topic, payload, options)
+  }
+
+  block(): void {
+    this.thread.hold('blocked')
+  }
+
+  unblock(): void {
+    this.thread.release('blocked')
+  }
+
+  /** Leaves a shared member. */
+  leave(): void {
+    this.hasLeft = true
+    this.host.share()
+  }
+
+  /** Without `share`, the member ends with it. */
+  kill(): void {
+    const { host } = this
+    this.thread.end()
+    for (const end of this.#ends.values()) end.destroy()
+    host.processes = host.processes.filter((one) => one !== this)
+    if (host.processes.length === 0) host.stop()
+    else host.share()
+  }
+
+  receive(mail: FromRelay): void {
+    this.soon(() => this.links.receive(mail))
+  }
+
+  /** Runs a task in a later turn. */
+  soon(task: () => void): void {
+    const { schedule } = this.host.world
+    schedule.at(schedule.now, () => this.thread.run(task))
+  }
+}

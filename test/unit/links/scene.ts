@@ -1,0 +1,40 @@
+/** What the tests of links share. */
+import assert from 'node:assert/strict'
+import { RequestFailed } from '../../../src/errors/links.ts'
+import type { Reply } from '../../../src/links/types.ts'
+import type { ClusterOptions } from '../../../src/options/options.ts'
+import { LinkWorld } from '../../helpers/link-world.ts'
+
+export const MiB = 2 ** 20
+export const [KEY, NEW_KEY] = [1, 2].map((byte) => new Uint8Array(32).fill(byte))
+export const WITH_KEY = { encryptionKeys: [KEY] }
+
+export const never = (): Promise<never> => new Promise(() => undefined)
+export const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
+
+/** Two members, with an open link from `a` to `b`. `b` echoes the topic `echo`. */
+export async function pair(options: ClusterOptions = {}) {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a', options), world.add('b', options)]
+  b.subscribe('echo', ({ payload }) => payload)
+  const result = async (request: Promise<Reply>) => resultOf(await world.outcome(request))
+  assert.equal(await result(a.request('b', 'echo', 'open')), 'open')
+  return { world, a, b, result }
+}
+
+/** The text of a response, or the reason of a failure, with `may have run` if that is set. */
+export function resultOf(outcome: Reply | Error): string {
+  if (outcome instanceof RequestFailed) return outcome.reason + (outcome.mayHaveRun ? ', may have run' : '')
+  return outcome instanceof Error ? outcome.name : outcome.text()
+}
+
+/** How often each result occurs. */
+export async function tally(world: LinkWorld, requests: Promise<Reply>[]): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {}
+  const count = (outcome: Reply | Error) => {
+    const result = resultOf(outcome)
+    counts[result] = (counts[result] ?? 0) + 1
+  }
+  await world.outcome(Promise.all(requests.map((request) => request.then(count, count))))
+  return counts
+}
