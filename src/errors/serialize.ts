@@ -7,6 +7,7 @@
 import * as errors from './errors.ts'
 import { FolkmootError, isFolkmootError } from './errors.ts'
 import * as keys from './keys.ts'
+import * as links from './links.ts'
 import * as share from './share.ts'
 
 /** The depth of causes and inner errors that are kept, since a chain can be endless. */
@@ -119,7 +120,7 @@ function textOf(value: unknown): string {
 
 /** The error classes of this package by name. */
 const CLASSES = new Map(
-  [errors, keys, share]
+  [errors, keys, links, share]
     .flatMap((module) => Object.values<unknown>(module))
     .filter(isOurClass)
     .map((one) => [one.name, one]),

@@ -58,6 +58,12 @@ test('lacks exactly the methods and properties that the guide lists', async (t) 
   t.after(() => cluster.shutdown())
   const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
   t.after(() => client.shutdown())
+  for (const call of [
+    () => client.subscribe('a', () => 0),
+    () => client.publish('a'),
+    () => client.request('one', 'a'),
+  ])
+    assert.throws(call, { code: 'ERR_FEATURE_NOT_SUPPORTED' })
   const missing = (full: object, part: object) =>
     Object.getOwnPropertyNames(Object.getPrototypeOf(full)).filter((name) => !(name in part))
   const names = [

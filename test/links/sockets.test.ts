@@ -125,6 +125,7 @@ test('accepts more links than other connections', async (t) => {
 test('advertises the protocol versions of Serf in a pool of Consul', async (t) => {
   const node = await startLocal(t, {
     ...consulPool({ nodeName: 'node', datacenter: 'dc1' }),
+    threads: 'one',
     bind: '127.0.0.1:0',
   })
   assert.equal(node.localMember().delegate.min, 2)
