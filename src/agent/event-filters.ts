@@ -1,7 +1,7 @@
 /**
- * Filters of event streams and event handlers: a list of event types, separated by commas. `user`
- * and `query` can be followed by the name of one event. As in Serf, blanks and upper case make a
- * filter invalid.
+ * Filters of event streams and event handlers: a comma-separated list of event types. `user` and
+ * `query` can be followed by the name of one event. As in Serf, spaces and upper case make a filter
+ * invalid.
  */
 import type { RpcMember } from './rpc/records.ts'
 

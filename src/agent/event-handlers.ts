@@ -1,11 +1,12 @@
 /**
- * Runs scripts on events, as Serf's event handlers. As in Serf, one script runs at a time, in the
- * order of the configuration, and the next event waits. Otherwise the `member-leave` script of a
- * load balancer could overtake its `member-join` script. With `handler_concurrency`, each handler
- * has its own queue, so that a script that hangs does not delay the others. Names, tags and
- * payloads reach a script by its environment and standard input, never by its command line.
+ * Runs scripts on events, like Serf's event handlers. As in Serf, one script runs at a time, in
+ * configuration order, while the next event waits. Otherwise a load balancer's `member-leave`
+ * script could overtake its `member-join` script. With `handler_concurrency`, each handler has its
+ * own queue, so that a hanging script does not delay the others. Names, tags and payloads reach a
+ * script through its environment and standard input, never its command line.
  *
- *     event --> handlers whose filter fits --> queue --> shell: environment, stdin --> exit status, output --> log, response to a query
+ *     event --> matching handlers --> queue --> shell: environment, stdin
+ *           --> exit status, output --> log, response to a query
  */
 
 import { printable } from '../util/printable.ts'
@@ -14,11 +15,11 @@ import { type AgentEvent, type HandlerSpec, passes, shownHandler } from './event
 import type { Level } from './log.ts'
 
 /**
- * Bytes of events that wait in one queue. Beyond it the oldest are dropped. The log reports the
- * first one, and their number at the end.
+ * The limit per queue. Beyond it the oldest events are dropped. The log reports the first drop, and
+ * the count at the end.
  */
 const MAX_QUEUED_BYTES = 16 * 1024 * 1024
-/** Size of an event without its texts. */
+/** The size of an event without its strings. */
 const EVENT_OVERHEAD_BYTES = 128
 /** Milliseconds after which the log warns of a slow script. */
 const SLOW_SCRIPT_MS = 1_000
@@ -60,7 +61,7 @@ export interface HandlerLimits {
   concurrency: number
 }
 
-/** An event that waits, and its handlers. */
+/** A queued event and its handlers. */
 interface QueuedEvent {
   event: AgentEvent
   self: LocalNode
@@ -242,7 +243,7 @@ export class EventHandlers {
     this.#handlers = this.#queued(specs)
   }
 
-  /** Events that wait for a handler. */
+  /** The number of events queued for handlers. */
   get backlog(): number {
     const queues = new Set(this.#handlers.map(({ queue }) => queue))
     return [...queues].reduce((sum, { length }) => sum + length, 0)

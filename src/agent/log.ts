@@ -67,8 +67,8 @@ export class AgentLog {
 }
 
 /**
- * Prepares a line for people. Further lines of a message are marked, since names of members and
- * output of scripts could look like lines of the log. Control characters are escaped.
+ * Formats a line for humans. Continuation lines are marked, since member names and script output
+ * could forge log lines. Control characters are escaped.
  */
 export function textLine(line: string): string {
   const [first, ...more] = line.split('\n').map((part) => printable(part, '\t'))

@@ -1,6 +1,6 @@
 /**
- * The member of a program, as the clients of an agent control it. Only the program can end it, so
- * `leave` calls a function of the program.
+ * An application's member, as controlled by RPC clients. Only the application can stop it, so
+ * `leave` calls a function of the application.
  */
 import type { Cluster } from '../cluster/cluster.ts'
 import type { AgentLog } from './log.ts'
@@ -9,7 +9,7 @@ import { ServedCluster, type ServedEnvironment } from './served-cluster.ts'
 export interface ProgramMemberOptions {
   /** The token that clients must show; empty for none. */
   readonly token: string
-  /** Ends the program's member as the program itself would. */
+  /** Stops the member the way the application itself would. */
   readonly leave: (() => unknown) | undefined
   /** Resolves when the cluster is closed. */
   readonly closed: Promise<void>
@@ -35,7 +35,7 @@ export class ProgramMember extends ServedCluster {
     this.#setTags = setTags
   }
 
-  /** Resolves when the member has left, which can take as long as the program needs to drain. */
+  /** Resolves when the member has left, which can take as long as the application's drain. */
   async leave(): Promise<void> {
     const leave = this.#leaveProgram
     if (leave === undefined)
@@ -60,7 +60,7 @@ export class ProgramMember extends ServedCluster {
     const end = Promise.race([this.ownLeave.then(() => 'leaving'), this.#closed])
     // `leave` may also wait for the shutdown, which closes the connection for the response.
     await Promise.race([leave(), end])
-    // The program has begun this leave. A second call has the same result.
+    // The application has started this leave. A second call has the same result.
     if ((await end) === 'leaving') await this.cluster.leave()
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A cluster as the clients of an agent control it: with its events, its log and a way to end it. An
- * agent is one, and so is the member of a program that serves the protocol of agents.
+ * A cluster as controlled by RPC clients: its events, its log and a way to stop it. Both an agent
+ * and an application's member that serves the agent protocol are one.
  */
 
 import type { Cluster } from '../cluster/cluster.ts'
@@ -87,7 +87,7 @@ export abstract class ServedCluster {
     }
   }
 
-  /** Hears nothing more of the cluster. */
+  /** Unsubscribes from the cluster. */
   release(): void {
     const { cluster } = this
     for (const kind of MEMBER_KINDS) cluster.off(kind, this.#onMembers)
@@ -103,7 +103,7 @@ export abstract class ServedCluster {
     if (kind === 'member-leave' && members.some(({ name }) => name === own)) this.#ownLeave.resolve()
   }
 
-  /** The log gets member events at once, also if clients get them later. */
+  /** Member events are logged immediately, even if clients receive them later. */
   readonly #onMembers = ({ type, members }: MemberEvent): void => {
     const told = members.map(rpcMember)
     for (const member of told) this.log('INFO', `serf: ${LOG_TEXTS[type]}: ${shownMember(type, member)}`)
@@ -118,7 +118,7 @@ export abstract class ServedCluster {
   readonly #onLagged = ({ count }: Lagged): void =>
     this.log('WARN', `agent: ${count} events lost: the agent is too slow`)
 
-  /** It returns a promise, since a drain waits for all other listeners until they have answered. */
+  /** Returns a promise, since a drain waits for all other listeners until they have responded. */
   readonly #onQuery = async (query: QueryEvent): Promise<void> => {
     const { name, payload, lamportTime, deadline } = query
     // This query is between agents only.

@@ -1,5 +1,5 @@
 /**
- * Connects to an agent over TCP, a socket file or a named pipe. Errors have the texts of Go, since
+ * Connects to an agent over TCP, a socket file or a named pipe. Errors have Go's wording, since
  * scripts compare them.
  */
 import { connect, isIP, type Socket } from 'node:net'

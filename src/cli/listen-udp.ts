@@ -1,6 +1,6 @@
 /**
- * Listens on a UDP port for `decode -listen`. No other command needs UDP, so this is a
- * file of its own.
+ * Listens on a UDP port for `decode -listen`. It is a separate file because no other command needs
+ * UDP.
  */
 import { createSocket } from 'node:dgram'
 import { splitHostPort } from '../agent/go/addresses.ts'

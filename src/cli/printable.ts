@@ -1,7 +1,7 @@
 /**
- * Prints texts from other members, such as names, tags, payloads and responses. On a terminal,
- * control characters in them could clear the screen, hide text or add false lines, so they are
- * escaped. In a pipe, the bytes stay unchanged for scripts.
+ * Prints strings from other members, such as names, tags, payloads and responses. On a terminal,
+ * their control characters could clear the screen, hide text or forge lines, so they are escaped.
+ * In a pipe, the bytes stay unchanged for scripts.
  */
 import { aligned, columns, goJson } from '../agent/go/text.ts'
 import { hex, printable, UNPRINTABLE } from '../util/printable.ts'
@@ -20,7 +20,7 @@ function escapedJson(json: string): string {
   )
 }
 
-/** A text, escaped if the output is a terminal. */
+/** A string, escaped if the output is a terminal. */
 export function shown(text: string, { isTerminal }: { isTerminal: boolean }): string {
   return isTerminal ? printable(text) : text
 }

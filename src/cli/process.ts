@@ -80,7 +80,7 @@ const commands: Commands = {
 
 /** Runs one command. Resolves with the exit status. */
 export async function run(argv: readonly string[]): Promise<number> {
-  // The reader of the output can end early, as in `folkmoot members | head -1`. This is no error.
+  // The reader may close the pipe early, as in `folkmoot members | head -1`. That is not an error.
   process.stdout.on('error', (error) => {
     if ('code' in error && error.code === 'EPIPE') process.exit(0)
     throw error

@@ -54,7 +54,7 @@ export interface QuerySink {
 export class AgentSession {
   readonly #rpc: RpcClient
   #hasEnded = false
-  /** When the agent was last heard. */
+  /** When data last arrived from the agent. */
   lastSeenAt = 0
 
   constructor({ write, close }: RpcConnection) {
@@ -73,7 +73,7 @@ export class AgentSession {
     this.#rpc.data(bytes)
   }
 
-  /** The connection has ended. All calls under way reject. */
+  /** The connection has closed. All in-flight calls reject. */
   ended(cause?: unknown): void {
     this.#hasEnded = true
     this.#rpc.ended(cause)

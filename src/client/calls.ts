@@ -1,5 +1,5 @@
 /**
- * The calls of an application that wait for the agent. Each ends in time, by its signal, or when
+ * The application's in-flight calls to the agent. Each ends by its timeout, by its signal, or when
  * the client is closed.
  */
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
@@ -7,14 +7,14 @@ import { throwIfAborted } from '../options/checks.ts'
 import { errorOf } from './agent-session.ts'
 import type { AgentLink, CheckedSession, Timers } from './link.ts'
 
-/** Calls that may wait at a time. Beyond it a call rejects at once. */
+/** Further calls reject immediately. */
 const MAX_WAITING_CALLS = 16_384
 
 export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers, 'schedule'> {
   readonly link: Pick<AgentLink<Opened>, 'whenOpen'>
   /** The agent's address, for errors. */
   readonly address: string
-  /** Longest time of a call in milliseconds, the wait for a connection included. */
+  /** The timeout of a call in milliseconds, including the wait for a connection. */
   readonly timeout: number
   /** Why the last attempt to reconnect failed; undefined while connected. */
   failure(): Error | undefined

@@ -1,8 +1,7 @@
 /**
- * The connections of a client: the lasting one, which brings the events and carries the
- * short calls, and one more for each call that may take long. An agent answers the
- * requests of a connection one after the other, so a slow one would hold up the rest, and
- * answers to queries with it.
+ * A client's connections: a persistent one for events and short calls, and a dedicated one for each
+ * call that may be slow. An agent handles the requests of a connection in sequence, so a slow one
+ * would cause head-of-line blocking, including for responses to queries.
  */
 import { type AgentSession, errorOf } from './agent-session.ts'
 import { Calls } from './calls.ts'
@@ -22,7 +21,7 @@ export type DialAgent = <Value>(
 export interface ConnectionsContext extends Timers {
   /** The agent's address, for errors. */
   readonly address: string
-  /** Longest time to connect, and of a call, in milliseconds. */
+  /** The timeouts for connecting and for a call, in milliseconds. */
   readonly connectTimeout: number
   readonly timeout: number
   readonly dial: DialAgent
@@ -103,7 +102,7 @@ export class Connections {
     return this.#calls.make(call, use, signal)
   }
 
-  /** Makes a call on a connection of its own. */
+  /** Makes a call on a dedicated connection. */
   callApart<Value>(
     call: string,
     use: (agent: AgentSession) => Promise<Value>,

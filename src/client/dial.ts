@@ -7,10 +7,7 @@ import type { Hold } from './hold.ts'
 
 const KEEP_ALIVE_MS = 10_000
 
-/**
- * Bytes that are read at a time. They hold up to 150 events, so that a burst of them does not
- * hold up the program.
- */
+/** One read holds up to 150 events, so that a burst does not block the application. */
 const MAX_READ_BYTES = 8_192
 
 // Fake timers of a test runner replace it.
@@ -24,9 +21,9 @@ export interface Dial {
 }
 
 /**
- * Connects, shakes hands, shows the token, and resolves with the result of `prepare`. All of it
- * must be done in time. `over` ends the attempt, and later the connection. `ended` is called once
- * with the reason when the connection has ended.
+ * Connects, performs the handshake, authenticates, and resolves with the result of `prepare`, all
+ * within the timeout. `over` aborts the attempt, and later the connection. `ended` is called once
+ * with the reason when the connection closes.
  */
 export async function dial<Value>(
   { address, token, hold }: Dial,
@@ -79,7 +76,7 @@ export async function dial<Value>(
       throw error
     }
   }
-  // The function that gives the token may never return.
+  // The token function may never return.
   const stopped = new Promise<never>((_resolve, reject) => {
     stop.signal.addEventListener('abort', () => reject(stop.signal.reason), { once: true })
   })

@@ -1,8 +1,7 @@
 /**
- * `client.events()`: events as an async iterator. At most `buffer` events wait for the reader.
- * When there is no more room, the member events that wait are dropped, since the member list
- * replaces them, or if there are none, the oldest event. Then the reader first gets one `lagged`
- * event with that list.
+ * `client.events()`: events as an async iterator. At most `buffer` events are queued. When the
+ * queue is full, its member events are dropped, since the member list replaces them; if there are
+ * none, the oldest event is. The reader then first gets one `lagged` event with that list.
  */
 import { isMemberEventType } from '../actors/event-records.ts'
 import { eventsSettings } from '../cluster/events/events-options.ts'

@@ -1,10 +1,9 @@
 /**
- * What a client knows of the cluster, and the events that it gets from one connection
- * after the other.
+ * A client's view of the cluster, and its events across successive connections.
  *
- *     connected     subscribe, then read the member list. Events that come meanwhile wait until the list is known
+ *     connected     subscribe, then read the member list; events are queued until it is known
  *     lost          `disconnected`
- *     connected     `reconnected`, and what has changed in the list as events
+ *     connected     `reconnected`, and the changes of the list as events
  */
 
 import { isMemberEventType } from '../actors/event-records.ts'
@@ -16,22 +15,21 @@ import type { CheckedSession } from './link.ts'
 import { MemberList } from './members.ts'
 
 /**
- * Milliseconds after a new connection in which members that the agent does not list stay as they
- * were. An agent that has started again knows nobody at first, and joins a moment later. It must
- * not look as if the cluster were gone.
+ * For this long after a reconnect, members that the agent does not list stay unchanged. A restarted
+ * agent knows no members until it has joined, which must not look as if the cluster were gone.
  */
 const SETTLING_MS = 9_000
 /**
- * Events that wait for the first member list of a connection. Beyond it the newest are dropped, and
+ * Events queued until a connection's first member list. Beyond this, the newest are dropped and
  * reported as `lagged`.
  */
 const MAX_EARLY_EVENTS = 4_096
-/** Events that an agent queues for a slow client. It drops one only when so many are queued. */
+/** An agent drops events for a slow client only when this many are queued. */
 const AGENT_QUEUE_EVENTS = 512
 
 export interface FeedContext {
   emit(event: ClientEvent): void
-  /** Makes the function by which the application answers a query. */
+  /** Creates the function with which the application responds to a query. */
   answerTo(agent: AgentSession, id: U64, name: string): QueryEvent['respond']
   /** Milliseconds of the wall clock, and of one that never goes back. */
   date(): number
@@ -70,7 +68,7 @@ export class FollowedAgent implements CheckedSession {
     this.name = agent.name ?? ''
   }
 
-  /** Passes on the events that waited, and all later ones at once. */
+  /** Emits the queued events, and all later ones immediately. */
   begin(): void {
     this.#isLive = true
     for (const record of this.early.splice(0)) this.#feed.take(this.agent, record)
@@ -115,8 +113,8 @@ export class Feed {
   }
 
   /**
-   * Listeners that are added right after the first connection get all events. They get none about
-   * the members that are there already.
+   * Listeners that are added right after the first connection get all events, but none for the
+   * existing members.
    */
   opened(followed: FollowedAgent): void {
     const { emit, date, now, defer } = this.#context
@@ -136,7 +134,7 @@ export class Feed {
     this.#context.emit({ type: 'disconnected', error })
   }
 
-  /** Reads the member list again. Changes that the agent has not told yet become events. */
+  /** Rereads the member list. Changes that the agent has not reported yet become events. */
   async refresh(agent: AgentSession): Promise<void> {
     const records = await agent.members()
     const isSettling = this.#context.now() - (this.#openedAt ?? 0) < SETTLING_MS

@@ -1,7 +1,7 @@
 /**
- * Whether a client keeps the process running: while a call waits for the agent, somebody waits
- * for the next event, or there are listeners. A program that has nothing else to do then ends
- * without `shutdown()`.
+ * Whether a client keeps the process alive: while a call is in flight, a reader awaits the next
+ * event, or there are listeners. An application with nothing else to do then exits without
+ * `shutdown()`.
  */
 
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../../workers/runtime/timers.ts'
@@ -39,9 +39,8 @@ export class Hold {
   }
 
   /**
-   * Calls back once, after this many milliseconds. The returned function cancels it. What has
-   * arrived by then is read first: a program that was busy for long has not read the answers yet,
-   * and they are not late.
+   * Calls back once after `ms` milliseconds, and returns a function that cancels it. Pending input
+   * is read first: responses that arrived while the application was busy are not late.
    */
   readonly schedule = (ms: number, run: () => void): (() => void) => {
     let immediate: NodeJS.Immediate | undefined

@@ -1,9 +1,9 @@
 /**
- * The lasting connection to an agent. When a session ends, the next one is opened after a short
- * wait, and after longer and longer ones while that fails, until the client is closed. A session
- * that does not answer for too long is ended, since an agent can hang and its host can vanish.
+ * The persistent connection to an agent. When a session ends, it reconnects with exponential
+ * backoff until the client is closed. A session that does not respond in time is closed, since an
+ * agent can hang and its host can vanish.
  *
- *     session ends -> lost -> 0.1 s, 0.2 s, 0.4 s ... 5 s, each shortened by chance -> opened
+ *     session ends -> lost -> 0.1 s, 0.2 s, 0.4 s ... 5 s, each shortened by jitter -> opened
  */
 import { Backoff } from '../util/backoff.ts'
 
@@ -15,13 +15,13 @@ const MAX_RETRY_MS = 5_000
  * not asked all the time.
  */
 const STABLE_SESSION_MS = 5_000
-/** Milliseconds between two checks of a session, and the longest time for an answer. */
+/** The interval and the timeout of a session's health check. */
 const CHECK_INTERVAL_MS = 10_000
 const CHECK_TIMEOUT_MS = 10_000
 
 /** One connection after its handshake. */
 export interface CheckedSession {
-  /** Resolves when the agent has answered. */
+  /** Resolves when the agent has responded. */
   check(): Promise<void>
   close(): void
 }
@@ -35,11 +35,11 @@ export interface Timers {
 }
 
 export interface AgentLinkContext<Opened extends CheckedSession> extends Timers {
-  /** Longest time in milliseconds until the first session is open. */
+  /** The timeout for the first session, in milliseconds. */
   readonly timeout: number
   /**
-   * Opens a session. `ended` is to be called when it has ended. Rejects if it cannot be opened,
-   * and when `over` aborts.
+   * Opens a session, and calls `ended` when it ends. Rejects if it cannot be opened, and when
+   * `over` aborts.
    */
   open(ended: (error: unknown) => void, over: AbortSignal): Promise<Opened>
   /** Whether another attempt would fail with the same error. */
@@ -59,7 +59,7 @@ export class AgentLink<Opened extends CheckedSession> {
   #session: Opened | undefined
   #openedAt = 0
   readonly #backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
-  /** Aborts when the client is closed, which ends an attempt under way too. */
+  /** Aborts when the client is closed, which also cancels an attempt in progress. */
   readonly #closing = new AbortController()
   /** Cancels the next attempt, or the next check. */
   #cancel: () => void = () => undefined
@@ -73,8 +73,8 @@ export class AgentLink<Opened extends CheckedSession> {
   }
 
   /**
-   * Opens the first session. The agent may start at the same time, so this goes on until the time
-   * is up. Rejects with the last error.
+   * Opens the first session. The agent may be starting at the same time, so this retries until the
+   * timeout. Rejects with the last error.
    */
   async start(): Promise<void> {
     const { schedule, isFinal, timeout } = this.#context
@@ -103,8 +103,7 @@ export class AgentLink<Opened extends CheckedSession> {
   }
 
   /**
-   * Calls back with the session, at once or when there is one again. The returned
-   * function cancels it.
+   * Calls back with the session, now or after the next reconnect. The returned function cancels it.
    */
   whenOpen(use: (session: Opened) => void): () => void {
     if (this.#session !== undefined) use(this.#session)
@@ -142,7 +141,7 @@ export class AgentLink<Opened extends CheckedSession> {
       if (opened !== undefined) this.drop(opened, error)
     }, over)
     if (this.#closing.signal.aborted) return session.close()
-    // It may have ended before anybody got it.
+    // It may have ended before it was handed out.
     if (end !== undefined) throw end.error
     opened = session
     this.#session = session
@@ -176,7 +175,7 @@ export class AgentLink<Opened extends CheckedSession> {
           this.#cancel()
           this.#scheduleCheck(session)
         },
-        // The session has ended, which is told by itself.
+        // The session has ended, which is reported separately.
         () => undefined,
       )
     })

@@ -17,7 +17,7 @@ export function isStatus(status: string): status is actors.MemberStatus {
   return STATUSES.includes(status)
 }
 
-/** Undefined for a member that the agent itself knows only by hearsay: its status is `none`. */
+/** Undefined for a member with the status `none`, which the agent has only seen mentioned. */
 export function memberOf(record: RpcMember): Member | undefined {
   const { name, addr, port, status, tags } = record
   if (!isStatus(status)) return undefined

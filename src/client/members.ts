@@ -1,7 +1,7 @@
 /**
- * The member list of an agent, as its clients know it. It changes by events of the agent, and by
- * whole lists, which are compared with it. Events that say nothing new are left out: an agent tells
- * of changes up to three seconds late, when a list may have shown them already.
+ * A client's copy of the agent's member list. It is updated by the agent's events, and by diffing
+ * against complete lists. Redundant events are dropped: an agent reports changes up to three
+ * seconds late, when a list may already have shown them.
  */
 import { type DeliveredState, eventsBetween } from '../actors/event-folding.ts'
 import { EVENT, MEMBER_EVENT_TYPES, type MemberEventType } from '../actors/event-records.ts'
@@ -55,7 +55,7 @@ export class MemberList {
     return this.#change([...names].map((name) => [name, now.get(name)]))
   }
 
-  /** Applies an event of the agent. Returns what it says that was not known. */
+  /** Applies an event from the agent. Returns the changes that were new. */
   apply(type: MemberEventType, records: readonly RpcMember[]): MemberEvent[] {
     return this.#change(
       records.map((record) => {
@@ -85,8 +85,8 @@ export class MemberList {
 }
 
 /**
- * The events that lead from one state of a member to another one. There are two if it came and
- * went, or went and was forgotten.
+ * The events that lead from one state of a member to another. There are two if it joined and left,
+ * or left and was reaped.
  */
 function stepsBetween(before: Member | undefined, last: Member, state: DeliveredState): MemberChange[] {
   const known = stateOf(before)

@@ -1,6 +1,6 @@
 /**
- * The reports of the agent about one query. An agent ends a query only at its deadline. It ends
- * sooner here, as in a `Cluster`, when everybody that was asked has answered.
+ * Tracks the agent's reports about one query. An agent ends a query only at its deadline. Here it
+ * ends sooner, as in a `Cluster`, once all selected members have responded.
  */
 import type { QueryAnswer, QueryProgress, QueryRequest } from '../actors/commands.ts'
 import type { QuerySink } from './agent-session.ts'
@@ -38,7 +38,7 @@ export class QueryReports implements QuerySink {
   }
 
   /**
-   * Only the agent can tell whose tags match a pattern. Such a query goes on until its deadline.
+   * Only the agent can tell whose tags match a pattern, so such a query runs until its deadline.
    */
   sentTo(members: readonly Member[]): void {
     const { nodes, tags } = this.#request

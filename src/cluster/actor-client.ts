@@ -1,4 +1,4 @@
-/** Sends commands to the actors, and gives their answers their types. */
+/** Sends commands to the actors, and types their replies. */
 
 import type { Reply } from '../actors/actor.ts'
 import type { Answer, Command, CommandType } from '../actors/commands.ts'
@@ -8,7 +8,7 @@ import { deserializeError } from '../errors/serialize.ts'
 import type { Actors } from './environment.ts'
 import type { ClusterState } from './event-types.ts'
 
-/** The value of a reply, or its error. Only here is an actor trusted to answer with the right type. */
+/** The value of a reply, or its error. This is the only place that trusts an actor's reply type. */
 export function answerTo<Type extends CommandType>(type: Type, reply: Reply<unknown>): Answer<Type>
 export function answerTo(_type: string, reply: Reply<unknown>): unknown {
   if (!reply.ok) throw deserializeError(reply.error)
@@ -19,7 +19,7 @@ export function answerTo(_type: string, reply: Reply<unknown>): unknown {
 export type Ask = <One extends Command>(call: string, command: One) => Promise<Answer<One['type']>>
 
 export class ActorClient {
-  /** Rejects each call that waits for a reply. */
+  /** Rejects each in-flight call. */
   readonly #waiting = new Set<(error?: Error) => void>()
   /** Resolves when the mirror holds all events up to a number. */
   readonly #mirrorReached: (event: number) => Promise<void>
@@ -49,8 +49,8 @@ export class ActorClient {
   }
 
   /**
-   * Rejects all calls that wait, by default since the cluster is closed. An actor that has ended on
-   * the main thread never replies.
+   * Rejects all in-flight calls, by default because the cluster is closed. An actor that has
+   * stopped on the main thread never replies.
    */
   failAll(error?: Error): void {
     for (const fail of [...this.#waiting]) fail(error)

@@ -1,13 +1,12 @@
 /**
- * The line of the program that made a call, for errors that come later. A call that
- * returns a promise needs none: V8 names the line that awaits it, as long as every
- * function on the way is async.
+ * The application's call site, for errors that occur later. A call that returns a promise needs
+ * none: V8 includes the awaiting line, as long as every function in between is async.
  */
 export class CallSite {
   /** Its text is only written when it is read. */
   readonly #at: { stack?: string } = {}
 
-  /** `call`: the function that the program called. It is left out itself. */
+  /** `call` is the function that the application called. It is omitted from the stack. */
   constructor(call: (...args: never[]) => unknown) {
     Error.captureStackTrace(this.#at, call)
   }

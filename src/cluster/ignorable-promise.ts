@@ -1,7 +1,7 @@
 /**
  * The promise of a call that is often made without `await`, such as `userEvent()` in a listener or
- * `leave()` in a signal handler. Node ends the process after a rejection that no code handles. The
- * rejection of this promise is reported instead, and code that waits for it is rejected as usual.
+ * `leave()` in a signal handler. An unhandled rejection would crash the process, so this promise
+ * reports it instead. Code that awaits it sees the rejection as usual.
  */
 import type { Logger } from '../options/options.ts'
 import { messageOf } from '../util/error-text.ts'
@@ -22,8 +22,8 @@ class IgnorablePromise<Value> extends Promise<Value> {
     onIgnored: (error: unknown) => void,
   ): IgnorablePromise<Value> {
     const ignorable: IgnorablePromise<Value> = new IgnorablePromise<Value>((resolve, reject) => {
-      // Errors name the line that waits for them only while nothing else has a callback on this
-      // promise. So it gets its own one just before it rejects.
+      // An error's stack includes the awaiting line only while the promise has no other callback,
+      // so this one is attached just before it rejects.
       promise.then(resolve, (error: unknown) => {
         ignorable.#neverUnhandled()
         reject(error)

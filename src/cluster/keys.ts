@@ -63,7 +63,7 @@ export interface KeyContext {
   members(): readonly Member[]
 }
 
-/** The answers of all members to one operation. */
+/** The responses of all members to one operation. */
 interface KeyOutcome {
   result: KeyResult
   /** Names of the members that have confirmed the operation. */
@@ -75,9 +75,9 @@ interface KeyOutcome {
 type Operation = KeyChange | 'list'
 
 const DEFAULT_GRACE_MS = 10_000
-/** Queries for one step of a rotation, since answers may get lost. */
+/** Queries per step of a rotation, since responses may be lost. */
 const MAX_ATTEMPTS = 4
-/** Queries for the keys that are left. An answer holds about 17 keys. */
+/** Queries to list the remaining keys. A response holds about 17 keys. */
 const MAX_LIST_QUERIES = 32
 
 export class Keys {
@@ -139,7 +139,7 @@ export class Keys {
       } catch (error) {
         // No member uses the random key yet.
         const removed = newKey === undefined ? this.#removeUnused(key) : undefined
-        // After an abort the call must reject at once.
+        // After an abort, the call must reject immediately.
         if (signal?.aborted !== true) await removed
         throw error
       }
@@ -206,7 +206,7 @@ export class Keys {
   }
 
   /**
-   * Removes a key that no member uses. Members that do not answer keep it until the next rotation.
+   * Removes a key that no member uses. Members that do not respond keep it until the next rotation.
    */
   async #removeUnused(key: Uint8Array): Promise<void> {
     const answered = new Set<string>()
@@ -252,7 +252,7 @@ export class Keys {
     return new RotationStopped(step, missing, messages, key, failed)
   }
 
-  /** The keys of all members that answer within a few queries, and which of them are primary. */
+  /** The keys of all members that respond within a few queries, and which of them are primary. */
   async #listAll({ signal, except = [] }: RotationOptions) {
     const primary = new Map<string, string>()
     const keys: Record<string, number> = {}

@@ -1,9 +1,10 @@
 /**
- * The lifecycle of a member on the main thread: leave, drain, and restart after a crash
- * of its actors.
+ * A member's lifecycle on the main thread: leave, drain, and restart after a crash of its actors.
  *
- *     drain()   tag `draining` -> acknowledged by all, or 1 s -> `until` -> open queries and handlers -> leave -> work accepted meanwhile
- *               |<---------------------------------------- deadline ----------------------------------------->|  then the rest is cut off
+ *     drain()   tag `draining` -> acked by all, or 1 s -> `until` -> open queries and handlers
+ *               -> leave -> work accepted in the meantime
+ *
+ * The deadline covers the first line. Work that is unfinished after the leave is cut off.
  */
 
 import type { ActorExited } from '../errors/errors.ts'
@@ -58,7 +59,7 @@ export interface Drained {
 
 const DEFAULT_DEADLINE_MS = 20_000
 const MAX_DEADLINE_MS = 86_400_000
-/** Longest wait for the acknowledgements of the tag. */
+/** How long to wait for the acknowledgements of the tag. */
 const TAG_TIMEOUT_MS = 1_000
 /**
  * Wait after the last acknowledgement. The main threads of the peers must get the tag too, and work
@@ -66,9 +67,10 @@ const TAG_TIMEOUT_MS = 1_000
  */
 const TAG_DELAY_MS = 250
 /**
- * Turns of the event loop before `until` is called. A server that closes resets connections that
- * are not accepted yet, and those whose request is not read yet. Node accepts one connection in
- * each turn, and up to 511 wait. So a busy main thread gets as many turns as fit in the time.
+ * Event loop iterations before `until` is called. A closing server resets connections that it has
+ * not accepted yet, and those whose request it has not read. Node accepts one connection per
+ * iteration, and the backlog holds up to 511, so a busy main thread gets as many iterations as fit
+ * in the time.
  */
 const TURNS_BEFORE_UNTIL = { min: 8, max: 520, within: 2_000 }
 
@@ -135,14 +137,14 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     return this.#drain
   }
 
-  /** Rejects a drain under way, since the cluster is shut down. */
+  /** Rejects a drain in progress because the cluster is shut down. */
   stopDrain(): void {
     this.#drainOver.abort()
   }
 
   /**
-   * Reports queries and handlers that are still under way, and ends the handlers. Resolves when
-   * their threads have ended.
+   * Reports queries and handlers that are still in flight, and stops the handlers. Resolves when
+   * their threads have exited.
    */
   async cutWork(): Promise<void> {
     const { listeners, handlers, links } = this.#context
@@ -258,10 +260,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     }
   }
 
-  /**
-   * Resolves when every living member has acknowledged the tag, at once if there is none, and after
-   * a second in any case.
-   */
+  /** Resolves when every live member has acknowledged the tag, or after a second. */
   async #tagAcknowledged(published: Promise<boolean>, signal: AbortSignal): Promise<void> {
     const { actorClient, mainThread } = this.#context
     const acknowledged = actorClient
@@ -305,7 +304,7 @@ function outcome(how: Drained['how'], error?: unknown): DrainOutcome {
   return { how, error }
 }
 
-/** Without `until` the result is there at once, so that it wins against a deadline of 0. */
+/** Without `until` the result is synchronous, so that it wins against a deadline of 0. */
 function outcomeOf(until: DrainOptions['until']): DrainOutcome | Promise<DrainOutcome> {
   if (until === undefined) return outcome('done')
   return Promise.resolve(typeof until === 'function' ? (async () => until())() : until).then(

@@ -1,7 +1,4 @@
-/**
- * Those who read the log of a cluster beside the program's logger, such as operators with
- * `folkmoot monitor`.
- */
+/** Readers of a cluster's log besides the application's logger, such as `folkmoot monitor`. */
 import type { Logger } from '../options/options.ts'
 import type { LogLevel } from '../util/log-limiter.ts'
 
@@ -20,7 +17,7 @@ export class LogFollowers {
     for (const follower of this.#followers) follower[level](message)
   }
 
-  /** The program's logger, whose lines the followers get too. */
+  /** Wraps the application's logger, so that followers receive its lines too. */
   with(logger: Logger): Logger {
     const both = (level: LogLevel) => (message: string) => {
       logger[level](message)

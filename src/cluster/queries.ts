@@ -127,7 +127,7 @@ class PendingQuery implements QueryHandle {
   #hasEnded = false
 
   /**
-   * `onEnded` is called once. After `application` the actors must be told that the query has ended.
+   * `onEnded` is called once. With `application`, the actors must be told that the query has ended.
    */
   constructor(signal: AbortSignal | undefined, onEnded: (by: 'actors' | 'application') => void) {
     this.#onEnded = onEnded
@@ -229,7 +229,7 @@ export class StartedQueries {
     this.#open.get(mail.query)?.receive(mail)
   }
 
-  /** Rejects all queries under way. */
+  /** Rejects all in-flight queries. */
   end(error: () => Error): void {
     for (const pending of [...this.#open.values()]) pending.fail(error())
   }
@@ -269,8 +269,8 @@ export function queryRequest(
 }
 
 /**
- * Serf has queries since protocol version 4, and refuses them below. Members that speak an older
- * version answer them all the same.
+ * Serf introduced queries in protocol version 4, and refuses to send them below that. Members on an
+ * older version still respond.
  */
 export function assertProtocolSupported(version: number): void {
   if (version >= 4) return

@@ -8,11 +8,9 @@ export interface AccessRequest {
 }
 
 export interface AccessRules {
-  /** The token that programs and the page must send; undefined for none. */
+  /** The token that clients must send; undefined for none. */
   readonly token: string | undefined
-  /**
-   * Requests that need no token: all, those from programs and browsers on this machine, or none.
-   */
+  /** Which requests need no token: all, those from this host, or none. */
   readonly open: 'everybody' | 'loopback' | 'nobody'
 }
 
@@ -57,11 +55,11 @@ export function cookieOf(token: string, secrets: Secrets): { name: string; value
 }
 
 /**
- * Whether a program or a browser on this machine has sent the request, as far as that can be told.
- * Many proxies say that they forward, by a header or by HTTP/1.0. But nginx since 1.29.7 and
- * others send just what a local program sends, so only a token keeps their visitors out. `Host`
- * must name this machine too. Otherwise another site could point its own name here, and its page
- * could read the responses.
+ * Whether a client on this host sent the request, as far as that can be determined. Many proxies
+ * reveal themselves by a header or by HTTP/1.0. But nginx since 1.29.7 and others send exactly what
+ * a local client sends, so only a token keeps their visitors out. `Host` must name this host too,
+ * to prevent DNS rebinding: another site could otherwise point its own name here and read the
+ * responses.
  */
 function isLocal(visit: AccessRequest): boolean {
   const { headers, httpVersion, address = '' } = visit
@@ -75,7 +73,7 @@ function isLocal(visit: AccessRequest): boolean {
   return isOwnPage && LOOPBACK_HOST.test(textOf(host))
 }
 
-/** The host that the visitor asked for. HTTP/2 has it in a field of its own. */
+/** The requested host. HTTP/2 has a separate field for it. */
 function hostAsked({ headers }: AccessRequest): string | readonly string[] | undefined {
   return headers[':authority'] ?? headers.host
 }

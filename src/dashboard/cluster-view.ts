@@ -25,7 +25,7 @@ export class ClusterView {
   readonly #members = new Map<string, MemberRecord>()
   /** The first member that suspected another one, since it was last alive. */
   readonly #accusers = new Map<string, string>()
-  /** Suspected members that have not answered yet. */
+  /** Suspected members that have not refuted yet. */
   readonly #suspects = new Set<string>()
   #lastEntry: DatedEntry | undefined
 

@@ -1,7 +1,7 @@
 /**
- * The last events as text for streams, with numbers. All readers share the log. Each reader is only
- * a position in it, so a slow reader costs no memory. A reader that is behind the oldest event
- * starts again with a snapshot.
+ * A numbered log of recent events, serialized for streams. All readers share it. A reader is only a
+ * position in the log, so a slow reader costs no memory. A reader that falls behind the oldest
+ * event restarts with a snapshot.
  */
 import type { EventRecord } from './records.ts'
 
@@ -47,8 +47,7 @@ export class EventLog {
   }
 
   /**
-   * All events after a number, as one text of server-sent events. Undefined if some of them
-   * are no longer there.
+   * All events after `seq`, as one string of server-sent events. Undefined if some were evicted.
    */
   textAfter(seq: number): string | undefined {
     const missing = this.#last - seq

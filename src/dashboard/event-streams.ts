@@ -11,8 +11,8 @@ const MAX_READERS = 1_024
 const BATCH_DELAY_MS = 50
 const HEARTBEAT_INTERVAL_MS = 15_000
 /**
- * Milliseconds between two looks whether the application closes its server, which waits for
- * the end of all streams.
+ * How often to check whether the application is closing its server, which waits for all streams to
+ * end.
  */
 const CLOSE_POLL_INTERVAL_MS = 250
 /** Milliseconds without progress after which a reader is disconnected. */

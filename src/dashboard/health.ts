@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
 
-/** Answers `/healthz` and `/readyz`. Returns false for other paths. */
+/** Serves `/healthz` and `/readyz`. Returns false for other paths. */
 export function answerHealth(
   path: string,
   cluster: Pick<Cluster, 'members' | 'localMember' | 'state'>,

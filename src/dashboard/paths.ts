@@ -14,7 +14,7 @@ export interface CoordinateSource {
 const NS_PER_MS = 1_000_000
 
 export async function pathRecords(cluster: CoordinateSource): Promise<PathRecord[]> {
-  // This rejects if coordinates are switched off.
+  // This rejects if coordinates are disabled.
   const coordinates = await cluster.coordinates().catch(() => new Map<string, NetworkCoordinate>())
   const paths = new Map((await cluster.paths()).map(({ name, status }) => [name, status]))
   const self = cluster.localMember().name

@@ -1,13 +1,13 @@
 /**
- * The metrics of a member: the reports of its actors as one typed list. Adapters for Prometheus,
- * OpenTelemetry and statsd need no names of metrics.
+ * A member's metrics: the reports of its actors as one typed list, so that the adapters for
+ * Prometheus, OpenTelemetry and statsd need no metric names.
  *
- *     counter 'drop.ping' of the detector    folkmoot.drop           { actor: 'detector', reason: 'ping' }
- *     'memberlist.udp.sent'                  memberlist.udp.sent     { actor: 'detector' }
- *     'members'                              folkmoot.members        { actor: 'gossip' }
- *     'x{state=alive}'                       folkmoot.x              { actor, state: 'alive' }
+ *     'drop.ping' of the detector   folkmoot.drop         { actor: 'detector', reason: 'ping' }
+ *     'memberlist.udp.sent'         memberlist.udp.sent   { actor: 'detector' }
+ *     'members'                     folkmoot.members      { actor: 'gossip' }
+ *     'x{state=alive}'              folkmoot.x            { actor, state: 'alive' }
  *
- * Metrics that Serf and memberlist have too keep their names. All others begin with `folkmoot.`.
+ * Metrics that Serf and memberlist also have keep their names. All others start with `folkmoot.`.
  */
 
 import type { ActorName } from '../errors/errors.ts'

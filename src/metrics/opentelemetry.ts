@@ -2,9 +2,9 @@
  * `folkmoot/metrics/opentelemetry`: the metrics of a cluster as observable instruments of an
  * OpenTelemetry meter. They are read at each collection. OpenTelemetry is not imported.
  *
- *     counter, gauge   ->   observable counter and gauge of the same name; labels are attributes
- *     histogram        ->   there are no observable histograms: NAME.count and NAME.sum are counters, NAME.quantile is a gauge
- *                           with the attribute `quantile`: 0, 0.5, 0.9, 0.99 and 1
+ *     counter, gauge   an observable counter or gauge of the same name; labels are attributes
+ *     histogram        the counters NAME.count and NAME.sum, and the gauge NAME.quantile with the
+ *                      attribute `quantile` (0, 0.5, 0.9, 0.99, 1): no histogram is observable
  */
 import { joinLabels, type Metric, type MetricLabels } from './metrics.ts'
 import { Pull, type Pulled } from './pull.ts'

@@ -2,7 +2,8 @@
  * `folkmoot/metrics/prometheus`: the metrics of a cluster in a registry of prom-client. They are
  * read at each scrape. prom-client is not imported: a registry only calls `get()` of its metrics.
  *
- *     memberlist.udp.sent   ->   memberlist_udp_sent_total     names are made valid; those of counters end in _total
+ * Names are sanitized, and those of counters end in `_total`: `memberlist.udp.sent` becomes
+ * `memberlist_udp_sent_total`.
  */
 import { type Aggregator, aggregatorOf } from './aggregators.ts'
 import type { Metric } from './metrics.ts'

@@ -1,6 +1,6 @@
 /**
- * Finds values that a codec changes without an error: JSON turns a Date into a text, and a Map
- * into an empty object.
+ * Finds values that a codec silently changes: JSON turns a Date into a string, and a Map into an
+ * empty object.
  */
 import type { SchemaIssue } from '../errors/errors.ts'
 

@@ -32,7 +32,7 @@ export type SchemaOutput<Schema> = Schema extends StandardSchema<unknown, infer 
 export type Checked<Output> = SchemaResult<Output> | Promise<SchemaResult<Output>>
 
 /**
- * Checks a value; without a schema every value fits. Never throws, since an error of the
+ * Validates a value; without a schema, every value is valid. Never throws, since an error in the
  * schema counts as an issue.
  */
 export function check<Schema>(schema: Schema, value: unknown): Checked<SchemaOutput<Schema>>

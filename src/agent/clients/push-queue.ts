@@ -1,7 +1,7 @@
 /**
- * Records for one client that may read slowly. Each stream and monitor has such a queue. Beyond its
- * limit, the oldest records are dropped. The client gets their number as soon as it reads again,
- * and the log mentions the first one.
+ * A bounded queue of records for a client that may read slowly. Each stream and monitor has one.
+ * When it is full, the oldest records are dropped: the client receives their count once it reads
+ * again, and the first drop is logged.
  */
 
 /** The connection of a client. */
@@ -18,7 +18,7 @@ export interface ClientSocket {
   close(): void
 }
 
-/** Records that wait for a slow client. Serf has the same limit. */
+/** Serf has the same limit. */
 const MAX_QUEUED_RECORDS = 512
 /** With more unsent bytes than this, nothing is written. */
 export const MAX_UNREAD_BYTES = 256 * 1024

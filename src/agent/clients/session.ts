@@ -23,7 +23,9 @@ import type { ServedCluster } from '../served-cluster.ts'
 import { type ClientSocket, MAX_UNREAD_BYTES } from './push-queue.ts'
 import { Subscriptions, type WriteBody } from './subscriptions.ts'
 
-/** The longest value before and after authentication. No request comes near the second limit. */
+/**
+ * The size limits for a value before and after authentication. No request comes near the second.
+ */
 const MAX_PRE_AUTH_BYTES = 512
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** Milliseconds before the response to a wrong token. This slows down guessing. */
@@ -80,7 +82,7 @@ export class Session implements Caller {
   }
 
   /**
-   * The connection has ended. Its streams and monitors stop, and its queries run until their
+   * The connection has closed. Its streams and monitors stop, and its queries run until their
    * deadline.
    */
   closed(): void {

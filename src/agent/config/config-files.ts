@@ -1,7 +1,7 @@
 /**
- * Configuration in layers, as Serf's `MergeConfig`: defaults, files in their order, then flags.
- * Later texts and numbers win unless they are empty or zero. A setting that is on stays on. Lists
- * are joined, and tags are replaced one by one.
+ * Layered configuration, like Serf's `MergeConfig`: defaults, then files in order, then flags.
+ * Later strings and numbers win unless they are empty or zero. A boolean that is on stays on. Lists
+ * are concatenated, and tags are overridden individually.
  */
 import { parseDuration } from '../../util/durations.ts'
 import { parseJson } from '../../util/json-text.ts'
@@ -31,7 +31,7 @@ export class ConfigLayer {
     return this.#values.get(name) === true
   }
 
-  /** A whole number; 0 if it is not set. */
+  /** An integer; 0 if it is not set. */
   int(name: SettingName): number {
     const value = this.#values.get(name)
     return typeof value === 'number' ? value : 0
@@ -174,7 +174,7 @@ function settingFrom(name: SettingName, value: unknown, wrong: (reason: string) 
   }
 }
 
-/** Programs and templates write an empty text for a setting without a value, as Go does. */
+/** Generators and templates write an empty string for an unset value, as Go does. */
 export function durationOf(text: string, wrong: (reason: string) => ConfigError): bigint {
   if (text === '') return 0n
   try {

@@ -30,7 +30,7 @@ const COALESCE = {
 export interface ConfigFiles {
   /** The text of a file. Throws with the reason of the system. */
   read(path: string): string
-  /** The names in a folder; undefined if it is not a folder. */
+  /** The names in a directory; undefined if it is not a directory. */
   list(path: string): string[] | undefined
 }
 
@@ -187,7 +187,8 @@ function flagLayer(flags: Flags): ConfigLayer {
     if (kind === 'text') layer.set(name, flags.text(flag))
     else if (kind === 'bool') layer.set(name, flags.isSet(flag))
     else if (kind === 'int') layer.set(name, flags.int(flag, 0))
-    // Durations are texts for the flag parser, so that their errors are those of the configuration.
+    // The flag parser treats durations as strings, so that they fail with the configuration's
+    // errors.
     else if (kind === 'duration')
       layer.set(
         name,

@@ -21,9 +21,9 @@ const GO_MESSAGES: Readonly<Record<string, string>> = {
 const CODES_WITHOUT_SYSCALL = new Set(['ETIMEDOUT', 'ENOTFOUND'])
 
 /**
- * The reason of an error in Go's words, such as `connection refused`, or
- * `connect: connection refused` with a call. `error` can also be a text with a code. Unknown
- * errors keep their text.
+ * The reason of an error in Go's wording, such as `connection refused`, or
+ * `connect: connection refused` with a call. `error` can also be a string with a code. Unknown
+ * errors keep their message.
  */
 export function goReason(error: unknown, call = ''): string {
   const text = error instanceof Error ? error.message : String(error)

@@ -1,7 +1,7 @@
 /**
  * Parses flags like Go's `flag` package: `-x` equals `--x`, values follow as `-x=v` or `-x v`, and
  * boolean flags take a value only after `=`. Parsing stops at `--` or at the first argument that is
- * not a flag. Errors have Go's texts, since scripts compare them.
+ * not a flag. Errors have Go's wording, since scripts compare them.
  */
 import { parseDuration } from '../../util/durations.ts'
 
@@ -53,7 +53,7 @@ export class Flags {
     return value === undefined ? fallback : TRUE_VALUES.has(value)
   }
 
-  /** A whole number. Numbers beyond 2^53 lose exactness, but no flag needs them. */
+  /** An integer. Values beyond 2^53 lose precision, but no flag needs them. */
   int(name: string, fallback: number): number {
     const value = this.#values.get(name)?.at(-1)
     return value === undefined ? fallback : Number(parseInt64(value))
@@ -119,7 +119,7 @@ function assertValidValue(name: string, spec: FlagSpec, value: string): void {
 }
 
 /**
- * Parses a whole number in Go's syntax: a sign, the prefixes 0x, 0o, 0b and 0 for other bases, and
+ * Parses an integer in Go's syntax: a sign, the prefixes 0x, 0o, 0b and 0 for other bases, and
  * underscores between digits.
  */
 function parseInt64(text: string): bigint {

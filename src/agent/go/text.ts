@@ -1,6 +1,6 @@
 /**
- * Texts exactly as Serf's command line prints them: columns, Go's indented JSON, quoted
- * strings and `%#v`.
+ * Formats output exactly like Serf's command line: columns, Go's indented JSON, quoted strings and
+ * `%#v`.
  */
 
 /**
@@ -12,8 +12,8 @@ export function columns(rows: readonly string[]): string {
 }
 
 /**
- * Aligns cells. Columns are two blanks apart, and as wide as their longest cell in code points.
- * Blanks at both ends of the text are removed.
+ * Aligns cells. Columns are two spaces apart, and as wide as their longest cell in code points. The
+ * result is trimmed.
  */
 export function aligned(cells: readonly (readonly string[])[]): string {
   const widths: number[] = []
@@ -30,7 +30,7 @@ function padded(cell: string, width: number): string {
   return cell + ' '.repeat(width - [...cell].length)
 }
 
-/** Removes blanks at both ends, as Go's `strings.TrimSpace`. */
+/** Trims whitespace like Go's `strings.TrimSpace`. */
 export function trimmed(text: string): string {
   return text.trim()
 }
@@ -44,8 +44,8 @@ const JSON_ESCAPES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Writes JSON as Go's `json.MarshalIndent` with two blanks. Characters that could end a script
- * element are escaped. The caller decides on the order of keys.
+ * Formats JSON like Go's `json.MarshalIndent` with two spaces. Characters that could close a script
+ * element are escaped. The caller decides the order of keys.
  */
 export function goJson(value: unknown): string {
   return JSON.stringify(value, null, 2).replace(/[<>&\u2028\u2029]/g, (character) => JSON_ESCAPES[character])

@@ -1,10 +1,11 @@
 /**
- * Metrics for SIGUSR1, in the format of Serf's agent: the last minute in intervals of ten seconds,
- * without the current one.
+ * The metrics dump for SIGUSR1, in the format of Serf's agent: the last minute in intervals of ten
+ * seconds, without the current one. Each line starts with a time such as
+ * `[2026-11-22 21:35:30 +0000 UTC]`:
  *
- *     [2026-11-22 21:35:30 +0000 UTC][G] 'serf-agent.runtime.alloc_bytes': 719672.000
- *     [2026-11-22 21:35:30 +0000 UTC][C] 'serf-agent.agent.ipc.accept': Count: 4 Sum: 4.000 LastUpdated: …
- *     [2026-11-22 21:35:30 +0000 UTC][S] 'serf-agent.memberlist.gossip': Count: 60 Min: 0.005 Mean: 0.129 Max: 1.582 Stddev: 0.355 Sum: 7.765 LastUpdated: …
+ *     [G] 'serf-agent.runtime.alloc_bytes': 719672.000
+ *     [C] 'serf-agent.agent.ipc.accept': Count: 4 Sum: 4.000 LastUpdated: …
+ *     [S] 'serf-agent.memberlist.gossip': Count: 60 Min: 0.005 Mean: 0.129 Max: 1.582 Stddev: …
  *
  * `Count` of a counter equals its sum, since the number of increments is not known. `LastUpdated`
  * is the end of the interval.

@@ -21,9 +21,9 @@ export class HttpListener {
   }
 
   /**
-   * The node is ready with `expect` alive members. With 0, it only must be a member. The dashboard
-   * asks everybody for `token`, since a proxy on this machine looks like a local program. Without a
-   * token, only this machine can open it. Rejects if the port cannot be bound.
+   * The node is ready with `expect` live members; with 0, it only has to be a member. The dashboard
+   * requires `token` from all clients, since a proxy on this host looks like a local client.
+   * Without a token, only this host can open it. Rejects if the port cannot be bound.
    */
   static start(
     address: { host: string; port: number },

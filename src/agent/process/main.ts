@@ -142,7 +142,7 @@ class AgentProcess {
       )
     let cluster: Cluster
     try {
-      // The agent coalesces member events itself, since its log gets them at once.
+      // The agent coalesces member events itself, since its log receives them immediately.
       const own = { coalescePeriod: 0, quiescentPeriod: 0, logger: loggerOf(agentLog), [WITHOUT_LINKS]: true }
       cluster = await Cluster.create({ ...(await consulOptions(config)), ...config.cluster, ...own })
     } catch (error) {
@@ -267,7 +267,7 @@ class AgentProcess {
     return new Promise((resolve) => {
       let isLeaving = false
       agentSignals.take((signal) => {
-        // A second signal ends the agent at once.
+        // A second signal stops the agent immediately.
         if (isLeaving) return resolve(1)
         this.#console.print(`Caught signal: ${SIGNAL_NAMES[signal]}`)
         if (signal === 'SIGHUP') return void this.#reload(agent)
@@ -327,7 +327,7 @@ const files = {
       throw isMissing ? new Error(`open ${path}: no such file or directory`) : error
     }
   },
-  /** The files in a folder, without the folders in it. */
+  /** The files in a directory, without its subdirectories. */
   list: (path: string) =>
     isDirectory(path) ? readdirSync(path).filter((name) => !isDirectory(join(path, name))) : undefined,
 }

@@ -1,6 +1,6 @@
 /**
- * Finds members on the local network by multicast DNS, as `serf agent -discover`. It queries once a
- * minute, and joins the members that answer. It is off by default.
+ * Finds members on the local network by multicast DNS, like `serf agent -discover`. It queries once
+ * a minute, and joins the members that answer. It is disabled by default.
  */
 
 import { MdnsService } from '../../../workers/network/mdns.ts'

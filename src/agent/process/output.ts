@@ -5,7 +5,7 @@
 import { closeSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 
-/** Bytes that wait for a slow reader. Further lines are dropped and counted. */
+/** The buffer for a slow reader. Further lines are dropped and counted. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 export class Output {

@@ -40,8 +40,8 @@ function gauge(name: string, help: string, value: number): Metric {
 }
 
 /**
- * Serf's agent reports this count as a gauge. The counter beside it is for Prometheus, as with the
- * counts of the cluster.
+ * Serf's agent reports this count as a gauge. The additional counter is for Prometheus, as with the
+ * cluster's counts.
  */
 function count(name: string, help: string, value: number): Metric[] {
   return [

@@ -50,7 +50,8 @@ export class RpcListener {
         this.#server.off('error', reject)
         resolve()
       })
-      // The file has the rights that the umask leaves. If another process has it, nothing listens.
+      // The file has the permissions that the umask leaves. If another process owns it, nothing
+      // listens.
       if ('path' in address && this.#server.listening && process.platform !== 'win32')
         chmodSync(address.path, OWNER_ONLY_MODE)
     })

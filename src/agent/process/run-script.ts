@@ -18,8 +18,8 @@ const isWindows = process.platform === 'win32'
 const running = new Map<ChildProcess, NodeJS.Timeout>()
 
 /**
- * The process ends without waiting for handlers, and they go on. One of them may be waiting for
- * that end, to start the agent again.
+ * The process exits without waiting for handlers, which keep running. One of them may be waiting
+ * for that exit, to restart the agent.
  */
 export function leaveScripts(): void {
   for (const [child, limit] of running) {

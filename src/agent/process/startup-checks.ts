@@ -41,8 +41,8 @@ export async function resolveAddresses(config: AgentConfig, print: (text: string
   if (typeof cluster.advertise === 'string') {
     const advertise = await resolveHost(cluster.advertise, 'Invalid advertise address')
     const named = splitHostPort(cluster.advertise).host
-    // Debian and Ubuntu write the name of the host with 127.0.1.1 into its hosts file. The member
-    // finds a better address, and says so.
+    // Debian and Ubuntu map the host's own name to 127.0.1.1. The member finds a better address,
+    // and logs it.
     if (isLoopback(advertise.host) && isIP(named) === 0) advertise.host = named
     if (cluster.advertise.startsWith(':')) {
       throw new ConfigError(
@@ -71,9 +71,9 @@ async function resolveHost(address: string, what: string): Promise<HostPort> {
 }
 
 /**
- * The address of a name: preferably one that other hosts reach. IPv4 comes first, where Go listens
- * for `localhost`, and clients connect. Only if there is none, IPv6 is asked for, since some name
- * servers never answer that.
+ * Resolves a name, preferring an address that other hosts can reach. IPv4 comes first, since that
+ * is where Go listens and connects for `localhost`. IPv6 is queried only as a fallback, because
+ * some name servers never answer it.
  */
 async function addressOf(host: string): Promise<string> {
   const ask = (family: 4 | 6) => lookup(host, { all: true, family })
@@ -195,7 +195,7 @@ function checkSnapshot(
   if (rejoinAfterLeave && hasLeft(path)) log('serf: Ignoring previous leave in snapshot')
 }
 
-/** Whether the member left before it ended. Then the snapshot has a line for it. */
+/** Whether the member left before it exited, in which case the snapshot has a `leave` line. */
 function hasLeft(path: string): boolean {
   return readFileSync(path, 'latin1').trimEnd().split('\n').includes('leave')
 }

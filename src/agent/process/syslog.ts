@@ -20,17 +20,17 @@ const FACILITIES = [
 const SEVERITIES: Readonly<Record<string, number>> = { TRACE: 7, DEBUG: 6, INFO: 5, WARN: 4, ERR: 3 }
 const SEVERITY_NAMES = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
 
-/** `logger` splits longer lines, and looks for a priority in the rest. So lines are cut here. */
+/** `logger` splits longer lines and parses the rest for a priority, so lines are truncated here. */
 const MAX_LINE_BYTES = 8_192
-/** Lines that wait until `logger` is started again. Beyond it, the oldest are dropped. */
+/** Lines that are queued while `logger` restarts. Beyond this, the oldest are dropped. */
 const MAX_QUEUED_LINES = 4_096
-/** Bytes that wait for a syslog that hangs. Further lines are dropped. */
+/** The buffer for a syslog that hangs. Further lines are dropped. */
 const MAX_UNWRITTEN_BYTES = 4 * 1024 * 1024
 const RESTART_DELAY_MS = 2_000
 /** Milliseconds for the last lines when the agent ends. */
 const CLOSE_TIMEOUT_MS = 2_000
 
-/** The process `logger`, and the lines that wait until it is started again. */
+/** The `logger` process, and the lines that are queued while it restarts. */
 class LoggerProcess {
   readonly #args: readonly string[]
   readonly #failed: (reason: string) => void
@@ -175,7 +175,7 @@ function bySeverity(facility: string, failed: (reason: string) => void): SyslogW
   }
 }
 
-/** Limits a text to the longest line in bytes, without splitting a character. */
+/** Truncates a string to `MAX_LINE_BYTES`, without splitting a character. */
 function cut(text: string): string {
   if (Buffer.byteLength(text) <= MAX_LINE_BYTES) return text
   return `${Buffer.from(text)

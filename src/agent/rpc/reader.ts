@@ -13,7 +13,7 @@ export class RpcMalformed extends Error {
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false })
 
 export class RpcReader {
-  /** The longest value in bytes. A longer one is refused before it is complete. */
+  /** The size limit of a value in bytes. A larger one is rejected before it is complete. */
   limit: number
   readonly #scanner = new ValueScanner()
   #bytes = new Uint8Array(0)

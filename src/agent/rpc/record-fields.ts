@@ -1,7 +1,7 @@
 /**
- * The fields of a record from a peer. A record can be a map, an array in the order of declaration,
- * or nil. A missing field is zero. Whole numbers can come as doubles, and texts as bytes or the
- * other way round, since their meaning is certain. Other types are refused.
+ * The fields of a record from a peer. A record can be a map, an array in declaration order, or nil.
+ * A missing field is zero. Integers may arrive as doubles, and strings as bytes or vice versa,
+ * since their meaning is unambiguous. Other types are rejected.
  */
 import { RpcMalformed } from './reader.ts'
 
@@ -44,12 +44,12 @@ export class Fields {
     throw refused(name, 'true or false')
   }
 
-  /** A whole number within bounds that a double holds exactly. */
+  /** An integer within bounds that a double holds exactly. */
   int(name: string, min: number, max: number): number {
     return Number(integerFrom(name, this.#values.get(name), BigInt(min), BigInt(max)))
   }
 
-  /** A whole number of up to 64 bits. It is a bigint only if a number would not be exact. */
+  /** An integer of up to 64 bits. It is a bigint only if a number would not be exact. */
   long(name: string, min: bigint, max: bigint): number | bigint {
     return exact(integerFrom(name, this.#values.get(name), min, max))
   }
@@ -76,12 +76,14 @@ export class Fields {
     return this.#values.get(name) ?? null
   }
 
-  /** A map of texts; null if the field is missing or nil. Of equal keys, the last one counts. */
+  /**
+   * A map of strings; null if the field is missing or nil. For duplicate keys, the last one wins.
+   */
   tags(name: string): Record<string, string> | null {
     return tagsFrom(name, this.#values.get(name))
   }
 
-  /** A map of whole numbers. */
+  /** A map of integers. */
   counts(name: string): Map<string, number> {
     const value = this.#values.get(name) ?? new Map<unknown, unknown>()
     if (!(value instanceof Map)) throw refused(name, 'a map')
@@ -99,7 +101,7 @@ export class Fields {
   }
 }
 
-/** A map of texts as an object without a prototype, since the names come from the network. */
+/** A map of strings as an object without a prototype, since the names come from the network. */
 export function tagsFrom(name: string, value: unknown): Record<string, string> | null {
   if (value === undefined || value === null) return null
   if (!(value instanceof Map)) throw refused(name, 'a map')

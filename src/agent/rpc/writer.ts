@@ -1,7 +1,7 @@
 /**
- * Writes msgpack as Serf 0.9.4 does for RPC. It differs from the other messages: texts above 31
- * bytes are str8 before str16, bytes are bin, and fields are in the order of their names. msgpackr
- * writes whole doubles as integers, and numbers above 2^32 as doubles.
+ * Writes msgpack like Serf 0.9.4's RPC, which differs from its other messages: strings above 31
+ * bytes use str8 before str16, bytes are bin, and fields are sorted by name. msgpackr would write
+ * integral doubles as integers, and numbers above 2^32 as doubles.
  */
 import { Writer } from '../../wire/msgpack/writer.ts'
 
@@ -32,7 +32,7 @@ export class RpcWriter extends Writer {
     this.append(bytes)
   }
 
-  /** A signed whole number of at most 64 bits. Numbers from 0 on are written as unsigned ones. */
+  /** A signed integer of at most 64 bits. Non-negative values are written as unsigned. */
   int(value: number | bigint): void {
     if (value >= 0) this.uint(value)
     else if (value >= -32) this.byte(Number(value) & 0xff)
@@ -45,7 +45,7 @@ export class RpcWriter extends Writer {
     return this
   }
 
-  /** A list of texts; null if it is missing. */
+  /** A list of strings; null if it is missing. */
   texts(texts: readonly string[] | null): void {
     if (texts === null) {
       this.nil()
@@ -55,7 +55,7 @@ export class RpcWriter extends Writer {
     for (const text of texts) this.text(text)
   }
 
-  /** A map of texts; null if it is missing. */
+  /** A map of strings; null if it is missing. */
   tags(tags: Readonly<Record<string, string>> | null): void {
     if (tags === null) {
       this.nil()

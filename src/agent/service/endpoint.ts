@@ -50,7 +50,7 @@ export class Endpoint {
       // Closing a listener removes the file at its path, which may belong to another process now.
       if (socketIdOf(file) === undefined) void this.#stopListening()
     }
-    // A failed attempt is no error of the service.
+    // A failed attempt is not an error of the service.
     const listener = new RpcListener((text) => this.listener === listener && this.#log(text))
     await listener.listen(this.#address)
     // If the file was removed just now, the next attempt repairs what closing the old listener breaks.

@@ -29,8 +29,8 @@ export async function removeStaleSocket(path: string): Promise<void> {
 }
 
 /**
- * Writes the id of this process beside its socket, and returns a function that removes it. Only
- * Linux tells a full backlog from a stale socket: macOS and the BSDs refuse connections to both.
+ * Writes this process's ID next to its socket, and returns a function that removes it. Only Linux
+ * distinguishes a full backlog from a stale socket: macOS and the BSDs refuse connections to both.
  */
 export function recordOwner(path: string): () => void {
   if (process.platform === 'linux') return () => undefined

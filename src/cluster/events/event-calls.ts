@@ -10,8 +10,8 @@ import type { MainThread } from '../environment.ts'
 const MAX_CALLS = 65_536
 const MAX_BYTES = 16 * 1024 * 1024
 /**
- * With `threads: 'none'`, replies are microtasks. So that a loop that awaits each call does not
- * block timers and sockets, one call in so many resolves in a later turn of the event loop.
+ * With `threads: 'none'`, replies are microtasks. One call in this many resolves in a later event
+ * loop iteration, so that a loop that awaits each call does not starve timers and sockets.
  */
 const CALLS_PER_TURN = 128
 /** Gossip ends a flush after a second. This is for a thread that does not respond. */

@@ -1,13 +1,14 @@
 /**
- * `cluster.events()`: events as an async iterator. The policy decides about events that wait:
+ * `cluster.events()`: events as an async iterator. The policy decides what happens to queued
+ * events:
  *
- *     latest-per-member   member events are folded at once, to at most two for each member, and none
- *                         is lost; beyond the buffer the oldest other events are dropped
+ *     latest-per-member   member events are folded to at most two per member, and none is lost;
+ *                         beyond the buffer the oldest other events are dropped
  *     drop-oldest         beyond the buffer the oldest events are dropped
  *     lossless            no event is dropped; the iterator ends with SubscriptionOverflow
  *
- * After dropped events comes one `lagged` event, with the member list at the point where
- * the iterator goes on.
+ * Dropped events are followed by one `lagged` event, with the member list at the point where the
+ * iterator resumes.
  */
 
 import { isMemberEventType } from '../../actors/event-records.ts'
@@ -147,7 +148,7 @@ export class EventIterator extends AsyncQueue<ClusterEvent, BufferedEvent> {
   lostInCrash(members: number): void {
     if (!this.#wantsMembers) return
     if (this.policy !== 'lossless') {
-      // Later events do not follow from those that wait. The `lagged` event replaces them.
+      // Later events do not follow from the queued ones. The `lagged` event replaces them.
       this.#folded.clear()
       this.buffer.keep(({ event }) => !isMemberEvent(event))
     }

@@ -31,7 +31,7 @@ export interface EventSink {
    * were folded.
    */
   dropped(events: number, foldedEvents: number): void
-  /** Answers a query. `queryId` tells apart queries of one Lamport time. */
+  /** Responds to a query. `queryId` distinguishes queries with the same Lamport time. */
   respond(query: QueryEvent, queryId: number, payload: unknown): Promise<void>
 }
 
@@ -50,7 +50,7 @@ export class EventQueue {
   readonly #deliveredMembers: DeliveredMembers
   readonly #handled: (number: number) => void
   readonly #deliveries: EventDelivery[] = []
-  /** An empty delivery. Those behind it come from the actors that were started after a crash. */
+  /** An empty marker. Deliveries after it come from the actors that were started after a crash. */
   #restart: EventDelivery | undefined
   #isRunning = false
   #isOpen = false
@@ -81,8 +81,8 @@ export class EventQueue {
   }
 
   /**
-   * Starts to emit events. Until then they wait, so that listeners that are added right after the
-   * start get all of them.
+   * Starts emitting events. They are queued until then, so that listeners added right after startup
+   * receive all of them.
    */
   open(): void {
     this.#isOpen = true
@@ -94,14 +94,14 @@ export class EventQueue {
     this.#schedule()
   }
 
-  /** Adds an event that is emitted after all that wait. */
+  /** Adds an event after all queued ones. */
   addNotice(notice: Notice): void {
     this.add(emptyDelivery([notice]))
   }
 
   /**
-   * The actors have crashed. Deliveries that wait lose their numbers, since the new
-   * actors did not send them.
+   * The actors have crashed. Queued deliveries lose their numbers, since the new actors did not
+   * send them.
    */
   keepAcrossRestart(): void {
     for (const delivery of this.#deliveries) delivery.number = 0
@@ -121,7 +121,7 @@ export class EventQueue {
     this.add(this.#restart)
   }
 
-  /** Drops all events that wait. */
+  /** Drops all queued events. */
   close(): void {
     this.#deliveries.length = 0
     this.#isOpen = false
@@ -158,9 +158,9 @@ export class EventQueue {
   }
 
   /**
-   * Whether nobody hears the events that wait, and listeners know the same members as the mirror
-   * after them. Then the records need not be read: those of a large cluster would take more time
-   * than all else that the main thread does in a join.
+   * Whether the queued events have no listeners, and would leave listeners with the same members as
+   * the mirror. The records then need not be read, which in a large cluster would take longer than
+   * everything else that the main thread does in a join.
    */
   get #hasNoListeners(): boolean {
     const last = this.#deliveries.at(-1)

@@ -1,10 +1,10 @@
 /**
- * Brings events to the listeners of a cluster and to its iterators.
+ * Delivers events to a cluster's listeners and iterators.
  *
- * An event or query of another member must not end the process. So errors of listeners of queries,
- * and rejections of any async listener, become `handler-failed` events or lines in the log. Other
- * listeners that throw cause an uncaught exception, as with every emitter. A listener of user
- * events does so only while `handler-failed` has no listener.
+ * Another member's event or query must not crash the process. Errors of query listeners, and
+ * rejections of any async listener, therefore become `handler-failed` events or log lines. Other
+ * listeners that throw cause an uncaught exception, as with any emitter. A listener of user events
+ * does so only if `handler-failed` has no listener.
  */
 
 import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
@@ -59,7 +59,7 @@ export class Listeners implements EventSink {
   readonly #iterators = new Set<EventIterator>()
   readonly #openQueries: OpenQueries
   readonly #resyncCauses: ResyncCauses
-  /** Whether dispatch may fold member events that wait. */
+  /** Whether dispatch may fold queued member events. */
   #mayFold = true
 
   constructor(
@@ -82,7 +82,7 @@ export class Listeners implements EventSink {
     )
   }
 
-  /** Queries that the application may still answer in time. */
+  /** Queries that the application can still respond to. */
   get openQueries(): readonly OpenQuery[] {
     return this.#openQueries.list
   }
@@ -101,7 +101,7 @@ export class Listeners implements EventSink {
     this.#eventQueue.open()
   }
 
-  /** Applies a delivery to the mirror at once. Its events are emitted in later turns. */
+  /** Applies a delivery to the mirror immediately. Its events are emitted in later iterations. */
   receive(delivery: EventDelivery | MirrorUpdate): void {
     const { through } = delivery
     const wasStale = this.#mirror.isStale
@@ -126,8 +126,8 @@ export class Listeners implements EventSink {
   }
 
   /**
-   * Gives an event to all iterators and listeners. `before`: the members of the event as listeners
-   * knew them until now.
+   * Passes an event to all iterators and listeners. `before` has the event's members as listeners
+   * last saw them.
    */
   emit(event: ClusterEvent, before: readonly DeliveredRecord[] = []): void {
     if (event.type === 'query') this.#openQueries.add(event)
@@ -184,7 +184,7 @@ export class Listeners implements EventSink {
     return this.#openQueries.respond(query, queryId, payload)
   }
 
-  /** Emits an event after all that wait. */
+  /** Emits an event after all queued ones. */
   addNotice(notice: Notice): void {
     this.#eventQueue.addNotice(notice)
   }
@@ -195,7 +195,7 @@ export class Listeners implements EventSink {
     this.#deliveredMembers.keepAcrossRestart()
   }
 
-  /** Drops all events that wait. */
+  /** Drops all queued events. */
   stop(): void {
     this.#eventQueue.close()
     this.#resyncCauses.clear()
@@ -241,7 +241,7 @@ export class Listeners implements EventSink {
     this.callListeners('lagged', { type: 'lagged', count, members: this.#deliveredMembers.members() })
   }
 
-  /** Lets dispatch fold events that wait, unless an iterator reads without loss. */
+  /** Lets dispatch fold queued events, unless a lossless iterator is open. */
   #controlFolding(): void {
     let mayFold = true
     for (const iterator of this.#iterators) if (iterator.isLossless) mayFold = false

@@ -1,9 +1,9 @@
 /**
- * Queries that the application may still answer. Each is kept until its deadline, so that a
- * graceful end can wait for the answer.
+ * Queries that the application can still respond to. Each is kept until its deadline, so that a
+ * graceful shutdown can wait for the response.
  *
- * `respond()` is often called without `await`. So its errors are logged, and it rejects only for
- * code that waits for it.
+ * `respond()` is often called without `await`, so its errors are logged, and it rejects only for
+ * code that awaits it.
  */
 
 import { types } from 'node:util'
@@ -20,18 +20,18 @@ export type SendResponse = (command: Extract<DispatchCommand, { type: 'respond' 
 export interface OpenQuery {
   readonly query: QueryEvent
   /**
-   * `running`: an async listener works on it. `unknown`: a listener or an iterator has the
-   * query, and may answer it later or not at all. `cut`: the member has ended, and the missing
-   * answer was reported.
+   * `running`: an async listener is working on it. `unknown`: a listener or an iterator has the
+   * query, and may respond later or never. `cut`: the member has stopped, and the missing response
+   * was reported.
    */
   state: 'running' | 'unknown' | 'cut'
   /** Resolves when the query is answered, or when all of its listeners are done. */
   readonly over: Promise<void>
 }
 
-/** Queries that are kept. Beyond it the oldest is forgotten, as in dispatch. */
+/** Beyond this, the oldest is evicted, as in dispatch. */
 const MAX_QUERIES = 4_096
-/** Milliseconds between two looks for queries whose deadline has passed, while there are any. */
+/** How often expired queries are removed, while there are any. */
 const SWEEP_INTERVAL_MS = 5_000
 
 interface TrackedQuery extends OpenQuery {
@@ -46,8 +46,8 @@ export class OpenQueries {
   #isForgetting = false
   readonly #entries = new Map<QueryEvent, TrackedQuery>()
   /**
-   * Errors of `respond()`. A listener that waits for it rejects with the same error, which needs no
-   * second line in the log.
+   * Errors of `respond()`. A listener that awaits it rejects with the same error, which is logged
+   * only once.
    */
   readonly #logged = new WeakSet<object>()
 
@@ -81,7 +81,7 @@ export class OpenQueries {
     return typeof error === 'object' && error !== null && this.#logged.has(error)
   }
 
-  /** To be called before listeners get the query. */
+  /** Call this before listeners receive the query. */
   add(query: QueryEvent): void {
     if (this.#entries.size >= MAX_QUERIES) {
       const [[oldest, entry]] = this.#entries
@@ -92,7 +92,7 @@ export class OpenQueries {
     if (!this.#isForgetting) void this.#forgetExpired()
   }
 
-  /** Forgets all queries, since the cluster is closed. */
+  /** Removes all queries because the cluster is closed. */
   close(): void {
     this.#closed.abort()
     for (const [query, entry] of this.#entries) this.#end(query, entry)
@@ -113,8 +113,8 @@ export class OpenQueries {
   }
 
   /**
-   * To be called with the values that the listeners returned, and undefined for each iterator. If
-   * all are promises, the query is over when they have settled, since no other code can answer it.
+   * Call this with the listeners' return values, and undefined for each iterator. If all are
+   * promises, the query is over once they have settled, since no other code can respond.
    */
   onReturned(query: QueryEvent, returned: readonly unknown[]): void {
     const entry = this.#entries.get(query)

@@ -1,6 +1,6 @@
 /**
- * Member events that wait for a slow iterator. Those of one member are folded to at most two, which
- * lead from the state that the reader knows to the present one.
+ * Member events queued for a slow iterator. Those of one member are folded to at most two, which
+ * lead from the state that the reader last saw to the current one.
  */
 import { deliveredStateOf, STATUS_AFTER } from '../../actors/event-folding.ts'
 import { MEMBER_EVENT_TYPES, MEMBER_EVENTS, STATUS } from '../../actors/event-records.ts'
@@ -58,7 +58,7 @@ export class ReaderFolding {
     return type === 'member-update' ? { type, members, previous: [previous] } : { type, members }
   }
 
-  /** Members with events that wait, as the reader knows them, by name. */
+  /** The members with queued events, as the reader last saw them, by name. */
   known(): Map<string, Member | undefined> {
     return new Map([...this.#members].map(([name, { first }]) => [name, first.before]))
   }

@@ -162,7 +162,7 @@ export class RowOverlay {
     if (!this.#unknown.delete(row)) this.#records.drop(row)
   }
 
-  /** Releases memory that is no longer needed. To be called between two buffers of records. */
+  /** Releases memory that is no longer needed. Call this between two buffers of records. */
   compact(): void {
     if (this.#records.size > 0) this.#records.compact()
     else if (this.#records.heldBytes > 0) this.#records = new PackedMembers()

@@ -27,9 +27,9 @@ export class MemberSelection<One extends Pick<Member, 'name' | 'status' | 'tags'
   readonly #latest = new Map<string, Selected<One>>()
 
   /**
-   * The members that fit a filter. An empty filter returns the same list. Throws InvalidArgument
-   * for a filter that no member can fit. `draining` is the name of a member that drains, although
-   * its tags may not show it yet.
+   * The members that match a filter. An empty filter returns the same list. Throws InvalidArgument
+   * for a filter that no member can match. `draining` is the name of a member that is draining
+   * although its tags may not show it yet.
    */
   select(members: readonly One[], filter: MemberFilter, draining?: string): readonly One[] {
     assertKnownOptions('members', filter, FILTER_KEYS)

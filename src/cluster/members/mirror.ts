@@ -1,7 +1,7 @@
 /**
- * The facade's copy of the member table, with which `members()` answers at once. Members are kept
- * as packed records. An object is made of a member when the application asks for it, and is kept
- * until the record changes.
+ * The facade's copy of the member table, which makes `members()` synchronous. Members are stored as
+ * packed records. An object is created when the application asks for a member, and is cached until
+ * the record changes.
  */
 import { EVENT, EventReader } from '../../actors/event-records.ts'
 import { type Member, memberOf } from '../../actors/member.ts'
@@ -23,7 +23,7 @@ export class Mirror {
   /** Rows of new members that `order` lacks. */
   readonly #newRows: number[] = []
   readonly #rowOf = new Map<string, number>()
-  /** Rows that `rowOf` lacks. Names are decoded when a member is first looked for by name. */
+  /** Rows that `rowOf` lacks. Names are decoded on the first lookup by name. */
   readonly #unnamed = new RowSet()
   /** Counts the records that have changed a member. */
   changes = 0

@@ -1,11 +1,11 @@
 /**
- * The member that a key belongs to, by rendezvous hashing: each member has a score for each key,
- * and the highest score wins. When a member comes, it takes only the keys that it wins; when a
- * member goes, only its own keys move.
+ * Maps a key to its owner by rendezvous hashing: each member has a score for each key, and the
+ * highest score wins. A joining member takes only the keys that it wins, and a leaving member gives
+ * up only its own.
  *
- * All members must get the same answer, so the score is part of the interface and never changes:
- * FNV-1a (32 bits) over the member's name, a zero byte and the key, in UTF-8, then the finalizer of
- * MurmurHash3. Of equal scores the name that comes first in code units wins.
+ * All members must compute the same owner, so the score is part of the interface and never changes:
+ * FNV-1a (32 bits) over the member's name, a zero byte and the key, in UTF-8, followed by the
+ * MurmurHash3 finalizer. Ties go to the name that sorts first by code units.
  */
 import type { Member } from '../../actors/member.ts'
 

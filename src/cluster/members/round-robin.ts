@@ -1,12 +1,12 @@
 /**
- * `pick()`: members take turns. A list of members stays the same until one of them changes, and its
- * turns are kept. In a new list those come first that were picked longest ago.
+ * Round-robin selection for `pick()`. A member list is immutable until a member changes, and keeps
+ * its rotation. In a new list, the least recently picked members come first.
  */
 
 import type { Member } from '../../actors/member.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 
-/** Members whose last turn is remembered. Beyond it the oldest turns are forgotten. */
+/** Members whose last pick is remembered. Beyond this, the oldest are evicted. */
 const MAX_TRACKED_MEMBERS = 4_096
 
 interface Rotation<Of> {
@@ -15,7 +15,7 @@ interface Rotation<Of> {
 }
 
 export class RoundRobin<Of extends Pick<Member, 'name'> = Member> {
-  /** Gives a whole number from 0 to 255. */
+  /** Returns an integer from 0 to 255. */
   readonly #random: () => number
   readonly #turns = new WeakMap<readonly Of[], Rotation<Of>>()
   /** The numbers of last picks by name, oldest first. */

@@ -1,6 +1,6 @@
 /**
- * `waitFor()`: promises that resolve when enough members fit. They are checked again whenever
- * a member has changed.
+ * `waitFor()`: promises that resolve when enough members match. They are rechecked whenever a
+ * member changes.
  */
 
 import type { Member } from '../../actors/member.ts'
@@ -85,7 +85,7 @@ export class MemberWaits<Of = Member> {
     return this.#waiting.size === 0
   }
 
-  /** To be called when members may have changed. */
+  /** Call this when members may have changed. */
   check(): void {
     for (const { check } of [...this.#waiting]) check()
   }

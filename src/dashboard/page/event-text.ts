@@ -1,6 +1,6 @@
 /**
- * Events in words. Texts of other members stay apart from the page's own words, so that
- * none can pass for them.
+ * Describes events in words. Strings from other members are kept separate from the dashboard's own
+ * words, so that they cannot imitate them.
  */
 import type { EventRecord, MemberChangeRecord, MemberRecord, NoticeRecord } from '../records.ts'
 
@@ -18,7 +18,7 @@ export interface Part {
   readonly text: string
 }
 
-/** The meaning of an event: a failure, a doubt, a change for the better, or news. */
+/** The tone of an event: a failure, a warning, a recovery, or routine. */
 export type Tone = 'bad' | 'doubt' | 'good' | 'news'
 
 /** Members that are named. All further ones are counted. */
@@ -38,7 +38,7 @@ export function toneOf({ type }: DescribedEvent): Tone {
   return isRoutine ? 'news' : 'doubt'
 }
 
-/** The parts with the blanks between them. */
+/** The parts, with spaces between them. */
 export function eventParts(event: DescribedEvent): Part[] {
   return partsOf(event).flatMap((part, i) => (i === 0 || part.text === ',' ? [part] : [words(' '), part]))
 }

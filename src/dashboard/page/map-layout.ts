@@ -34,11 +34,11 @@ const MAX_RINGS = 5
  */
 const SPREAD_WEIGHT = 0.7
 /**
- * The part of a new direction that is taken at once. Coordinates change all the time, so
- * members turn slowly.
+ * How much of a new direction is applied per layout. Coordinates change constantly, so members turn
+ * slowly.
  */
 const SMOOTHING_WEIGHT = 0.2
-/** Rounds of the power iteration. Each layout goes on from the one before. */
+/** Each layout continues from the previous result. */
 const POWER_ITERATIONS = 12
 
 type Vector = readonly number[]
@@ -63,7 +63,7 @@ export class MapLayout {
     for (const { name, rtt } of known) points.set(name, pointAt(radiusOf(rtt), this.#angles.get(name) ?? 0))
     for (const { name } of others) {
       if (points.has(name)) continue
-      // A member that had a place keeps its direction.
+      // A member that was already placed keeps its direction.
       const angle = this.#angles.get(name)
       points.set(name, angle === undefined ? edgePoint(name) : pointAt(EDGE_RADIUS, angle))
     }
@@ -71,7 +71,7 @@ export class MapLayout {
     return { rings, points }
   }
 
-  /** Turns each member towards its direction; one that is new stands in it at once. */
+  /** Turns each member towards its direction. A new member starts there. */
   #turnTo(members: readonly { name: string; direction: Vector }[]): void {
     if (members.length === 0) return
     const [right, up] = this.#turnAxes(members.map(({ direction }) => direction))

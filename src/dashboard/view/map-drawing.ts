@@ -11,14 +11,14 @@ interface Drawing {
   readonly self: string
 }
 
-/** A member at its place on the canvas, in pixels. */
+/** A member's position on the canvas, in pixels. */
 export interface Spot {
   readonly row: Row
   readonly x: number
   readonly y: number
 }
 
-/** With more members than this, only those in trouble have their names beside them. */
+/** With more members than this, only those in trouble are labelled. */
 const MAX_LABELS = 40
 const MAX_TROUBLED_LABELS = 16
 const MAX_LABEL_CHARS = 24
@@ -135,7 +135,7 @@ function drawRingNames(
   })
 }
 
-/** The way to a member that only answers on a detour. */
+/** Draws the path to a member that responds only indirectly. */
 function drawDetour(context: CanvasRenderingContext2D, from: Point, to: Point, color: string): void {
   context.strokeStyle = color
   context.lineWidth = 1.5

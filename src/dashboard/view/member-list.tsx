@@ -1,6 +1,9 @@
 // biome-ignore-all lint/a11y/useSemanticElements: rows of a <table> cannot be placed by hand, and lose their roles when they are
 // biome-ignore-all lint/a11y/useFocusableInteractive: the keyboard goes from row to row
-/** The members as a table. Only the rows in sight are there, so that five thousand are no more work than fifty. */
+/**
+ * The members as a virtualized table: only the visible rows are rendered, so 5,000 cost no more
+ * than 50.
+ */
 import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
@@ -85,7 +88,10 @@ function Table() {
   const body = useRef<HTMLDivElement>(null)
   const scrolled = useSignal(0)
   const height = useSignal(800)
-  /** The row that the keyboard is at. It stays when it is out of sight, or the keyboard would lose its place. */
+  /**
+   * The focused row. It stays rendered when it is scrolled out of view, or the keyboard focus would
+   * be lost.
+   */
   const active = useSignal<string | undefined>(undefined)
   const isMoved = useRef(false)
   const all = rows.value

@@ -1,11 +1,14 @@
-/** Small texts: names, moments and the signs of conditions. */
+/** Small inline components: names, times and status icons. */
 
 import { printable } from '../../util/printable.ts'
 import { durationText } from '../page/durations.ts'
 import type { Condition } from '../page/member-table.ts'
 import { now } from './store.ts'
 
-/** A text of a member. Whatever it holds, it stays a text, and turns the direction of no other one. `limit`: characters that are shown. */
+/**
+ * A string from a member. It is always rendered as text, and cannot change the direction of other
+ * text. `limit` is the number of characters shown.
+ */
 export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string; limit?: number }) {
   const shown = printable(text)
   if (shown.length <= limit) return <bdi class="name">{shown}</bdi>

@@ -1,6 +1,6 @@
 /**
- * Puts new keys into force. Dispatch decides on them. Gossip uses them for its streams and hands
- * them to the detector, and dispatch gets an acknowledgement when both have them.
+ * Installs the keys that dispatch has chosen. Gossip uses them for its streams and passes them to
+ * the detector. Dispatch gets an acknowledgement when both have them.
  *
  *     dispatch -- keyring 7 --> gossip -- keyring 7 --> detector
  *     dispatch <- keyring-set 7 -- gossip <- keyring-set 7 -- detector
@@ -39,7 +39,7 @@ export class EncryptionKeys {
     outbox.toDetector(mail)
   }
 
-  /** Warns if strangers can reach this node and there are no keys. */
+  /** Warns if this node is publicly reachable and has no keys. */
   begin(): void {
     const { self, settings } = this.#context
     if (isLoopback(settings.bindIp)) return

@@ -1,7 +1,6 @@
 /**
- * The last changes of members, and which members suspect others without reason. It answers the
- * question which node suspected a member, for which one would have to compare the logs of all
- * nodes. All parts are bounded.
+ * Recent member changes, and counts of false suspicions by suspecting member. This shows who
+ * suspected a member without comparing the logs of all nodes. Everything here is bounded.
  */
 
 import type { Change, HistoryEntry } from '../../actors/history-entry.ts'
@@ -11,7 +10,7 @@ import type { Log } from '../../util/log-limiter.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import { EVIDENCE } from '../../wire/messages/claim.ts'
 
-/** In the order of their numbers. */
+/** Indexed by the value in the column. */
 const CHANGES: readonly Change[] = ['alive', 'suspect', 'confirmed', 'dead', 'left', 'refuted']
 
 export const MAX_HISTORY_ENTRIES = 256
@@ -19,10 +18,7 @@ const INITIAL_ENTRIES = 16
 /** Members whose suspicions are counted by name. All others are counted together. */
 const MAX_ACCUSERS = 64
 const OTHERS = 'other accusers'
-/**
- * From so many refuted suspicions on, a warning names the member that made them, once a
- * minute at most.
- */
+/** From this many refuted suspicions on, a warning names their author, at most once a minute. */
 const REFUTED_WARN_THRESHOLD = 5
 const WARN_INTERVAL_MS = 60_000
 
@@ -33,8 +29,8 @@ interface AccuserRecord {
 }
 
 export class History {
-  // In columns, without an object for each entry: a merge of a hundred thousand members writes as
-  // many. Names are latin1 text.
+  // Stored in columns, because merging 100,000 members writes as many entries. Names are latin1
+  // strings.
   readonly #names: string[] = []
   readonly #accusersOf: string[] = []
   readonly #evidence: string[] = []
@@ -51,7 +47,7 @@ export class History {
     this.#log = log
   }
 
-  /** Adds a change. `accuser` is latin1 text, as the witness of a death. */
+  /** Adds a change. `accuser` is a latin1 string, like the witness of a death. */
   add(
     name: Uint8Array,
     change: Change,
@@ -71,12 +67,12 @@ export class History {
     this.#incarnations[index] = incarnation
     this.#ats[index] = at
     this.#next = (index + 1) % MAX_HISTORY_ENTRIES
-    // Suspicion of this node counts as well, although it never becomes a suspicion here.
+    // A suspicion of this node counts too, although it never starts a timer here.
     if (change === 'suspect' || change === 'confirmed' || change === 'refuted')
       this.#record(accuser).made += 1
   }
 
-  /** A member has refuted a suspicion of this one. */
+  /** A suspicion raised by `accuser` was refuted. */
   refuted(accuser: string, now: number): void {
     const record = this.#record(accuser)
     record.refuted += 1
@@ -108,7 +104,7 @@ export class History {
     return entries
   }
 
-  /** Suspicions made and refuted, by the member that made them. */
+  /** Suspicions raised and refuted, by suspecting member. */
   gauges(): Gauges {
     const gauges: Gauges = {}
     for (const [accuser, { made, refuted }] of this.#accusers) {

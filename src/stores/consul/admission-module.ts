@@ -1,13 +1,13 @@
 /**
- * The rules of Consul's agents about who may join, for the option `admit`: see `lanMergeDelegate`
- * of Consul. An agent refuses a whole cluster for one member that breaks them. So a member that let
- * in such a node would lock itself out.
+ * Consul's admission rules, for the option `admit`: see Consul's `lanMergeDelegate`. An agent
+ * rejects a whole cluster if one member breaks them, so a member that admitted such a node would
+ * lock itself out.
  *
- *     another datacenter                  refused; a member without the tags of a Consul node is let in
- *     the node id of another member       refused
+ *     another datacenter               rejected; a member without Consul's tags is admitted
+ *     the node ID of another member    rejected
  *
- * Gossip loads the rules as a module in its own thread. The module is a text in a `data:` URL,
- * since a bundle would leave out a file.
+ * Gossip loads the rules as a module in its own thread. The module is a `data:` URL, since a
+ * bundler would omit a file.
  */
 
 /** The node of this member, which the rules compare with others. */

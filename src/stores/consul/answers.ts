@@ -1,7 +1,7 @@
 /**
- * What the answers of Consul mean. Sources: "HTTP API structure" and the pages of `/session`, `/kv`
+ * Classifies Consul's responses. Sources: "HTTP API structure" and the pages of `/session`, `/kv`
  * and `/txn` in Consul's documentation, "Limit traffic rates" for 429, and `agent/http.go` and
- * `agent/consul/session_endpoint.go` in its source for the words.
+ * `agent/consul/session_endpoint.go` in its source for the messages.
  */
 import type { AnswerRules } from '../lead/answers.ts'
 
@@ -16,7 +16,7 @@ export const CONSUL: AnswerRules = {
     [409, /^/, 'unmet'],
     // A token that was deleted, or is not known yet.
     [403, /ACL not found/, 'unauthenticated'],
-    // Consul says 500 to some wrong requests too.
+    // Consul also responds with 500 to some invalid requests.
     [500, /Invalid Session TTL/, 'refused'],
     [500, /invalid key/i, 'refused'],
   ],

@@ -106,9 +106,9 @@ export function healthOf(status: unknown, note: unknown): ServiceHealth {
 }
 
 /**
- * The operations that bring the catalog to the wanted state. `found`: the answer of
- * `/v1/catalog/node/NAME`. `checks`: that of `/v1/health/node/NAME`. None of the operations makes a
- * node: they fail where it is missing.
+ * The operations that bring the catalog to the desired state. `found` is the response of
+ * `/v1/catalog/node/NAME`, and `checks` that of `/v1/health/node/NAME`. No operation creates a
+ * node: they fail if it is missing.
  */
 export function corrections(
   node: string,
@@ -135,7 +135,7 @@ export function corrections(
   ]
 }
 
-/** A service without a health of its own has no check, and is as healthy as its node. */
+/** A service without its own health has no check, and is as healthy as its node. */
 function healthCorrection(
   node: string,
   { ID, Service }: CatalogService,
@@ -143,7 +143,7 @@ function healthCorrection(
   checks: unknown,
 ): Operation[] {
   const CheckID = `service:${ID}`
-  // Consul looks up the right for a check by the name of its service.
+  // Consul looks up the permission for a check by the name of its service.
   const own = { Node: node, CheckID, ServiceID: ID, ServiceName: Service }
   const there = listAt(checks).find((check) => textAt(check, 'CheckID') === CheckID)
   if (wanted === undefined) return there === undefined ? [] : [{ Check: { Verb: 'delete', Check: own } }]

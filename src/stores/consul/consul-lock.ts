@@ -1,13 +1,14 @@
 /**
- * The lock of a leader in Consul: a key that is locked by a session. See "Application leader
- * elections" in Consul's documentation.
+ * The leader lock in Consul: a key that is locked by a session. See "Application leader elections"
+ * in Consul's documentation.
  *
- *     folkmoot/lead/NAME           the lock. The index at which it was taken is the token of the term; no later term has the same one
- *     folkmoot/lead-writes/NAME    changes with each write of the term
+ *     folkmoot/lead/NAME          the lock; the index at which it was taken is the fencing token
+ *     folkmoot/lead-writes/NAME   changes with each write of the term
  *
- * Each write of a term checks that its session has the lock, and that the second key is as the
- * write before has left it. So Consul refuses writes of former terms, and a write that was delayed
- * and overtaken. The second key is there because all candidates wait for changes of the first one.
+ * No later term has the same token. Each write checks that its session holds the lock, and that the
+ * second key is as the previous write left it. Consul therefore rejects writes of former terms, and
+ * a delayed write that was overtaken. The second key is separate because all candidates watch the
+ * first.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { StoreUnavailable } from '../../errors/stores.ts'
@@ -25,8 +26,8 @@ import {
 } from '../lead/requests.ts'
 
 /**
- * Longest wait for a change of the key, after which it is read again. Consul answers up to a
- * sixteenth later. Many proxies, and Consul 1.22.4, cut what lasts 30 s.
+ * The duration of a blocking query, after which the key is read again. Consul adds up to a
+ * sixteenth. Many proxies, and Consul 1.22.4, cut off requests after 30 s.
  */
 const MAX_WAIT_MS = 25_000
 const WAIT_SLACK_MS = 5_000
@@ -40,8 +41,8 @@ export interface ConsulLockOptions {
   /** Time to live of the session, in milliseconds. */
   readonly ttl: number
   /**
-   * The node of this process in the catalog. The session ends when it fails. Undefined if
-   * the process is no node.
+   * This process's node in the catalog, whose failure ends the session. Undefined if the process is
+   * not a node.
    */
   readonly node: string | undefined
 }
@@ -49,9 +50,9 @@ export interface ConsulLockOptions {
 export class ConsulLock implements Lock {
   readonly name: string
   /**
-   * Consul ends a session early when its node fails or is taken out of the catalog. Then it holds
-   * the lock back, but no longer than the lock delay. So a leader must renew its session within
-   * that time, also where the session itself lives longer.
+   * Consul ends a session early when its node fails or is deregistered, and then withholds the lock
+   * for the lock delay at most. A leader must therefore renew within that time, even if the
+   * session's TTL is longer.
    */
   readonly ttl: number
   readonly #ask: AskStore
@@ -82,8 +83,8 @@ export class ConsulLock implements Lock {
       TTL: `${ttl}ms`,
       LockDelay: `${this.ttl}ms`,
       Behavior: 'release',
-      // Without a node of its own, the session belongs to the agent that is asked, and must not
-      // depend on that agent's health.
+      // Without its own node, the session belongs to the agent that handles the request, and must
+      // not depend on that agent's health.
       ...(node === undefined ? { NodeChecks: [] } : { Node: node, NodeChecks: ['serfHealth'] }),
     }
     const answer = await this.#put('/v1/session/create', session, ({ body }) => textAt(body, 'ID') !== '')
@@ -110,7 +111,7 @@ export class ConsulLock implements Lock {
     const { session, version } = holding
     const { status, body } = await this.#transact([
       { Verb: 'check-session', Key: this.#key, Session: session },
-      // The flags mark this write, to be found again if the answer is lost.
+      // The flags identify this write, in case the response is lost.
       {
         Verb: 'cas',
         Key: this.#writesKey,
@@ -146,7 +147,7 @@ export class ConsulLock implements Lock {
       method: 'GET',
       path: `/v1/kv/${key.split('/').map(encodeURIComponent).join('/')}${query}`,
       timeout: this.ttl / 3,
-      // Only Consul says at which index a key is missing.
+      // Only Consul reports the index at which a key is missing.
       isAnswer: ({ status, body, index }) => (status === 200 ? textAt(body, 0, 'Key') === key : index > 0),
       ...options,
     })
@@ -166,8 +167,8 @@ export class ConsulLock implements Lock {
 }
 
 /**
- * Whether Consul's HTTP server reads the name as it is. It answers 301 for paths that it would
- * write in another way.
+ * Whether Consul's HTTP server accepts the name unchanged. It redirects paths that it would
+ * normalize.
  */
 function isPath(name: string): boolean {
   const parts = name.replace(/\/$/, '').split('/')

@@ -35,7 +35,7 @@ const COORDINATE_INTERVAL_MS = 15_000
 const COORDINATE_RETRY_MS = 1_000
 const COORDINATE_TIMEOUT_MS = 5_000
 const TTL_MS = { min: 10_000, max: 3_600_000, usual: 15_000 }
-/** Longest wait at the end, until the services are out of the catalog and the locks are free. */
+/** How long shutdown waits for services to be deregistered and locks to be released. */
 const CLOSE_TIMEOUT_MS = 3_000
 const NEW_LEADER = 'consul:new-leader'
 
@@ -56,7 +56,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
   readonly #close: () => void
   readonly #logger: Logger | undefined
   readonly #name: string
-  /** Undefined if the member is no node of Consul. */
+  /** Undefined if the member is not a Consul node. */
   readonly #registration: Registration | undefined
   readonly #patterns = new Patterns()
   readonly #leads: Leads
@@ -200,7 +200,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
   async #sendCoordinates(registration: Registration): Promise<void> {
     let problem = ''
     for (;;) {
-      // There is none before the first answered probe.
+      // There is none before the first successful probe.
       const coordinate = registration.state === 'registered' ? await this.#cluster.coordinate() : undefined
       if (coordinate !== undefined) {
         const { vector, error, adjustment, height } = coordinate

@@ -26,7 +26,7 @@ const HOUR_MS = 3_600_000
 const OPTION_NAMES = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
 const MAX_FORGET_AFTER_MS = 365 * 24 * HOUR_MS
 
-/** `digest` gives the SHA-256 of a text in hexadecimal digits. */
+/** `digest` returns the SHA-256 of a string in hex. */
 export function consulPoolOptions(
   given: ConsulPoolOptions,
   digest: (text: string) => string,
@@ -69,10 +69,10 @@ export function consulPoolOptions(
     ...(forgetAfter !== undefined && {
       reapRules: [{ tags: { rc_tm: `${forgetAfter}ms` }, after: forgetAfter }],
     }),
-    // Other members of this kind have no say in who is a node of Consul.
+    // Other members of this kind cannot confirm membership in Consul.
     confirmedBy: { tags: { role: 'consul' } },
     admit: { module: admissionModule({ name: nodeName, dc, id }) },
-    // Consul takes a member that answers for a program that works.
+    // Consul assumes that the application of a responding member is healthy.
     hostStall: { after: 10_000, action: 'fail' },
   }
 }
@@ -98,9 +98,9 @@ function checkedTime(forgetAfter: unknown): number {
 }
 
 /**
- * The node id, a UUID. Consul keeps it with the name, and refuses a name that comes with another
- * id. Two nodes with one id throw each other out of the catalog. So it follows from the name, and
- * is the same after each start.
+ * The node ID, a UUID. Consul stores it with the name, and rejects that name with another ID. Two
+ * nodes with one ID evict each other from the catalog. It is therefore derived from the name, and
+ * is stable across restarts.
  */
 function nodeIdOf(dc: string, nodeName: string, digest: (text: string) => string): string {
   const hex = digest(`${dc}/${nodeName.toLowerCase()}`)

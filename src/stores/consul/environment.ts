@@ -16,7 +16,7 @@ export interface ConsulAccess {
 }
 
 const DEFAULT_ADDRESS = '127.0.0.1:8500'
-/** Texts that Go reads as true. */
+/** Strings that Go parses as true. */
 const TRUE_VALUES = ['1', 't', 'T', 'TRUE', 'true', 'True']
 
 /** `given`: the option `url`, which replaces the address of the environment. */

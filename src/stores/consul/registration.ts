@@ -1,13 +1,12 @@
 /**
- * Keeps the services of this node in Consul's catalog. The node itself comes and goes with the
- * member, by gossip: the leader of the Consul servers adds it when it joins, and removes it when it
- * leaves. This part compares what is wanted with what is there:
- *
- *     at the start, at each change, when Consul has a new leader, when this member is back in the pool, and each minute
+ * Keeps this node's services in Consul's catalog. The node itself is managed through gossip: the
+ * Consul leader adds it when the member joins, and removes it when it leaves. Services are
+ * reconciled at startup, on each change, when Consul has a new leader, when this member is back in
+ * the pool, and every minute.
  *
  *     waiting ------ the node is in the catalog ------> registered
- *        '--------- no server answers ---------------> unreachable    tried again after 1 s to 30 s
- *        '--------- the token lacks a right ---------> refused        tried again each minute
+ *        '---------- no server responds --------------> unreachable   retried after 1 s to 30 s
+ *        '---------- the token lacks a permission ----> refused       retried every minute
  */
 
 import { ClusterLeft } from '../../errors/errors.ts'
@@ -45,14 +44,14 @@ const MINUTE_MS = 60_000
 /** Pauses while the node is not in the catalog yet. It takes half a second after a join. */
 const MIN_POLL_MS = 100
 const MAX_POLL_MS = 5_000
-/** Pauses while no server answers. */
+/** The backoff while no server responds. */
 const MIN_RETRY_MS = 1_000
 const MAX_RETRY_MS = 30_000
 /** After this time in the pool of the servers, the node should be in the catalog. */
 const CATALOG_TIMEOUT_MS = 10_000
 /**
- * After this time the servers should show this member in their pool. They give the name of a dead
- * node free after 40 s.
+ * By then the servers should list this member in their pool. They release the name of a dead node
+ * after 40 s.
  */
 const POOL_TIMEOUT_MS = 60_000
 /** Operations in one transaction of Consul. */
@@ -249,7 +248,7 @@ export class Registration {
   }
 }
 
-/** First and longest pause in each state. */
+/** The first and the maximum delay in each state. */
 const BACKOFF_MS: Readonly<Record<RegistrationState, readonly [number, number]>> = {
   registered: [MINUTE_MS, MINUTE_MS],
   waiting: [MIN_POLL_MS, MAX_POLL_MS],

@@ -1,7 +1,7 @@
 /**
- * What the answers of etcd mean. Its JSON interface gives each code of gRPC an HTTP status: see
- * `api/v3rpc/rpctypes/error.go` in etcd's source for codes and words, and `server/embed/serve.go`
- * for what is answered before gRPC.
+ * Classifies etcd's responses. Its JSON gateway maps each gRPC code to an HTTP status: see
+ * `api/v3rpc/rpctypes/error.go` in etcd's source for codes and messages, and
+ * `server/embed/serve.go` for what is handled before gRPC.
  */
 import type { AnswerRules } from '../lead/answers.ts'
 import { integerAt, type StoreAnswer, textAt, valueAt } from '../lead/requests.ts'
@@ -17,8 +17,8 @@ export const ETCD: AnswerRules = {
     // gRPC's Canceled, as from a server that stops. It is 408 before etcd 3.6.
     [499, /^/, 'later'],
     [401, /invalid auth token/, 'unauthenticated'],
-    // Signed tokens name the state of users and roles, and each change there makes them old. etcd's
-    // own client gets a new one for the same answers.
+    // Signed tokens include the revision of users and roles, and any change there invalidates them.
+    // etcd's own client reauthenticates on the same responses.
     [400, /revision of auth store is old|revision in header is old|user name is empty/, 'unauthenticated'],
     // Early releases of etcd 3.4 have no gRPC code for it.
     [500, /revision in header is old/, 'unauthenticated'],
@@ -28,15 +28,14 @@ export const ETCD: AnswerRules = {
 }
 
 /**
- * Each answer of etcd has a header with the revision of the store. In streams it is one
- * level deeper.
+ * Every etcd response has a header with the store's revision. In streams it is one level deeper.
  */
 export function isOfEtcd({ status, body }: StoreAnswer): boolean {
   const header = valueAt(body, 'header') ?? valueAt(body, 'result', 'header')
   return status !== 200 || integerAt(header, 'revision') > 0n
 }
 
-/** The answer to a renewal names the lease. Without a time to live, the lease has ended. */
+/** The response to a renewal names the lease. Without a TTL, the lease has expired. */
 export function isOfLease(lease: string): (answer: StoreAnswer) => boolean {
   return ({ body }) => textAt(body, 'result', 'ID') === lease
 }

@@ -52,7 +52,7 @@ export class EtcdClient {
     this.#client.close()
   }
 
-  /** Whether it is etcd that answers. This path also works without the JSON interface. */
+  /** Whether the server is etcd. This path also works without the JSON gateway. */
   async #isEtcd(): Promise<boolean> {
     const isAnswer = ({ body }: { body: unknown }) => textAt(body, 'etcdserver') !== ''
     const version = this.#client.ask({
@@ -72,12 +72,9 @@ function hasNoPath({ error }: { error: string }): boolean {
   return error.startsWith('404')
 }
 
-/**
- * The addresses in a text as `etcdctl --endpoints` takes it: with commas between them, and
- * perhaps without a scheme.
- */
+/** Parses addresses like `etcdctl --endpoints`: comma-separated, with an optional scheme. */
 function addressesIn(url: unknown, scheme: string): string[] {
-  // The client refuses what is no text.
+  // The client rejects anything that is not a string.
   if (typeof url !== 'string') return [String(url)]
   return url
     .split(/,(?!.*@)/)

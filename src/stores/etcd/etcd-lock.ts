@@ -1,12 +1,12 @@
 /**
- * The lock of a leader in etcd: a key that is created under a lease, and goes with it. See etcd's
+ * The leader lock in etcd: a key that is created under a lease and expires with it. See etcd's
  * `concurrency` package, whose elections use such keys.
  *
- *     create_revision of the key    the token of the term; no later key has the same one
- *     version of the key            1, and one more with each write of the term
+ *     create_revision of the key    the term's fencing token; no later key has the same one
+ *     version of the key            1, plus one for each write of the term
  *
- * Each write of a term names both. So etcd refuses writes of former terms, and a write that was
- * delayed and overtaken.
+ * Each write checks both, so etcd rejects writes of former terms, and a delayed write that was
+ * overtaken.
  */
 import type { Changes, Holding, Lock } from '../lead/lock.ts'
 import {
@@ -21,8 +21,8 @@ import {
 import { isOfEtcd, isOfLease } from './answers.ts'
 
 /**
- * Longest wait for a change of the key, after which it is read again: a connection can go silent,
- * and many proxies cut what is silent for 30 s.
+ * The duration of a watch, after which the key is read again: a connection can die silently, and
+ * many proxies close those that are idle for 30 s.
  */
 const MAX_WATCH_MS = 25_000
 
@@ -50,8 +50,8 @@ export class EtcdLock implements Lock {
   }
 
   async open(): Promise<string> {
-    // Leases last whole seconds. A longer one is no harm, since this process ends its
-    // term by its own clock.
+    // Leases last whole seconds. A longer one is harmless, since this process ends its term by its
+    // own clock.
     const request = { TTL: Math.ceil(this.ttl / 1_000) }
     const { body } = await this.#call('lease/grant', request, ({ body }) => textAt(body, 'ID') !== '')
     return textAt(body, 'ID')
@@ -69,11 +69,11 @@ export class EtcdLock implements Lock {
       success: [{ requestPut: { key, value: this.#holder, lease: session } }],
       failure: [{ requestRange: { key } }],
     })
-    // The lease may have ended meanwhile.
+    // The lease may have expired in the meantime.
     if (status !== 200) return 'held'
     if (valueAt(body, 'succeeded') === true)
       return { session, token: integerAt(body, 'header', 'revision'), version: 1n }
-    // The key is there, perhaps by an earlier try whose answer was lost.
+    // The key exists, possibly from an earlier attempt whose response was lost.
     const entry = entryIn(body)
     if (textAt(entry, 'lease') !== session) return 'held'
     return { session, token: integerAt(entry, 'create_revision'), version: integerAt(entry, 'version') }
@@ -97,11 +97,11 @@ export class EtcdLock implements Lock {
       ],
       failure: [{ requestRange: { key } }],
     })
-    // The lease has ended, and the key with it.
+    // The lease has expired, and the key with it.
     if (status !== 200) return 'over'
     const written = { session, token, version: version + 1n }
     if (valueAt(body, 'succeeded') === true) return written
-    // An earlier try may have written, with its answer lost.
+    // An earlier attempt may have succeeded, with its response lost.
     const entry = entryIn(body)
     const isWritten =
       integerAt(entry, 'create_revision') === token && integerAt(entry, 'version') === written.version

@@ -1,6 +1,6 @@
 /**
- * The token of a user of etcd. etcd forgets tokens, and signed ones are old after each
- * change of its users.
+ * The token of an etcd user. etcd expires tokens, and any change of its users invalidates signed
+ * ones.
  */
 import { StoreRefused } from '../../errors/stores.ts'
 import type { Credentials } from '../lead/credentials.ts'

@@ -1,14 +1,14 @@
 /**
- * Members that find each other through etcd. Each one writes its address first, and reads those of
- * the others afterwards. So of any two that start at the same time, one at least sees the other.
+ * Discovery through etcd. Each member writes its address first, and then reads the others. Of any
+ * two that start concurrently, at least one therefore sees the other.
  *
- *     write the own address -> read all -> no other: this member begins the cluster
- *              ^                  '------> others: join them
- *              '------ no other answers ------'
+ *     write own address -> read all -> none: this member starts the cluster
+ *              ^              '------> others: join them
+ *              '------ none responds ------'
  *
- * Addresses lie under a lease, and those of dead members go with it. In a cluster, the first eight
- * members by name keep theirs. Now and then they also read the list, and join addresses that they
- * do not know: so two halves that never met become one.
+ * Addresses are attached to a lease, so those of dead members expire. In a cluster, the first eight
+ * members by name keep theirs. They also poll the list and join unknown addresses, which merges two
+ * clusters that formed separately.
  */
 
 import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/errors.ts'
@@ -31,7 +31,7 @@ import { isOfEtcd, isOfLease } from './answers.ts'
 /** The member that looks for others. */
 export interface MeetingMember {
   readonly name: string
-  /** Its address now, as `ip:port`. */
+  /** Its current address, as `ip:port`. */
   address(): string
   /** Living members by address, this one included. */
   alive(): ReadonlyMap<string, string>
@@ -57,13 +57,13 @@ const RENEWALS_PER_POLL = 3
 const MIN_RETRY_MS = 500
 const MAX_RETRY_MS = 4_000
 const REQUEST_TIMEOUT_MS = 5_000
-/** Addresses that a member joins at once. */
+/** Addresses that a member joins concurrently. */
 const MAX_JOIN_ADDRESSES = 16
 const PERMANENT_REFUSALS: readonly Refusal[] = ['key', 'version', 'rule', 'name']
 
 export class Meeting {
   readonly #options: MeetingOptions
-  /** The lease of the own address; empty without one. */
+  /** The lease of this member's address; empty without one. */
   #lease = ''
   /** The address that etcd has. */
   #written = ''
@@ -99,7 +99,8 @@ export class Meeting {
         if (unknownAddresses.length > 0) await member.join(this.#some(unknownAddresses), ending)
         logged = ''
       } catch (error) {
-        // etcd or the strangers may be away for a while. The cluster is not.
+        // etcd or the unknown members may be unreachable for a while. That does not affect the
+        // cluster.
         const message = isPassing(error) || ending.aborted ? logged : messageOf(error)
         if (message !== logged) logger?.warn(message)
         logged = message
@@ -108,7 +109,7 @@ export class Meeting {
     await this.#withdraw()
   }
 
-  /** False if etcd or the other members do not answer now. */
+  /** False if etcd or the other members do not respond. */
   async #met(signal: AbortSignal): Promise<boolean> {
     const { member } = this.#options
     try {
@@ -122,7 +123,10 @@ export class Meeting {
     }
   }
 
-  /** A few of the addresses. When many members start at once, these are enough to connect all. */
+  /**
+   * A sample of the addresses. When many members start concurrently, it is enough to connect them
+   * all.
+   */
   #some(addresses: readonly string[]): string[] {
     const { random } = this.#options
     const mixed = addresses.map((address) => ({ address, order: random() }))
@@ -150,11 +154,11 @@ export class Meeting {
     if (this.#written === address) return
     const lease = this.#lease || textAt((await this.#call('lease/grant', { TTL: LEASE_SECONDS })).body, 'ID')
     this.#lease = lease
-    // With the address in the key, two members with one name see each other, and their
-    // join says so.
+    // With the address in the key, two members with one name see each other, and their join reports
+    // the conflict.
     const key = toBase64(`${prefixOf(clusterName)}${member.name}/${address}`)
     const { status } = await this.#call('kv/put', { key, value: toBase64(address), lease })
-    // A lease that has ended meanwhile is replaced at the next renewal.
+    // A lease that has expired in the meantime is replaced at the next renewal.
     if (status !== 200)
       throw new StoreUnavailable('etcd', [{ url: '/v3/kv/put', error: 'the lease has ended' }])
     this.#written = address
@@ -164,7 +168,7 @@ export class Meeting {
     const lease = this.#lease
     this.#lease = ''
     this.#written = ''
-    // Without an answer it ends by itself.
+    // If this fails, the lease expires by itself.
     if (lease !== '') await this.#call('lease/revoke', { ID: lease }).catch(() => undefined)
   }
 
@@ -198,7 +202,7 @@ export async function addressesOf(ask: AskStore, clusterName: string): Promise<s
   return listAt(body, 'kvs').map((entry) => fromBase64(textAt(entry, 'value')))
 }
 
-/** True for errors that may be gone soon: etcd or the other members do not answer. */
+/** Whether an error is transient: etcd or the other members do not respond. */
 function isPassing(error: unknown): boolean {
   if (error instanceof JoinRefused) return !PERMANENT_REFUSALS.includes(error.reason)
   return error instanceof StoreUnavailable || error instanceof JoinFailed || error instanceof JoinUnconfirmed

@@ -1,11 +1,11 @@
 /**
- * What an answer of a store over HTTP means. Consul and etcd have a table each: `stores/consul/answers.ts`
- * and `stores/etcd/answers.ts`. The first row that fits decides. Where none does, the status has its
- * meaning in HTTP (RFC 9110), by the table here.
+ * Classifies a store's HTTP responses. Consul and etcd each have a table:
+ * `stores/consul/answers.ts` and `stores/etcd/answers.ts`. The first matching row decides. If none
+ * matches, the table here gives the status its HTTP meaning (RFC 9110).
  *
- * Anybody can answer at the address of a store: the page of a load balancer, or another
- * server after a move. So `done` and `unmet` count only if the request recognises its
- * answer, see `isAnswer`.
+ * Anything can respond at a store's address, such as a load balancer's error page or another
+ * server. `done` and `unmet` therefore count only if the request recognises its response: see
+ * `isAnswer`.
  */
 import { StoreRefused } from '../../errors/stores.ts'
 import { type StoreAnswer, type StoreRequest, textAt, valueAt } from './requests.ts'
@@ -24,10 +24,10 @@ export type ResponseKind =
   | 'unauthenticated'
   /** Another server, or a later time, may do. */
   | 'later'
-  /** It is not the store that answers. It may be there again later. */
+  /** The response is not from the store, which may be back later. */
   | 'foreign'
 
-/** Status, words that the answer has, and meaning. `4xx` stands for 400 to 499. */
+/** Status, a pattern for the body, and the result. `4xx` stands for 400 to 499. */
 export type AnswerRow = readonly [status: number | '4xx' | '5xx', words: RegExp, meaning: ResponseKind]
 
 export interface AnswerRules {
@@ -40,10 +40,10 @@ const ANY_TEXT = /^/
 
 const HTTP: readonly AnswerRow[] = [
   [200, ANY_TEXT, 'done'],
-  // Both say that the address is wrong for good. Other redirections are for now.
+  // Both mean that the address is permanently wrong. Other redirects are temporary.
   [301, ANY_TEXT, 'refused'],
   [308, ANY_TEXT, 'refused'],
-  // Proxies say so while no server is behind them.
+  // Proxies send this while they have no backend.
   [404, ANY_TEXT, 'foreign'],
   [408, ANY_TEXT, 'later'],
   [425, ANY_TEXT, 'later'],
@@ -72,8 +72,9 @@ export function classify({ rows }: AnswerRules, { status, body }: StoreAnswer): 
 }
 
 /**
- * Gives the answer if the store did what was asked, or says what is unmet. Throws StoreRefused and
- * Unauthenticated, and other errors for what may pass. `shown` makes a text fit for messages.
+ * Returns the response if the request succeeded or its condition was not met. Throws StoreRefused
+ * and Unauthenticated, and other errors for transient failures. `shown` sanitizes a string for
+ * error messages.
  */
 export function judged(
   rules: AnswerRules,
@@ -94,7 +95,7 @@ export function judged(
   throw new Error(`${status}: this is not a response from ${rules.store}: ${detail}`)
 }
 
-/** The words of an answer: its text, or the messages in its JSON. */
+/** The server's message: the text of the body, or the messages in its JSON. */
 export function serverMessageOf(body: unknown): string {
   if (typeof body === 'string') return body.trim()
   const errors = valueAt(body, 'Errors')

@@ -26,7 +26,7 @@ export const CLOCK: Clock = {
   sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
 }
 
-/** Its timers do not keep the process: for what goes on beside the program. */
+/** For background work: its timers do not keep the process alive. */
 export const BACKGROUND_CLOCK: Clock = {
   now,
   sleep: (milliseconds, signal) =>

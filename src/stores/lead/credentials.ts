@@ -8,7 +8,7 @@ import type { AskStore, Authorization } from './requests.ts'
 
 export interface Credentials {
   current(): Promise<Authorization>
-  /** Others in place of those that were refused. Undefined if there are none. */
+  /** Replacements for credentials that were rejected. Undefined if there are none. */
   renewed(refused: Authorization): Promise<Authorization | undefined>
 }
 

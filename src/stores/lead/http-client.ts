@@ -1,9 +1,9 @@
 /**
- * Requests to the servers of Consul or etcd, by `node:http` and `node:https`: `fetch` ends a quiet
- * stream after five minutes, and takes no certificates.
+ * Sends requests to Consul or etcd servers with `node:http` and `node:https`. `fetch` would close
+ * an idle stream after five minutes, and accepts no certificates.
  *
- * A request goes to the server that answered last. If that does not answer, the next ones are
- * asked, within the time of the request. All requests can be repeated, see `Lock`.
+ * A request goes to the server that responded last, and fails over to the next ones within its
+ * timeout. All requests can safely be retried: see `Lock`.
  */
 import { Agent, type IncomingMessage, request as plainRequest } from 'node:http'
 import { type AgentOptions, type RequestOptions, Agent as TlsAgent, request as tlsRequest } from 'node:https'
@@ -24,7 +24,7 @@ import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
 export type Certificates = SecureContextOptions | (() => SecureContextOptions)
 
 export interface HttpClientOptions {
-  /** What the answers mean. */
+  /** How responses are classified. */
   readonly rules: AnswerRules
   /** Addresses of servers, such as `http://10.0.0.10:8500` or `unix:///run/consul.sock`. */
   readonly urls: readonly string[]
@@ -47,15 +47,15 @@ interface Endpoint {
   readonly prefix: string
 }
 
-/** A longer answer is an error. Consul and etcd send values of up to 1.5 MB. */
+/** A larger response is an error. Consul and etcd send values of up to 1.5 MB. */
 const MAX_RESPONSE_BYTES = 33_554_432
 const MAX_QUOTED_CHARS = 300
 const REPORT_INTERVAL_MS = 60_000
-/** With several servers, the time that one has to answer, as a share of the whole. */
+/** With several servers, the fraction of the timeout that one attempt may take. */
 const ATTEMPT_TIMEOUT_FRACTION = 0.5
 /**
- * A request that waits and is cut after this time has waited in vain. If the server is away, the
- * next request says so.
+ * A long poll that is cut off after this time counts as "no change". If the server is down, the
+ * next request shows that.
  */
 const MIN_LONG_POLL_MS = 2_000
 const NO_CHANGE: StoreAnswer = { status: 200, body: undefined, index: 0 }
@@ -65,7 +65,7 @@ class RenewingAgent extends TlsAgent {
   readonly #certificates: () => SecureContextOptions
 
   constructor(certificates: () => SecureContextOptions, options: AgentOptions) {
-    // A session that is resumed would go on with the old certificate.
+    // A resumed session would keep using the old certificate.
     super({ ...options, maxCachedSessions: 0 })
     this.#certificates = certificates
   }
@@ -84,7 +84,7 @@ export class HttpClient {
   readonly #agents: { plain: Agent; secure: TlsAgent }
   #current = 0
   #state: 'reachable' | 'unreachable' = 'reachable'
-  /** True from a report that no server answers until the report that one does. */
+  /** Whether an outage was reported and its end was not. */
   #isReported = false
   #reportedAt = Number.NEGATIVE_INFINITY
 
@@ -138,8 +138,8 @@ export class HttpClient {
   }
 
   /**
-   * Logs when the servers stop answering, and when they answer again. If they do both again and
-   * again, a minute is between two reports.
+   * Logs when the servers stop responding, and when they recover. If they flap, reports are a
+   * minute apart.
    */
   #note(state: 'reachable' | 'unreachable', detail: string): void {
     if (state === this.#state) return
@@ -257,7 +257,7 @@ function shortened(text: string): string {
   return line.length > MAX_QUOTED_CHARS ? `${line.slice(0, MAX_QUOTED_CHARS)}…` : line
 }
 
-/** A proxy may repeat the headers of a request in its answer. */
+/** A proxy may echo the request headers in its response. */
 function withoutSecrets(text: string, secrets: readonly string[]): string {
   return secrets
     .filter((secret) => secret !== '')
@@ -265,7 +265,7 @@ function withoutSecrets(text: string, secrets: readonly string[]): string {
 }
 
 function reasonOf(error: unknown): string {
-  // Node puts the errors of all addresses of a name into one error without a text.
+  // Node aggregates the errors of all addresses of a name into one error without a message.
   if (error instanceof AggregateError && error.message === '') return error.errors.map(reasonOf).join(', ')
   return messageOf(error)
 }

@@ -1,10 +1,11 @@
 /**
- * Work that one member does at a time. Each candidate goes round this circle until the
- * work has returned:
+ * Work that only one member does at a time. Each candidate repeats this loop until the work
+ * returns:
  *
- *     wait until the lock is free -> start a session -> take the lock -> work, with the session renewed -> give the lock back
- *          ^                                              | held by another one                            | the term ended before the work did
- *          '----------------------------------------------+------------------------------------------------'
+ *     wait until the lock is free -> start a session -> take the lock -> work -> release the lock
+ *
+ * The session is renewed during the work. The loop starts over if another candidate holds the lock,
+ * or if the term ends before the work does.
  */
 
 import { InvalidArgument } from '../../errors/errors.ts'
@@ -39,11 +40,11 @@ export interface TtlBounds {
 export interface Candidacy {
   readonly lock: Lock
   readonly clock: Clock
-  /** Aborts when this process is no candidate any more. */
+  /** Aborts when this process is no longer a candidate. */
   readonly signal: AbortSignal
   /** A number from 0 to 1. */
   random(): number
-  /** Hears what the work throws when its term has ended, since it then runs again. */
+  /** Receives what the work throws after its term has ended, since the work then runs again. */
   interrupted?(error: unknown): void
 }
 
@@ -125,7 +126,7 @@ async function tried(candidacy: Candidacy): Promise<{ term: ActiveTerm; session:
       renewedAt = sentAt
     }
   } catch (error) {
-    // The lock may be taken, with its answer lost.
+    // The lock may have been taken, with the response lost.
     await lock.close(session).catch(() => undefined)
     throw error
   }
@@ -133,7 +134,7 @@ async function tried(candidacy: Candidacy): Promise<{ term: ActiveTerm; session:
   return undefined
 }
 
-/** True for errors that only say that the term has ended. */
+/** Whether an error only means that the term has ended. */
 function isAbort(error: unknown): boolean {
   return error instanceof TermOver || (error instanceof Error && error.name === 'AbortError')
 }

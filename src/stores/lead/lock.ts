@@ -19,8 +19,8 @@ export interface Holding {
 }
 
 /**
- * Calls reject with StoreUnavailable when the outcome is unknown, and with StoreRefused. Each can
- * be repeated: a call whose answer was lost does not take effect twice.
+ * Calls reject with StoreUnavailable if the outcome is unknown, and with StoreRefused. All are
+ * idempotent: a call whose response was lost does not take effect twice.
  */
 export interface Lock {
   readonly name: string
@@ -36,7 +36,7 @@ export interface Lock {
   take(session: string): Promise<Holding | 'held' | 'later'>
   /** Writes if the holding is as it was. `over`: the session has lost the lock. */
   write(holding: Holding, changes: Changes): Promise<Holding | 'over'>
-  /** Gives the lock back, if the session has it, and ends the session. */
+  /** Releases the lock if the session holds it, and ends the session. */
   close(session: string): Promise<void>
   /** Resolves when no session has the lock, or after some time. */
   whenFree(signal: AbortSignal): Promise<void>

@@ -1,4 +1,4 @@
-/** Requests to a store over HTTP, and fields of its answers. */
+/** HTTP requests to a store, and accessors for the fields of its responses. */
 
 export interface StoreRequest {
   /** Default POST. */
@@ -6,26 +6,26 @@ export interface StoreRequest {
   readonly path: string
   /** Sent as JSON. */
   readonly body?: unknown
-  /** Longest wait for the answer, in milliseconds. */
+  /** The response timeout in milliseconds. */
   readonly timeout: number
   readonly signal?: AbortSignal
   /** The headers that show who asks. */
   readonly authorization?: Authorization
-  /** A text of the body that no message may show. A proxy may repeat the request in its answer. */
+  /**
+   * A string in the body that no message may show. A proxy may echo the request in its response.
+   */
   readonly secret?: string
   /**
-   * True for a whole answer to this request, and false for what another server says with the same
-   * status. Default: all are taken.
+   * Whether this is a complete response to this request, and not something that another server
+   * sends with the same status. By default all are accepted.
    */
   readonly isAnswer?: (answer: StoreAnswer) => boolean
   /**
-   * The store answers when something changes. The request resolves without a body when nothing has
-   * changed within the timeout, and when the connection was cut after a while: proxies do that.
+   * A long poll: the store responds when something changes. The request resolves without a body if
+   * nothing changed within the timeout, or if the connection was cut after a while, as proxies do.
    */
   readonly waits?: boolean
-  /**
-   * Chooses a value from an answer that is an endless row of JSON values. For requests that wait.
-   */
+  /** For long polls: selects a value from a response that is an endless stream of JSON values. */
   readonly until?: (value: unknown) => boolean
 }
 
@@ -41,13 +41,13 @@ export interface StoreAnswer {
 }
 
 /**
- * Asks the servers of a store, one after the other. Resolves when one did what was asked, or says
- * what is unmet: see `answers.ts`. Rejects with StoreUnavailable when none did now, with
- * StoreRefused, and with the reason of the signal.
+ * Tries a store's servers in turn. Resolves when the request succeeded or its condition was not
+ * met: see `answers.ts`. Rejects with StoreUnavailable if no server could handle it, with
+ * StoreRefused, and with the signal's reason.
  */
 export type AskStore = (request: StoreRequest) => Promise<StoreAnswer>
 
-/** The value at a path of property names and places in lists; undefined where there is none. */
+/** The value at a path of property names and array indexes; undefined if there is none. */
 export function valueAt(value: unknown, ...path: (string | number)[]): unknown {
   let at = value
   for (const name of path) {
@@ -63,7 +63,7 @@ export function textAt(value: unknown, ...path: (string | number)[]): string {
   return typeof text === 'string' ? text : ''
 }
 
-/** The whole number at a path, which JSON has as a number or a text; 0 where there is none. */
+/** The integer at a path, which the JSON has as a number or a string; 0 if there is none. */
 export function integerAt(value: unknown, ...path: (string | number)[]): bigint {
   const number = valueAt(value, ...path)
   const isInteger = typeof number === 'string' ? /^\d+$/.test(number) : Number.isSafeInteger(number)
