@@ -52,6 +52,7 @@ const LONG_RUNNING = [
   'share/',
   'simulator/planted-bugs',
   'docs/',
+  'examples/',
   'cluster/drain-and-signals',
 ]
 

@@ -18,3 +18,8 @@ export async function packedSimulate(): Promise<typeof import('folkmoot/simulato
   )
   return simulator.simulate
 }
+
+/** `folkmoot/socket.io`, which loads `socket.io-adapter`. */
+export function packedSocketIo(): Promise<typeof import('folkmoot/socket.io')> {
+  return import(new URL('socket.io.js', LIBRARY).href)
+}

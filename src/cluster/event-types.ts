@@ -151,6 +151,7 @@ export interface OwnersChanged {
 
 export type ResyncCause =
   | 'events-lost'
+  | 'messages-lost'
   | 'lagged'
   | 'restarted'
   | 'connection'

@@ -85,37 +85,6 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
     assert.deepEqual(client.output.trim().split('\n').sort(), ['host', 'host', 'web-1', 'web-1'])
   })
 
-  test('moves the report to another member when its writer has left', async (t) => {
-    const one = new Program(t, 'report.mjs', 'a')
-    const members = [one, new Program(t, 'report.mjs', 'b', await one.address())]
-    const writer = await eventually(
-      'a writer',
-      () => members.find(({ output }) => output.includes('writes')),
-      {
-        within: 60_000,
-      },
-    )
-    // Before they joined, each member wrote the report. Afterwards only one does.
-    const other = members.find((member) => member !== writer)
-    assert.ok(other !== undefined)
-    await writer.ends('SIGTERM')
-    other.output = ''
-    await other.prints(/writes the report/)
-    await other.ends('SIGTERM')
-  })
-
-  test('assigns each key to one owner among the members', async (t) => {
-    const one = new Program(t, 'shards.mjs', 'a')
-    const members = [one, new Program(t, 'shards.mjs', 'b', await one.address())]
-    const count = ({ output }: Program) => Number([...output.matchAll(/has (\d+) keys/g)].at(-1)?.[1] ?? 0)
-    await eventually(
-      () => members.map(({ output }) => output).join(),
-      () => members.every((member) => count(member) < 12) && count(members[0]) + count(members[1]) === 12,
-      { within: 60_000 },
-    )
-    await Promise.all(members.map((member) => member.ends('SIGTERM')))
-  })
-
   test('brings the configuration to members that start later', async (t) => {
     const one = new Program(t, 'config.mjs', 'a')
     await one.prints(/a has version 1/)

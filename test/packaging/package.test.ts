@@ -13,7 +13,16 @@ import { Cluster } from 'folkmoot'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { eventually } from '../helpers/eventually.ts'
-import { consumer, folderIn, programUnder, root, run, tarball, withoutRegistry } from './workshop.ts'
+import {
+  consumer,
+  folderIn,
+  folderWithSocketIo,
+  programUnder,
+  root,
+  run,
+  tarball,
+  withoutRegistry,
+} from './workshop.ts'
 
 const skip = await withoutRegistry()
 /**
@@ -35,7 +44,7 @@ async function filesOf(): Promise<[name: string, bytes: number][]> {
 
 test('contains the library, the threads, the command and the documentation', { skip }, async (t) => {
   const files = await filesOf()
-  const others = files.filter(([name]) => !/^lib\/[\w/-]+(\.c?js|\.js\.map|\.d\.c?ts)$/.test(name))
+  const others = files.filter(([name]) => !/^lib\/[\w/.-]+(\.c?js|\.js\.map|\.d\.c?ts)$/.test(name))
   const texts = [
     'CHANGELOG.md',
     'LICENSE',
@@ -252,7 +261,7 @@ for (const [name, value] of Object.entries(require('folkmoot'))) {
 const error = await Cluster.create({ bind: 7 }).catch((error) => error)
 if (!(error instanceof InvalidOption)) throw new Error(error)
 console.log(error.name, error.code)`
-  const folder = folderIn(t, await consumer(), { 'all.cjs': `(async () => {${program}\n})()` })
+  const folder = await folderWithSocketIo(t, { 'all.cjs': `(async () => {${program}\n})()` })
   assert.match(
     await run(process.execPath, ['all.cjs'], { cwd: folder }),
     /InvalidOption ERR_INVALID_OPTION\n$/,
@@ -321,7 +330,8 @@ test('has declarations that import only themselves and Node', { skip }, async ()
     const named = [...text.matchAll(/(?:from|import\() ?['"]([^'"]+)/g)].map(([, specifier]) => specifier)
     assert.deepEqual(
       named.filter((specifier) => !/^(node:|\.\.?\/)/.test(specifier)),
-      [],
+      // Only users of this entry point have its peer dependency.
+      name.startsWith('lib/socket.io.') ? ['socket.io-adapter'] : [],
       name,
     )
   }

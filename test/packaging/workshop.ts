@@ -254,6 +254,23 @@ export function folderIn(t: TestContext, parent: string, files: Record<string, s
   return folder
 }
 
+/**
+ * A folder with the installed package and Socket.IO. The package is a copy, because Node.js would
+ * look for its peer dependency beside the target of a link.
+ */
+export async function folderWithSocketIo(
+  t: TestContext,
+  files: Record<string, string> = {},
+): Promise<string> {
+  const installed = await consumer()
+  const folder = folderIn(t, installed, files)
+  const modules = join(folder, 'node_modules')
+  cpSync(join(installed, 'node_modules', 'folkmoot'), join(modules, 'folkmoot'), { recursive: true })
+  for (const name of ['socket.io', 'socket.io-adapter'])
+    symlinkSync(join(root, 'node_modules', name), join(modules, name))
+  return folder
+}
+
 /** The first code block of a language under a heading of the documentation. */
 export function blockUnder(heading: string, language: string, page = 'docs/guide/where-it-runs.md'): string {
   const [, section = ''] = readFileSync(join(root, page), 'utf8').split(

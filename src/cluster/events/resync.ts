@@ -5,6 +5,7 @@ import type { Resync, ResyncCause } from '../event-types.ts'
 /** A record, so that the compiler finds a missing cause. */
 const CAUSES: Readonly<Record<ResyncCause, true>> = {
   'events-lost': true,
+  'messages-lost': true,
   lagged: true,
   restarted: true,
   connection: true,

@@ -178,7 +178,7 @@ export class Reader {
    * Reads past one value of any kind, without recursion. `timestamps` refuses all other extensions,
    * which mean something else in each library.
    */
-  skip(extensions: 'any' | 'timestamps' = 'any'): void {
+  skip(extensions: 'any' | 'timestamps' = 'any', maxDepth = MAX_DEPTH): void {
     // Values left in the innermost list or map, and in those around it.
     let left = 1
     const around: number[] = []
@@ -191,7 +191,7 @@ export class Reader {
       if (extensions === 'timestamps') this.#assertNoExtension()
       const inside = this.#skipOne()
       if (inside === 0) continue
-      if (around.length + 1 >= MAX_DEPTH) throw TOO_DEEP
+      if (around.length + 1 >= maxDepth) throw TOO_DEEP
       around.push(left)
       left = inside
     }

@@ -1,0 +1,78 @@
+/**
+ * A cache in which the owner of a key reads it from the database. Start it with `node run.mjs cache`.
+ *
+ *     curl -X PUT 'http://127.0.0.1:3001/color?value=green'
+ *     curl http://127.0.0.1:3002/color
+ */
+import { randomUUID } from 'node:crypto'
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { Cluster, handleSignals } from 'folkmoot'
+
+const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS, DATABASE = 'cache-database' } = process.env
+const MAX_ENTRIES = 10_000
+
+// A directory stands in for your database.
+await mkdir(DATABASE, { recursive: true })
+const database = {
+  async read(key) {
+    console.log(`${NAME} reads ${key}`)
+    return readFile(join(DATABASE, key), 'utf8').catch((error) => (error.code === 'ENOENT' ? '' : Promise.reject(error)))
+  },
+  async write(key, value) {
+    const draft = join(DATABASE, `.${randomUUID()}`)
+    await writeFile(draft, value)
+    await rename(draft, join(DATABASE, key))
+  },
+}
+
+const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+
+/** Promises, so that concurrent requests share one read, and an invalidation also discards a read in flight. */
+const entries = new Map()
+
+function load(key) {
+  if (!entries.has(key)) {
+    if (entries.size >= MAX_ENTRIES) entries.delete(entries.keys().next().value)
+    const entry = database.read(key)
+    entry.catch(() => entries.delete(key))
+    entries.set(key, entry)
+  }
+  return entries.get(key)
+}
+
+// The handler serves any key, even if this member sees another owner. So requests never loop.
+cluster.subscribe('get', (message) => load(message.text()))
+cluster.on('user-event', (event) => event.name === 'invalidate' && entries.delete(event.text()))
+cluster.on('resync', () => entries.clear())
+
+async function get(key) {
+  try {
+    return (await cluster.request(cluster.owner(key), 'get', key, { timeout: 2_000 })).text()
+  } catch {
+    return database.read(key) // The owner is unreachable, and no other member has taken over yet.
+  }
+}
+
+async function put(key, value) {
+  await database.write(key, value)
+  // Unlike publish(), a user event also reaches members that are partitioned right now.
+  await cluster.userEvent('invalidate', key)
+}
+
+const server = createServer(async (request, response) => {
+  if (!server.listening) response.setHeader('connection', 'close')
+  const [, key, query] = /^\/([\w-]{1,100})(?:\?(.*))?$/.exec(request.url) ?? []
+  if (key === undefined) return response.writeHead(404).end()
+  try {
+    response.setHeader('content-type', 'text/plain; charset=utf-8')
+    response.end(await (request.method === 'PUT' ? put(key, new URLSearchParams(query).get('value') ?? '') : get(key)))
+  } catch (error) {
+    response.writeHead(503).end(error.message)
+  }
+})
+
+await cluster.waitForJoin()
+handleSignals(cluster, { drain: { until: () => new Promise((resolve) => server.close(resolve)) } })
+server.listen(PORT, HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -1,0 +1,63 @@
+/** A scheduled job that one instance runs, once in each period. Start it with `node run.mjs job`. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Cluster, handleSignals } from 'folkmoot'
+
+const { NAME, HOST, CLUSTER_PORT, SEEDS, PERIOD_MS = 2_000 } = process.env
+const JOB = 'report'
+
+async function runJob(period) {
+  console.log(`${NAME} runs the job for period ${period}`)
+}
+
+const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+
+const currentPeriod = () => Math.floor(Date.now() / PERIOD_MS)
+const isOwner = () => cluster.owner(JOB)?.name === NAME
+
+/** The last period that any member has claimed, or 0. Every member keeps it, so it survives restarts. */
+let claimed = 0
+
+cluster.subscribe(JOB, (message) => {
+  claimed = Math.max(claimed, message.json())
+  return JSON.stringify({ claimed, owner: cluster.owner(JOB)?.name })
+})
+
+/** Exchanges `claimed` with all live members. Returns whether they all see this member as the owner. */
+async function synchronize() {
+  const ask = async (member) => {
+    const state = (await cluster.request(member, JOB, String(claimed))).json()
+    claimed = Math.max(claimed, state.claimed)
+    return state.owner
+  }
+  const results = await Promise.allSettled(cluster.members({ status: 'alive' }).map(ask))
+  return results.every(({ value }) => value === NAME)
+}
+
+async function runIfDue() {
+  if (!isOwner() || claimed >= currentPeriod()) return
+  if (!(await synchronize()) || !isOwner() || claimed >= currentPeriod()) return
+  // A period that fell into a change of the owner is made up for.
+  const period = claimed === 0 ? currentPeriod() : claimed + 1
+  claimed = period
+  await synchronize()
+  await runJob(period).catch(console.error)
+}
+
+let isStopping = false
+
+async function schedule() {
+  for (; !isStopping; await sleep(Math.min(PERIOD_MS / 10, 1_000))) await runIfDue()
+}
+
+await cluster.waitForJoin()
+await synchronize()
+const scheduler = schedule()
+
+async function drain() {
+  isStopping = true
+  await scheduler
+  await synchronize()
+}
+
+handleSignals(cluster, { drain: { until: drain } })
+console.log(`${NAME} is ready`)

@@ -1,0 +1,46 @@
+/**
+ * Runs an example as three processes, and restarts any that exits, as a process manager would.
+ *
+ *     node run.mjs chat|cache|rooms|job
+ */
+import { spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+
+const EXAMPLES = ['chat', 'cache', 'rooms', 'job']
+const example = process.argv[2]
+if (!EXAMPLES.includes(example)) {
+  console.error(`Usage: node run.mjs ${EXAMPLES.join('|')}`)
+  process.exit(1)
+}
+
+const { HOST = '127.0.0.1' } = process.env
+const program = fileURLToPath(new URL(`${example}.mjs`, import.meta.url))
+const numbers = [1, 2, 3]
+const SEEDS = numbers.map((number) => `${HOST}:${7950 + number}`).join()
+const children = new Map()
+let isStopping = false
+
+function start(number) {
+  if (isStopping) return
+  const NAME = `${example}-${number}`
+  const env = { ...process.env, NAME, HOST, PORT: 3000 + number, CLUSTER_PORT: 7950 + number, SEEDS }
+  const child = spawn(process.execPath, [program], { env, stdio: 'inherit' })
+  children.set(number, child)
+  console.log(`${NAME} has process ID ${child.pid}`)
+  child.on('exit', (code, signal) => {
+    console.log(`${NAME} exited with ${signal ?? `status ${code}`}`)
+    // An error, such as a port that is in use, would only repeat.
+    if (code) stop(code)
+    else if (!isStopping) setTimeout(start, 2_000, number)
+  })
+}
+
+function stop(status) {
+  if (isStopping) return
+  isStopping = true
+  process.exitCode = status
+  for (const child of children.values()) child.kill('SIGTERM')
+}
+
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop(0))
+numbers.forEach(start)

@@ -1,0 +1,120 @@
+/** A Socket.IO server with the adapter, whose operations the test calls. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Cluster, type ClusterOptions } from 'folkmoot'
+import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
+import { Server } from 'socket.io'
+import { serveCalls } from '../../../harness/processes/child-process.ts'
+import { addressOf } from '../local.ts'
+
+/** Longer than any wait of a test, so that an operation that needs its timeout fails the test. */
+const TIMEOUT_MS = 120_000
+
+/** The sockets that an operation applies to. */
+export interface Target {
+  nsp?: string
+  to?: string
+  except?: string
+  local?: boolean
+  timeout?: number
+}
+
+let cluster: Cluster
+let io: Server
+const log: unknown[][] = []
+
+function select({ nsp = '/', to, except, local, timeout = TIMEOUT_MS }: Target) {
+  const operator = io
+    .of(nsp)
+    .to(to ?? [])
+    .except(except ?? [])
+    .timeout(timeout)
+  return local ? operator.local : operator
+}
+
+const functions = {
+  async start(options: ClusterOptions, adapterOptions: AdapterOptions = {}) {
+    const quiet = () => undefined
+    const logger = {
+      debug: quiet,
+      info: quiet,
+      warn: (line: string) => log.push(['warn', line]),
+      error: quiet,
+    }
+    cluster = await Cluster.create({ ...options, logger })
+    const http = createServer()
+    io = new Server(http)
+    io.adapter(await createAdapter(cluster, { requestsTimeout: TIMEOUT_MS, ...adapterOptions }))
+    for (const namespace of [io.of('/'), io.of('/admin'), io.of(/^\/team-\d+$/)]) {
+      namespace.on('connection', (socket) => {
+        socket.data = { user: socket.handshake.auth.user }
+        socket.join(socket.handshake.auth.rooms ?? [])
+        socket.on('shout', (text) => socket.broadcast.emit('news', text))
+      })
+    }
+    io.of('/').adapter.on('messages-lost', ({ source }) => log.push(['messages-lost', source]))
+    io.on('note', (...args) => log.push(['note', ...args]))
+    io.on('who', (ack) => ack(process.pid))
+    io.on('ignored', () => log.push(['ignored']))
+    await once(http.listen(0, '127.0.0.1'), 'listening')
+    return { seed: addressOf(cluster), url: `http://127.0.0.1:${(http.address() as AddressInfo).port}` }
+  },
+  log: () => log,
+  serverCount: () => io.of('/').adapter.serverCount(),
+  emit: (target: Target, ...args: unknown[]) => select(target).emit('news', ...args),
+  emitWithAck: (target: Target, event = 'ask') => select(target).emitWithAck(event),
+  /** Values that cannot be passed from the test. */
+  emitUnusual() {
+    const secret = { password: 'x', toJSON: () => 'hidden' }
+    io.emit('news', {
+      secret,
+      set: new Set([1]),
+      method() {},
+      constructor: 1,
+      absent: undefined,
+      list: [undefined],
+    })
+  },
+  /** Operations in one tick, whose order each client must see. */
+  emitInOrder(user: string) {
+    io.emit('news', 1)
+    io.in(user).socketsJoin('late')
+    io.to('late').emit('news', 2)
+    io.in(user).socketsLeave('late')
+    io.to('late').emit('news', 'never')
+    for (const socket of io.of('/').sockets.values()) socket.emit('news', 'direct')
+    io.emit('news', 3)
+  },
+  flood(count: number, bytes: number) {
+    const payload = Buffer.alloc(bytes)
+    for (let i = 0; i < count; i++) io.to('nobody').emit('news', payload)
+  },
+  async fetchSockets(target: Target) {
+    const sockets = await select(target).fetchSockets()
+    return sockets
+      .map(({ id, data, rooms, handshake }) => ({
+        id,
+        user: data.user,
+        rooms: [...rooms],
+        auth: handshake.auth,
+      }))
+      .sort((a, b) => a.user.localeCompare(b.user))
+  },
+  async askFetched(target: Target) {
+    const [socket] = await select(target).fetchSockets()
+    return new Promise((resolve) =>
+      socket.timeout(TIMEOUT_MS).emit('ask', (_: unknown, value: unknown) => resolve(value)),
+    )
+  },
+  socketsJoin: (target: Target, room: string) => select(target).socketsJoin(room),
+  socketsLeave: (target: Target, room: string) => select(target).socketsLeave(room),
+  disconnectSockets: (target: Target) => select(target).disconnectSockets(),
+  serverSideEmit: (...args: unknown[]) => io.serverSideEmit('note', ...args),
+  serverSideEmitWithAck: (event: string, nsp = '/') => io.of(nsp).serverSideEmitWithAck(event),
+  closeServer: () => io.close(),
+}
+
+export type SocketIoFunctions = typeof functions
+
+serveCalls(functions)

@@ -1,0 +1,96 @@
+/** The adapter while servers close, crash or freeze. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
+import { freeze, kill } from '../../harness/processes/child-process.ts'
+import { eventually } from '../helpers/eventually.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { freePort, freshIp } from '../helpers/networks/addresses.ts'
+import { shareFolder } from '../helpers/processes/sharing-process.ts'
+import { connect, startServer, type TestServer, usersSeenBy } from './servers.ts'
+
+/** Starts a server with one client, which is named `user`. */
+async function serve(t: TestContext, user: string, options: ClusterOptions) {
+  const server = await startServer(t, { nodeName: user, ...options })
+  return { ...server, client: await connect(t, server.url, user) }
+}
+
+/** Kills a server, and returns the users that `observer` fetches right afterwards. */
+async function usersAfterKill(t: TestContext, victim: TestServer, observer: TestServer): Promise<string[]> {
+  await kill(victim.child)
+  const killedAt = performance.now()
+  const users = await usersSeenBy(observer)
+  t.diagnostic(`fetchSockets() took ${Math.round(performance.now() - killedAt)} ms`)
+  return users
+}
+
+test('stops waiting for a server that is killed or closed', async (t) => {
+  // No member is declared failed, so the adapter has to notice by itself.
+  const options = { ...LOAD_TOLERANT, restartGrace: 3_600_000 }
+  const ann = await serve(t, 'ann', options)
+  const [bob, cay] = await Promise.all(
+    ['bob', 'cay'].map((user) => serve(t, user, { ...options, seeds: [ann.seed] })),
+  )
+  await eventually('servers that start together meet', async () => (await usersSeenBy(bob)).length === 3)
+
+  await freeze(cay.child)
+  const pending = Promise.all([ann.call('emitWithAck', {}), ann.call('serverSideEmitWithAck', 'who')])
+  await assert.rejects(ann.call('fetchSockets', { timeout: 20 }), /timeout reached/)
+  assert.deepEqual(await usersAfterKill(t, cay, ann), ['ann', 'bob'])
+  const [acks, pids] = await pending
+  assert.deepEqual([acks.sort(), pids], [['ann', 'bob'], [bob.child.pid]])
+
+  await bob.call('closeServer')
+  assert.deepEqual(await usersSeenBy(ann), ['ann'])
+  assert.equal(await ann.call('serverCount'), 1)
+})
+
+test('finds a server again after its member was declared failed', async (t) => {
+  const options = { probeInterval: 200, probeTimeout: 100 }
+  const ann = await serve(t, 'ann', options)
+  const bob = await serve(t, 'bob', { ...options, seeds: [ann.seed] })
+  await freeze(bob.child)
+  assert.deepEqual(await usersSeenBy(ann), ['ann'])
+  bob.child.kill('SIGCONT')
+  for (const server of [ann, bob])
+    await eventually('both users', async () => (await usersSeenBy(server)).length === 2)
+})
+
+test('logs and emits messages-lost', async (t) => {
+  const ann = await serve(t, 'ann', LOAD_TOLERANT)
+  const bob = await serve(t, 'bob', { ...LOAD_TOLERANT, seeds: [ann.seed] })
+  await freeze(bob.child)
+  // More than a link queues.
+  await ann.call('flood', 48, 2 ** 20)
+  bob.child.kill('SIGCONT')
+  const isReported = async () => (await bob.call('log')).some((entry) => entry.join() === 'messages-lost,ann')
+  await eventually('the event', isReported)
+  assert.match(String(await bob.call('log')), /socket.io: messages from ann may have been lost/)
+})
+
+test('serves each process of a share, also after one is killed', async (t) => {
+  const outside = await serve(t, 'ann', {})
+  const ip = freshIp()
+  const share = shareFolder(t)
+  const options = { nodeName: 'web', share, bind: `${ip}:${await freePort(ip)}`, seeds: [outside.seed] }
+  const host = await serve(t, 'bob', options)
+  const attached = await serve(t, 'cay', options)
+  const last = await serve(t, 'dan', options)
+  for (const server of [outside, host, attached, last])
+    assert.deepEqual(await usersSeenBy(server), ['ann', 'bob', 'cay', 'dan'])
+  await attached.call('emit', {}, 'hello')
+  await Promise.all([outside, host, attached, last].map(({ client }) => client.newsBefore('hello')))
+
+  // The member stays alive, so no member event reports this.
+  assert.deepEqual(await usersAfterKill(t, attached, outside), ['ann', 'bob', 'dan'])
+  assert.deepEqual(await usersSeenBy(last), ['ann', 'bob', 'dan'])
+
+  await kill(host.child)
+  const killedAt = performance.now()
+  // The member can be listed as failed until the last process has taken it over.
+  for (const server of [outside, last])
+    await eventually('the remaining users', async () => `${await usersSeenBy(server)}` === 'ann,dan')
+  t.diagnostic(`all servers had the right users after ${Math.round(performance.now() - killedAt)} ms`)
+  await outside.call('emit', {}, 'again')
+  await last.client.newsBefore('again')
+})

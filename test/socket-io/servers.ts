@@ -1,0 +1,52 @@
+/** Socket.IO servers in child processes, and their clients. */
+import { fork } from 'node:child_process'
+import { join } from 'node:path'
+import type { ClusterOptions } from 'folkmoot'
+import type { AdapterOptions } from 'folkmoot/socket.io'
+import { io } from 'socket.io-client'
+import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
+import type { Scope } from '../../harness/processes/namespaces.ts'
+import { eventually } from '../helpers/eventually.ts'
+import { DETECTING } from '../helpers/local.ts'
+import { freshIp } from '../helpers/networks/addresses.ts'
+import type { SocketIoFunctions } from '../helpers/programs/socket-io-server.ts'
+
+const PROGRAM = join(import.meta.dirname, '../helpers/programs/socket-io-server.js')
+
+export async function startServer(t: Scope, options: ClusterOptions, adapterOptions: AdapterOptions = {}) {
+  const child = fork(PROGRAM, [], { serialization: 'advanced' })
+  killAtExit(child)
+  t.after(() => kill(child))
+  const calls = new Calls<SocketIoFunctions>(child, String(options.nodeName))
+  await calls.ready
+  const started = await calls.call(
+    'start',
+    { ...DETECTING, bind: `${freshIp()}:0`, ...options },
+    adapterOptions,
+  )
+  const call: typeof calls.call = (name, ...args) => calls.call(name, ...args)
+  return { ...started, child, call }
+}
+
+export type TestServer = Awaited<ReturnType<typeof startServer>>
+
+/** A client in the room of its name and in `rooms`. It acknowledges `ask` with its name. */
+export async function connect(t: Scope, url: string, user: string, ...rooms: string[]) {
+  const auth = { user, rooms: [user, ...rooms] }
+  const socket = io(url, { auth, forceNew: true, reconnection: false, transports: ['websocket'] })
+  t.after(() => socket.close())
+  const news: unknown[] = []
+  socket.on('news', (value: unknown) => news.push(value))
+  socket.on('ask', (ack: (name: string) => void) => ack(user))
+  await new Promise<void>((resolve, reject) => socket.once('connect', resolve).once('connect_error', reject))
+  /** Waits for the news `last`, and removes and returns all before it. */
+  const newsBefore = async (last: unknown) => {
+    await eventually(`${user} receives ${last}`, () => news.includes(last), { every: 10 })
+    return news.splice(0, news.indexOf(last) + 1).slice(0, -1)
+  }
+  return { socket, newsBefore }
+}
+
+export async function usersSeenBy({ call }: TestServer, nsp = '/'): Promise<string[]> {
+  return (await call('fetchSockets', { nsp })).map(({ user }) => user)
+}
