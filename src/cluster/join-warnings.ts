@@ -3,7 +3,7 @@
  * misspelt seed looks like a cluster of one member. The log lines of the first join are shown as
  * warnings of the process.
  */
-import { NO_RESPONSE_MESSAGE } from '../gossip/join/entry-report.ts'
+import { NO_RESPONSE_MESSAGE } from '../gossip/join/first-join-report.ts'
 import type { LogLevel } from '../util/log-limiter.ts'
 import type { MainThread } from './environment.ts'
 

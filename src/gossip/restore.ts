@@ -17,7 +17,7 @@ import { parseAddress, parseIp } from '../wire/address.ts'
 import { encodeTags } from '../wire/tags.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
-import type { Joins } from './join/join.ts'
+import type { Rejoin } from './join/rejoin.ts'
 import type { MemberStatuses } from './membership/member-status.ts'
 import type { Membership } from './membership/membership.ts'
 import type { AntiEntropy } from './push-pull/anti-entropy.ts'
@@ -39,7 +39,7 @@ export class Restore {
   readonly #environment: GossipEnvironment
   readonly #membership: Membership
   readonly #statuses: MemberStatuses
-  readonly #joins: Joins
+  readonly #rejoin: Rejoin
   readonly #antiEntropy: AntiEntropy
 
   constructor(
@@ -47,14 +47,14 @@ export class Restore {
     environment: GossipEnvironment,
     membership: Membership,
     statuses: MemberStatuses,
-    joins: Joins,
+    rejoin: Rejoin,
     antiEntropy: AntiEntropy,
   ) {
     this.#context = context
     this.#environment = environment
     this.#membership = membership
     this.#statuses = statuses
-    this.#joins = joins
+    this.#rejoin = rejoin
     this.#antiEntropy = antiEntropy
   }
 
@@ -81,7 +81,7 @@ export class Restore {
     for (const reader = new EventReader(crash.knownMembers); !reader.atEnd; reader.next()) {
       if (reader.isMember) this.#addKnown(reader)
     }
-    this.#joins.remember(crash.seeds)
+    this.#rejoin.keepSeeds(crash.seeds)
     this.#antiEntropy.runSoon()
   }
 

@@ -31,7 +31,7 @@ test('rejects join() if the members that count refuse it', async (t) => {
   await assert.rejects(wrong.join([addressOf(plain)]), {
     code: 'ERR_JOIN_REFUSED',
     reason: 'rule',
-    message: /fits confirmedBy and does not list us/,
+    message: /matches confirmedBy and does not list us/,
   })
   const right = await member(t, { nodeName: 'right', tags: { dc: 'a' } })
   assert.equal((await right.join([addressOf(plain)])).reached, 1)

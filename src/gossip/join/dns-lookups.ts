@@ -1,6 +1,6 @@
 /**
- * Looks up the host names of seeds, ten at once. Each look-up has a deadline, since a name server
- * that never answers would otherwise keep the other names waiting for ever.
+ * Resolves the host names of seeds. Each lookup has a deadline, so that an unresponsive name server
+ * does not block the other names.
  */
 
 import type { Clock } from '../../actors/actor.ts'
@@ -8,7 +8,7 @@ import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import type { GossipEnvironment } from '../environment.ts'
 
-type OnResult = (places: readonly ResolvedAddress[], error: string) => void
+type OnResult = (addresses: readonly ResolvedAddress[], error: string) => void
 
 interface Lookup {
   readonly host: string
@@ -16,15 +16,15 @@ interface Lookup {
   deadlineAt: number
 }
 
-/** Look-ups at once. Each may occupy a thread of libuv's pool. */
+/** Each lookup may occupy a thread of libuv's pool. */
 const MAX_CONCURRENT_LOOKUPS = 10
 
 export class DnsLookups {
   readonly #context: { clock: Clock; settings: Pick<Settings, 'tcpTimeout'> }
   readonly #environment: Pick<GossipEnvironment, 'resolve'>
-  readonly #running = new Map<number, Lookup>()
-  readonly #waiting: Lookup[] = []
-  #lastNumber = 0
+  readonly #inFlight = new Map<number, Lookup>()
+  readonly #queued: Lookup[] = []
+  #lastId = 0
 
   constructor(
     context: { clock: Clock; settings: Pick<Settings, 'tcpTimeout'> },
@@ -36,31 +36,31 @@ export class DnsLookups {
 
   /** Resolves a name. `onResult` is called once, with the addresses or an error. */
   start(host: string, onResult: OnResult): void {
-    this.#waiting.push({ host, onResult, deadlineAt: 0 })
+    this.#queued.push({ host, onResult, deadlineAt: 0 })
     this.#startNext()
   }
 
   /** The environment has resolved a name. After the deadline this has no effect. */
-  onResolved(number: number, places: readonly ResolvedAddress[], error: string): void {
-    const lookup = this.#running.get(number)
+  onResolved(id: number, addresses: readonly ResolvedAddress[], error: string): void {
+    const lookup = this.#inFlight.get(id)
     if (lookup === undefined) return
-    this.#running.delete(number)
+    this.#inFlight.delete(id)
     this.#startNext()
-    lookup.onResult(places, error)
+    lookup.onResult(addresses, error)
   }
 
   get wakeAt(): number {
     let next = Number.POSITIVE_INFINITY
-    for (const { deadlineAt } of this.#running.values()) next = Math.min(next, deadlineAt)
+    for (const { deadlineAt } of this.#inFlight.values()) next = Math.min(next, deadlineAt)
     return next
   }
 
   wake(): void {
     const { clock, settings } = this.#context
-    for (const [number, lookup] of this.#running) {
+    for (const [id, lookup] of this.#inFlight) {
       if (clock.now >= lookup.deadlineAt)
         this.onResolved(
-          number,
+          id,
           [],
           `the resolver gave no answer within ${settings.tcpTimeout} ms. A program that fills libuv's thread pool can delay it too`,
         )
@@ -69,13 +69,13 @@ export class DnsLookups {
 
   #startNext(): void {
     const { clock, settings } = this.#context
-    while (this.#running.size < MAX_CONCURRENT_LOOKUPS) {
-      const next = this.#waiting.shift()
+    while (this.#inFlight.size < MAX_CONCURRENT_LOOKUPS) {
+      const next = this.#queued.shift()
       if (next === undefined) return
-      this.#lastNumber += 1
+      this.#lastId += 1
       next.deadlineAt = clock.now + settings.tcpTimeout
-      this.#running.set(this.#lastNumber, next)
-      this.#environment.resolve(this.#lastNumber, next.host)
+      this.#inFlight.set(this.#lastId, next)
+      this.#environment.resolve(this.#lastId, next.host)
     }
   }
 }

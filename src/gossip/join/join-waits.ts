@@ -3,13 +3,12 @@
  * that the member list is complete and, after a join, a peer lists this member. Each process has
  * one call pending at most.
  */
+
 import type { JoinOutcome } from '../../actors/commands.ts'
 import { type FolkmootError, JoinRefused } from '../../errors/errors.ts'
 import type { GossipContext } from '../context.ts'
 import type { Rejoin } from './rejoin.ts'
-
-/** How long a member that has found a peer still waits for its other seeds. */
-const SEED_GRACE_MS = 1_000
+import { SEED_GRACE_MS } from './seed-dialer.ts'
 
 export class JoinWaits {
   readonly #context: GossipContext

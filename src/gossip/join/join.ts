@@ -1,7 +1,10 @@
 /**
- * Joins: those of the application by `join()`, and automatic ones by kept seeds. The seeds of each
- * successful `join()` are kept.
+ * Runs joins, both the application's `join()` and automatic rejoins:
+ *
+ *     rejoin.ts       seed-dialer.ts                    join-confirmation.ts
+ *     which seeds --> resolve, dial, push/pull --> announce --> wait until a member lists this one
  */
+
 import type { GossipCommand } from '../../actors/commands.ts'
 import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Connection } from '../../actors/notices.ts'
@@ -23,12 +26,11 @@ import type { AntiEntropy } from '../push-pull/anti-entropy.ts'
 import type { MergeResult } from '../push-pull/state-merger.ts'
 import type { OldEvents, Reason } from '../streams/exchange.ts'
 import { isOwnMessage } from '../table/own-entry.ts'
-import type { RememberedMember } from '../table/remembered.ts'
-import { EntryReport } from './entry-report.ts'
-import type { JoinConfirmation, JoinResult } from './join-confirmation.ts'
+import { FirstJoinReport } from './first-join-report.ts'
+import type { JoinConfirmation } from './join-confirmation.ts'
+import type { JoinResult } from './join-result.ts'
 import { JoinWaits } from './join-waits.ts'
-import type { Life, Rejoin, RejoinTry } from './rejoin.ts'
-import type { RequiredMembers } from './required-members.ts'
+import type { Rejoin, RejoinAttempt } from './rejoin.ts'
 import type { JoinRequest, SeedDialer } from './seed-dialer.ts'
 
 type JoinCommand = GossipCommand & { type: 'join' }
@@ -43,19 +45,17 @@ export class Joins {
   readonly #context: GossipContext
   readonly #dialer: SeedDialer
   readonly #confirmation: JoinConfirmation
-  readonly #required: RequiredMembers
   readonly #rejoin: Rejoin
   readonly #statuses: MemberStatuses
   readonly #antiEntropy: AntiEntropy
   readonly #address: AdvertisedAddress
-  readonly #entryReport: EntryReport
+  readonly #firstJoinReport: FirstJoinReport
   readonly waits: JoinWaits
 
   constructor(
     context: GossipContext,
     dialer: SeedDialer,
     confirmation: JoinConfirmation,
-    required: RequiredMembers,
     rejoin: Rejoin,
     statuses: MemberStatuses,
     antiEntropy: AntiEntropy,
@@ -64,17 +64,12 @@ export class Joins {
     this.#context = context
     this.#dialer = dialer
     this.#confirmation = confirmation
-    this.#required = required
     this.#rejoin = rejoin
     this.#statuses = statuses
     this.#antiEntropy = antiEntropy
     this.#address = address
-    this.#entryReport = new EntryReport(context)
+    this.#firstJoinReport = new FirstJoinReport(context)
     this.waits = new JoinWaits(context, rejoin)
-  }
-
-  begin(life: Life): void {
-    this.#rejoin.begin(life)
   }
 
   /**
@@ -86,7 +81,7 @@ export class Joins {
     const oldEvents = this.#oldEvents(ignoreOldEvents)
     this.#start(ticket, { seeds, oldEvents, done: () => undefined }, (error, outcomes) => {
       // An unconfirmed join may still succeed.
-      if (error === undefined || error instanceof JoinUnconfirmed) this.#rejoin.remember(seeds)
+      if (error === undefined || error instanceof JoinUnconfirmed) this.#rejoin.keepSeeds(seeds)
       if (error !== undefined) return outbox.replyError(id, error)
       outbox.reply<'join'>(id, { reached: outcomes.filter(({ reached }) => reached).length, outcomes })
     })
@@ -100,35 +95,33 @@ export class Joins {
 
   /** Starts a join and announces it once a member is reached. */
   #start(ticket: number, request: JoinRequest, onEnd: OnEnd): void {
-    const waiting = this.#confirmation.open(ticket, request.oldEvents)
+    const pending = this.#confirmation.open(ticket, request.oldEvents)
     const done = (outcomes: SeedOutcome[]) => {
       request.done(outcomes)
       if (!outcomes.some(({ reached }) => reached)) {
-        this.#confirmation.drop(waiting)
+        this.#confirmation.drop(pending)
         return onEnd(unreachedError(outcomes, this.#context.settings.keyringFile), outcomes)
       }
       this.#announce()
-      const onResult = (result: JoinResult) => onEnd(errorOf(result, outcomes), outcomes)
-      this.#confirmation.settle(waiting, (result) => {
-        if (result.kind === 'confirmed') this.#required.confirm(ticket, request.oldEvents, onResult)
-        else onResult(result)
-      })
+      this.#confirmation.settle(pending, (result) => onEnd(errorOf(result, outcomes), outcomes))
     }
-    const reached: JoinRequest['reached'] = (place, peerEntry) => {
-      this.#confirmation.onReached(waiting, place, peerEntry)
+    const reached: JoinRequest['reached'] = (address, peerEntry) => {
+      this.#confirmation.onReached(pending, address, peerEntry)
     }
     this.#dialer.start(ticket, { ...request, reached, done })
   }
 
   /** Starts an automatic join. */
-  #startRejoin({ kind, isAlone, request }: RejoinTry): void {
-    // While this node is alone, its address may have changed without harm.
-    if (isAlone) this.#address.lookUp()
-    if (isAlone) this.waits.onAttempt()
-    if (kind === 'entry') {
+  #startRejoin({ kind, isAlone, request }: RejoinAttempt): void {
+    if (isAlone) {
+      // A member without peers can change its address without harm.
+      this.#address.lookUp()
+      this.waits.onAttempt()
+    }
+    if (kind === 'confirmed') {
       return this.#start(0, request, (error) => {
         this.waits.onAttemptEnd(error)
-        this.#entryReport.onEnd(error)
+        this.#firstJoinReport.onEnd(error)
       })
     }
     const done = (outcomes: SeedOutcome[]) => {
@@ -151,13 +144,7 @@ export class Joins {
     this.#confirmation.onMessage(isOwn ? 'own' : 'other')
   }
 
-  /** A member has acknowledged the ping of this number. */
-  onAck(number: number): void {
-    if (number < 0) this.#dialer.onAck(number)
-    else this.#confirmation.onAck(number)
-  }
-
-  /** Another member has pinged this node by its name. */
+  /** Another member has pinged this member by its name. */
   onPinged(): void {
     this.#confirmation.onMessage('own')
   }
@@ -170,49 +157,26 @@ export class Joins {
   cancel(ticket: number): void {
     this.#dialer.cancel(ticket)
     this.#confirmation.cancel(ticket)
-    this.#required.cancel(ticket)
   }
 
-  /** Tries these members and the seeds at once, and the members until one was reached. */
-  recall(members: readonly RememberedMember[]): void {
-    this.#rejoin.recall(members)
+  onResolved(lookup: number, addresses: readonly ResolvedAddress[], error: string): void {
+    this.#dialer.onResolved(lookup, addresses, error)
   }
 
-  /** Keeps seeds that the application had joined before an actor crashed. */
-  remember(seeds: readonly string[]): void {
-    this.#rejoin.remember(seeds)
-  }
-
-  /** The seeds that functions of the application name now. */
-  foundSeeds(seeds: readonly string[]): void {
-    this.#rejoin.found(seeds)
-  }
-
-  onResolved(lookup: number, places: readonly ResolvedAddress[], error: string): void {
-    this.#dialer.onResolved(lookup, places, error)
-  }
-
-  /** This node leaves: ends all dialling. */
+  /** This member leaves, and stops dialing. */
   stop(): void {
     this.#dialer.stop()
   }
 
   get wakeAt(): number {
-    return Math.min(
-      this.#dialer.wakeAt,
-      this.#rejoin.wakeAt,
-      this.#confirmation.wakeAt,
-      this.#required.wakeAt,
-      this.waits.wakeAt,
-    )
+    return Math.min(this.#dialer.wakeAt, this.#rejoin.wakeAt, this.#confirmation.wakeAt, this.waits.wakeAt)
   }
 
   wake(): void {
     this.#dialer.wake()
     this.#confirmation.wake()
-    this.#required.wake()
     this.waits.check()
-    const rejoin = this.#rejoin.due()
+    const rejoin = this.#rejoin.takeAttempt()
     if (rejoin !== undefined) this.#startRejoin(rejoin)
   }
 
@@ -230,8 +194,8 @@ function unreachedError(outcomes: SeedOutcome[], keyringFile: string): FolkmootE
   const refused = outcomes.find(({ refusal }) => refusal !== undefined)
   if (refused?.refusal === undefined) return new JoinFailed(outcomes)
   const detail = seedErrors(outcomes)
-  const cure = refused.refusal === 'key' && keyringFile !== '' ? `. ${staleKeyring(keyringFile)}` : ''
-  return new JoinRefused(refused.refusal, detail + cure, outcomes)
+  const hint = refused.refusal === 'key' && keyringFile !== '' ? `. ${staleKeyring(keyringFile)}` : ''
+  return new JoinRefused(refused.refusal, detail + hint, outcomes)
 }
 
 function errorOf(result: JoinResult, outcomes: SeedOutcome[]): FolkmootError | undefined {

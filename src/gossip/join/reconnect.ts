@@ -1,8 +1,7 @@
 /**
- * Tries to reach failed members again, as `Serf.reconnect`. At each interval one of them may
- * get a push/pull. The probability grows with the share of failed members, so all members
- * together try about equally often in clusters of any size. A stranger at the address of a
- * failed member gets nothing.
+ * Reconnects to failed members, as `Serf.reconnect` does. In each interval, one of them may get a
+ * push/pull. The probability grows with the share of failed members, so that the attempts of the
+ * whole cluster do not grow with its size. Another process at a failed member's address gets no state.
  */
 
 import { STATUS } from '../../actors/event-records.ts'
@@ -10,55 +9,46 @@ import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
+import { RetrySchedule } from './retry-schedule.ts'
 
 export class Reconnect {
   readonly #context: GossipContext
   readonly #pushPull: PushPull
   readonly #statuses: MemberStatuses
-  #isDialling = false
-  #nextAt = Number.POSITIVE_INFINITY
+  readonly #schedule: RetrySchedule
 
   constructor(context: GossipContext, pushPull: PushPull, statuses: MemberStatuses) {
     this.#context = context
     this.#pushPull = pushPull
     this.#statuses = statuses
+    this.#schedule = new RetrySchedule(context, context.settings.reconnectInterval)
   }
 
   begin(): void {
-    if (this.#context.settings.reconnectInterval > 0) this.#planNext()
+    const { reconnectInterval } = this.#context.settings
+    if (reconnectInterval > 0) this.#schedule.retryAfter(reconnectInterval)
   }
 
-  /** A node that leaves does not bring other members back. */
   get wakeAt(): number {
-    return this.#context.self.phase === 'alive' ? this.#nextAt : Number.POSITIVE_INFINITY
+    return this.#schedule.dueAt
   }
 
   wake(): void {
-    const { random, counters, clock } = this.#context
-    if (clock.now < this.wakeAt) return
-    this.#planNext()
+    const { random, settings } = this.#context
+    if (!this.#schedule.isDue) return
+    this.#schedule.retryAfter(settings.reconnectInterval)
     const { failed, left, known } = this.#statuses.counts()
-    if (failed === 0 || this.#isDialling) return
-    if (random.next() > failed / Math.max(1, known - failed - left)) return
+    if (failed === 0 || random.next() > failed / Math.max(1, known - failed - left)) return
     const row = this.#failedRow(random.below(failed))
-    if (row < 0 || this.#isReplaced(row)) return
-    counters.add('folkmoot.reconnect.attempts')
-    this.#dial(row)
+    if (row >= 0 && !this.#isReplaced(row)) this.#dial(row)
   }
 
-  #planNext(): void {
-    this.#nextAt = this.#context.clock.now + this.#context.settings.reconnectInterval
-  }
-
-  /** The row of the failed member with this number. */
-  #failedRow(number: number): number {
+  /** The row of the failed member at this index. */
+  #failedRow(index: number): number {
     const { members } = this.#context
-    let left = number
-    for (let row = 0; row < members.rowCount; row++) {
-      if (!members.isUsed(row) || members.status[row] !== STATUS.failed) continue
-      if (left === 0) return row
-      left -= 1
-    }
+    let seen = 0
+    for (let row = 0; row < members.rowCount; row++)
+      if (members.isUsed(row) && members.status[row] === STATUS.failed && seen++ === index) return row
     return -1
   }
 
@@ -74,9 +64,10 @@ export class Reconnect {
 
   #dial(row: number): void {
     const { members, counters } = this.#context
-    this.#isDialling = true
+    counters.add('folkmoot.reconnect.attempts')
+    this.#schedule.isInFlight = true
     const done = (error: string) => {
-      this.#isDialling = false
+      this.#schedule.isInFlight = false
       if (error === '') counters.add('folkmoot.reconnect.reached')
     }
     const exchange = { reason: 'join', oldEvents: 'unasked', done } as const

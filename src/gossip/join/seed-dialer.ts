@@ -1,92 +1,70 @@
 /**
- * Dials the seeds of a join: names are resolved, and each address gets a push/pull. See
- * `memberlist.Join`.
+ * Dials the seeds of a join, as `memberlist.Join` does: names are resolved, and each address gets a
+ * push/pull.
  *
- *     seed --(name)--> look-up --> addresses --> dial --> push/pull --> reached, or an error
+ * Ten addresses are dialed concurrently. One that is silent for 300 ms no longer counts among them,
+ * so ten dead addresses cost 300 ms instead of a timeout. After the first member was reached, the
+ * others get one more second. Then the outcomes are reported, and open dials continue.
  *
- * Ten addresses are dialled at once. An address that is silent for 300 ms no longer counts
- * among the ten, so ten dead addresses cost 300 ms instead of a whole timeout. When the first
- * member is reached, the other addresses get one more second. Then the join is answered, and
- * its open dials continue.
- *
- * A member that is busy with other joins is dialled again after a short wait. Several joins can run
- * at once; memberlist runs one after another, with one dial at a time.
+ * A busy member is dialed again, with backoff. Joins run concurrently; memberlist runs one join and
+ * one dial at a time.
  */
 
-import type { Clock } from '../../actors/actor.ts'
 import type { LocalNode } from '../../actors/local-node.ts'
 import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Refusal, SeedOutcome } from '../../errors/errors.ts'
 import type { Settings } from '../../options/options.ts'
-import { BoundedMap } from '../../util/bounded-map.ts'
-import type { Random } from '../../util/random.ts'
 import { formatAddress, literalOf, parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { OldEventLimit } from '../events/old-events.ts'
-import type { Outbox } from '../outbox.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Findings, OldEvents, Overload } from '../streams/exchange.ts'
 import { ABSENT, type PeerEntry } from '../table/own-entry.ts'
 import { DnsLookups } from './dns-lookups.ts'
+import type { JoinPings } from './join-pings.ts'
+import { type RetryContext, RetrySchedule } from './retry-schedule.ts'
 
-export interface DialerContext {
-  settings: Pick<Settings, 'bindIp' | 'bindPort' | 'tcpTimeout' | 'requireNodeNames'>
-  clock: Clock
-  self: LocalNode
-  random: Random
-  outbox: Pick<Outbox, 'toDetector'>
+export interface DialerContext extends RetryContext {
+  readonly settings: Pick<Settings, 'bindIp' | 'bindPort' | 'tcpTimeout' | 'requireNodeNames'>
+  readonly self: LocalNode
 }
 
 export interface JoinRequest {
-  /** `[name/]host[:port]` each. */
+  /** Each is `[name/]host[:port]`. */
   seeds: readonly string[]
   oldEvents: OldEvents
+  /** The only member that may get this member's state at a seed. Undefined if any member may. */
+  expectedName?(seed: string): Uint8Array | undefined
+  /** Why an address must not be dialed, or an empty string. */
+  skipReason?(address: ResolvedAddress): string
   /**
-   * The name of the member that a seed stands for. Another one at its address gets no state.
-   * Undefined where anybody may answer.
-   */
-  memberAt?(seed: string): Uint8Array | undefined
-  /**
-   * Why an address is not dialled; empty where it is. Without this function all addresses
-   * are dialled.
-   */
-  objection?(place: ResolvedAddress): string
-  /**
-   * Chooses the addresses to dial, once all names are resolved. Without it, each address is dialled
+   * Selects the addresses to dial, once all names are resolved. Without it, each address is dialed
    * as soon as it is known.
    */
-  choose?(places: readonly ResolvedAddress[]): readonly ResolvedAddress[]
-  /** Called for each member that was reached, with its entry for this node. */
-  reached?(place: ResolvedAddress, peerEntry: PeerEntry): void
-  /** Called once, with the outcome of each seed until then. */
+  select?(addresses: readonly ResolvedAddress[]): readonly ResolvedAddress[]
+  /** Called for each member that was reached, with its entry for this member. */
+  reached?(address: ResolvedAddress, peerEntry: PeerEntry): void
+  /** Called once, with the outcome of each seed so far. */
   done(outcomes: SeedOutcome[]): void
 }
 
 interface Dial {
-  readonly place: ResolvedAddress
+  readonly address: ResolvedAddress
   /** The seeds that have this address. */
   readonly outcomes: SeedOutcome[]
-  /**
-   * Its number among the addresses of its seed. The first addresses of all seeds are dialled
-   * before any second one.
-   */
+  /** The position among its seed's addresses. All first addresses are dialed before any second one. */
   readonly rank: number
-  /** Number of its push/pull. */
-  exchange: number
+  readonly schedule: RetrySchedule
+  pushPullId: number
   startedAt: number
-  /** When its member first was busy, or seemed to be; `Infinity` before. */
+  /** When the member first seemed to be busy; `Infinity` until then. */
   busySince: number
-  tries: number
-  notBefore: number
-  /** The name of the only member that may answer; undefined where anybody may. */
-  member: Uint8Array | undefined
-  /**
-   * Whether the member answers our pings. Then it has our label, and closes connections
-   * because it is busy.
-   */
-  isAnswering: boolean
-  state: 'waiting' | 'open' | 'reached' | 'failed' | 'left-out'
+  attempts: number
+  expectedName: Uint8Array | undefined
+  /** A member that acknowledges pings has the same label, so it closes connections because it is busy. */
+  hasAcked: boolean
+  state: 'queued' | 'open' | 'reached' | 'failed' | 'skipped'
 }
 
 interface Join {
@@ -94,52 +72,40 @@ interface Join {
   readonly request: JoinRequest
   readonly outcomes: SeedOutcome[]
   readonly errors: Map<SeedOutcome, string[]>
-  /** By address and port: seeds with the same address share the dial. */
+  /** By `ip:port`. Seeds with the same address share a dial. */
   readonly dials: Map<string, Dial>
+  /** The number of DNS lookups in flight. */
   resolving: number
-  firstContactAt: number
-  isAnswered: boolean
+  firstReachedAt: number
+  /** Whether `request.done` was called. */
+  isDone: boolean
 }
 
-/** Dials of one join at once, without those that have been silent for a while. */
+/** Concurrent dials of one join that are younger than `FRESH_DIAL_MS`. */
 const MAX_FRESH_DIALS = 10
-/**
- * How long a dial counts among them. A live member answers within several round trips, even over
- * the longest distances.
- */
+/** A live member responds within this time, even across continents. */
 const FRESH_DIAL_MS = 300
-/** Dials of one join at once in all, since each holds a socket. */
+/** All concurrent dials of one join, each of which holds a socket. */
 const MAX_OPEN_DIALS = 64
-const OWN_ADDRESS = 'that is our own address'
-const LEAVING = 'this member leaves the cluster'
-
-/** Milliseconds for the other seeds after the first member was reached. */
-const GRACE_MS = 1_000
-/** Addresses of one join. More are left out, and their seeds say so. */
+/** The time for the other seeds after the first member was reached. */
+export const SEED_GRACE_MS = 1_000
+/** Addresses of one join. Further ones are skipped, with an error in their seed's outcome. */
 const MAX_ADDRESSES = 1_024
-
-/** Port of a seed without one, where the system has chosen the port of this node. */
+/** The port of a seed without one, if the system has chosen this member's port. */
 const DEFAULT_PORT = 7946
-/**
- * Wait before a busy member is dialled again. It doubles each time. A random part spreads many
- * joins that were refused together.
- */
 const MIN_RETRY_MS = 200
 const MAX_RETRY_MS = 1_600
 /**
- * How long a member that closes the connection without an answer is dialled again. It may be busy,
- * or have another label, which should be reported soon. A member that says it is busy, or answers a
- * ping meanwhile, is dialled again for the whole `tcpTimeout`.
+ * How long a member that closes the connection without a response is retried. It may be busy, or
+ * have another label, which should be reported soon. A member that reports that it is busy, or
+ * acknowledges a ping, is retried for the whole `tcpTimeout`.
  */
 const SILENT_CLOSE_TIMEOUT_MS = 2_000
-/**
- * Dials of such a member in any case. Where this process has little time, the whole patience may
- * pass before it sees that the first one was closed.
- */
+/** On an overloaded host, the whole timeout can pass during the first attempt. */
 const MIN_ATTEMPTS = 3
-const ANY_NAME = new Uint8Array(0)
-/** Pings of all joins that wait for an ack. Beyond it the oldest is forgotten. */
-const MAX_PENDING_PINGS = 256
+
+const OWN_ADDRESS = 'that is our own address'
+const LEAVING = 'this member leaves the cluster'
 
 export class SeedDialer {
   readonly #context: DialerContext
@@ -149,33 +115,31 @@ export class SeedDialer {
   readonly #families: 'IPv4' | 'IPv6' | 'both'
   readonly #joins = new Set<Join>()
   readonly #isBoundToAll: boolean
-  /**
-   * Dials whose member was pinged. Their numbers count down, and those of join confirmations up.
-   */
-  readonly #pinged = new BoundedMap<number, Dial>(MAX_PENDING_PINGS)
-  #lastPing = 0
+  readonly #pings: JoinPings
 
   constructor(
     context: DialerContext,
     environment: Pick<GossipEnvironment, 'resolve'>,
     pushPull: Pick<PushPull, 'start' | 'startWith' | 'cancel'>,
     events: Pick<OldEventLimit, 'setJoinIgnoringOld'>,
+    pings: JoinPings,
   ) {
     const { bindIp } = context.settings
     this.#context = context
     this.#pushPull = pushPull
     this.#events = events
+    this.#pings = pings
     this.#lookups = new DnsLookups(context, environment)
     this.#families = bindIp === '::' ? 'both' : bindIp.includes(':') ? 'IPv6' : 'IPv4'
     this.#isBoundToAll = bindIp === '::' || bindIp === '0.0.0.0'
   }
 
-  /** Number of joins under way. */
+  /** The number of joins in progress. */
   get size(): number {
     return this.#joins.size
   }
 
-  /** Starts a join. `ticket` is its number for `cancel`, 0 for none. */
+  /** Starts a join. `ticket` identifies it for `cancel`; 0 if it cannot be canceled. */
   start(ticket: number, request: JoinRequest): void {
     const outcomes: SeedOutcome[] = request.seeds.map((seed) => ({
       seed,
@@ -191,52 +155,44 @@ export class SeedDialer {
       errors: new Map(),
       dials: new Map(),
       resolving: 0,
-      firstContactAt: Number.POSITIVE_INFINITY,
-      isAnswered: false,
+      firstReachedAt: Number.POSITIVE_INFINITY,
+      isDone: false,
     }
     this.#joins.add(join)
     this.#updateEvents()
-    for (const outcome of outcomes) this.#locate(join, outcome)
+    for (const outcome of outcomes) this.#resolve(join, outcome)
     this.#advance(join)
   }
 
-  /** Ends a join at once: open dials are dropped, and it is answered. */
+  /** Aborts the dials of a join, and reports its outcomes. */
   cancel(ticket: number): void {
     for (const join of this.#joins) {
       if (join.ticket !== ticket || ticket === 0) continue
       for (const dial of join.dials.values()) {
-        if (dial.state === 'open') this.#pushPull.cancel(dial.exchange)
-        if (dial.state === 'open' || dial.state === 'waiting') this.#fail(join, dial, 'the join was given up')
+        if (dial.state === 'open') this.#pushPull.cancel(dial.pushPullId)
+        if (dial.state === 'open' || dial.state === 'queued') this.#fail(join, dial, 'the join was given up')
       }
-      this.#answer(join)
+      this.#report(join)
       this.#remove(join)
     }
   }
 
   /**
-   * This node leaves. Open dials of a `join()` may finish; those of the automatic rejoin
-   * are dropped.
+   * This member leaves. Open dials of a `join()` may finish; those of a rejoin are aborted.
    */
   stop(): void {
     for (const join of this.#joins) {
       for (const dial of join.dials.values()) {
         const isDropped = dial.state === 'open' && join.ticket === 0
-        if (isDropped) this.#pushPull.cancel(dial.exchange)
-        if (isDropped || dial.state === 'waiting') this.#fail(join, dial, LEAVING)
+        if (isDropped) this.#pushPull.cancel(dial.pushPullId)
+        if (isDropped || dial.state === 'queued') this.#fail(join, dial, LEAVING)
       }
       this.#conclude(join)
     }
   }
 
-  onResolved(lookup: number, places: readonly ResolvedAddress[], error: string): void {
-    this.#lookups.onResolved(lookup, places, error)
-  }
-
-  /** The member of a dial has acknowledged the ping of this number. */
-  onAck(number: number): void {
-    const dial = this.#pinged.get(number)
-    this.#pinged.delete(number)
-    if (dial !== undefined) dial.isAnswering = true
+  onResolved(lookup: number, addresses: readonly ResolvedAddress[], error: string): void {
+    this.#lookups.onResolved(lookup, addresses, error)
   }
 
   get wakeAt(): number {
@@ -264,94 +220,99 @@ export class SeedDialer {
   }
 
   /**
-   * Tells the user events whether a join that ignores old ones has reached no member yet. Later
-   * states may bring new events, while a silent seed is still waited for.
+   * Old user events are ignored only until the join has reached a member. Later states may bring
+   * new events while a silent seed is still being dialed.
    */
   #updateEvents(): void {
     const isIgnoring = [...this.#joins].some(
-      ({ request, firstContactAt }) =>
-        request.oldEvents === 'ignore' && firstContactAt === Number.POSITIVE_INFINITY,
+      ({ request, firstReachedAt }) =>
+        request.oldEvents === 'ignore' && firstReachedAt === Number.POSITIVE_INFINITY,
     )
     this.#events.setJoinIgnoringOld(isIgnoring)
   }
 
   #nextAt(join: Join): number {
-    const graceEndsAt = join.isAnswered ? Number.POSITIVE_INFINITY : join.firstContactAt + GRACE_MS
+    const graceEndsAt = join.isDone ? Number.POSITIVE_INFINITY : join.firstReachedAt + SEED_GRACE_MS
     const dials = [...join.dials.values()]
-    const waiting = dials.filter(({ state }) => state === 'waiting')
-    if (waiting.length === 0) return graceEndsAt
+    const queued = dials.filter(({ state }) => state === 'queued')
+    if (queued.length === 0) return graceEndsAt
     const open = dials.filter(({ state }) => state === 'open')
     if (open.length >= MAX_OPEN_DIALS) return graceEndsAt
     const fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now)
     if (fresh.length < MAX_FRESH_DIALS && this.#mayDial(join)) {
-      const readyAt = Math.min(...waiting.map(({ notBefore }) => notBefore))
+      const readyAt = Math.min(...queued.map(({ schedule }) => schedule.dueAt))
       return Math.min(graceEndsAt, Math.max(this.#now, readyAt))
     }
     return Math.min(graceEndsAt, ...fresh.map(({ startedAt }) => startedAt + FRESH_DIAL_MS))
   }
 
   /** Finds the addresses of a seed. */
-  #locate(join: Join, outcome: SeedOutcome): void {
+  #resolve(join: Join, outcome: SeedOutcome): void {
     const { settings, self } = this.#context
-    const place = parseAddress(outcome.seed)
-    if (place === undefined || place.port === 0) {
-      note(join, outcome, 'not an address: expected [name/]host[:port]')
+    const seed = parseAddress(outcome.seed)
+    if (seed === undefined || seed.port === 0) {
+      addError(join, outcome, 'not an address: expected [name/]host[:port]')
       return
     }
-    if (settings.requireNodeNames && place.nodeName === '') {
-      note(join, outcome, 'requireNodeNames is on: expected name/host[:port]')
+    if (settings.requireNodeNames && seed.nodeName === '') {
+      addError(join, outcome, 'requireNodeNames is on: expected name/host[:port]')
       return
     }
-    const port = place.port ?? (settings.bindPort === 0 ? DEFAULT_PORT : self.bindPort)
-    if (place.ip !== '') {
-      this.#add(join, outcome, { ip: place.ip, port })
+    const port = seed.port ?? (settings.bindPort === 0 ? DEFAULT_PORT : self.bindPort)
+    if (seed.ip !== '') {
+      this.#add(join, outcome, { ip: seed.ip, port })
       return
     }
     join.resolving += 1
-    this.#lookups.start(place.host, (places, error) => {
+    this.#lookups.start(seed.host, (addresses, error) => {
       if (!this.#joins.has(join)) return
       join.resolving -= 1
-      if (places.length === 0) note(join, outcome, error === '' ? 'the name has no address' : error)
-      for (const found of places) {
+      if (addresses.length === 0) addError(join, outcome, error === '' ? 'the name has no address' : error)
+      for (const found of addresses) {
         // An SRV record has a port, but a port in the seed comes first.
-        const foundPort = found.port === 0 || place.port !== undefined ? port : found.port
+        const foundPort = found.port === 0 || seed.port !== undefined ? port : found.port
         this.#add(join, outcome, { ip: literalOf(found.ip), port: foundPort })
       }
       this.#advance(join)
     })
   }
 
-  #add(join: Join, outcome: SeedOutcome, place: ResolvedAddress): void {
-    const text = formatAddress(place.ip, place.port)
-    if (place.ip === '') return
+  #add(join: Join, outcome: SeedOutcome, address: ResolvedAddress): void {
+    const text = formatAddress(address.ip, address.port)
+    if (address.ip === '') return
     if (outcome.addresses.includes(text)) return
     outcome.addresses.push(text)
-    const objection = this.#objection(place) || (join.request.objection?.(place) ?? '')
+    const skipReason = this.#skipReason(address) || (join.request.skipReason?.(address) ?? '')
     const dial = join.dials.get(text)
-    if (objection === OWN_ADDRESS) outcome.own = true
-    if (objection !== '') note(join, outcome, `${text}: ${objection}`)
+    if (skipReason === OWN_ADDRESS) outcome.own = true
+    if (skipReason !== '') addError(join, outcome, `${text}: ${skipReason}`)
     else if (dial !== undefined) {
       dial.outcomes.push(outcome)
       if (dial.state === 'reached') outcome.reached = true
-    } else if (join.dials.size >= MAX_ADDRESSES) note(join, outcome, `${text}: one address too many`)
-    else
-      join.dials.set(text, {
-        place,
-        outcomes: [outcome],
-        rank: outcome.addresses.length,
-        exchange: 0,
-        startedAt: 0,
-        busySince: Number.POSITIVE_INFINITY,
-        tries: 0,
-        notBefore: 0,
-        member: undefined,
-        isAnswering: false,
-        state: 'waiting',
-      })
+    } else if (join.dials.size >= MAX_ADDRESSES) addError(join, outcome, `${text}: one address too many`)
+    else join.dials.set(text, this.#newDial(address, outcome))
   }
 
-  /** Why an address must not be dialled; empty when it may. */
-  #objection({ ip, port }: ResolvedAddress): string {
+  #newDial(address: ResolvedAddress, outcome: SeedOutcome): Dial {
+    const schedule = new RetrySchedule(this.#context, MIN_RETRY_MS, MAX_RETRY_MS)
+    schedule.retryAfter(0)
+    return {
+      address,
+      outcomes: [outcome],
+      rank: outcome.addresses.length,
+      schedule,
+      pushPullId: 0,
+      startedAt: 0,
+      busySince: Number.POSITIVE_INFINITY,
+      attempts: 0,
+      expectedName: undefined,
+      hasAcked: false,
+      state: 'queued',
+    }
+  }
+
+  /** Why an address must not be dialed, or an empty string. */
+  #skipReason({ ip, port }: ResolvedAddress): string {
     if (this.#isOwnAddress(ip, port)) return OWN_ADDRESS
     if (this.#isLeaving) return LEAVING
     // TCP would reach the other family and UDP would not, so the member could be joined
@@ -371,14 +332,14 @@ export class SeedDialer {
   }
 
   #advance(join: Join): void {
-    this.#choose(join)
+    this.#select(join)
     const dials = [...join.dials.values()]
     const open = dials.filter(({ state }) => state === 'open')
     let fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now).length
     let room = MAX_OPEN_DIALS - open.length
     for (const dial of dials.toSorted((a, b) => a.rank - b.rank)) {
       if (fresh >= MAX_FRESH_DIALS || room <= 0) break
-      if (dial.state !== 'waiting' || dial.notBefore > this.#now || !this.#mayDial(join)) continue
+      if (dial.state !== 'queued' || !dial.schedule.isDue || !this.#mayDial(join)) continue
       fresh += 1
       room -= 1
       this.#dial(join, dial)
@@ -387,99 +348,88 @@ export class SeedDialer {
   }
 
   #mayDial(join: Join): boolean {
-    return join.request.choose === undefined || join.resolving === 0
+    return join.request.select === undefined || join.resolving === 0
   }
 
-  /** Leaves out the addresses that the request does not choose, once all names are resolved. */
-  #choose(join: Join): void {
-    const { choose } = join.request
-    const waiting = [...join.dials.values()].filter(({ state }) => state === 'waiting')
-    if (choose === undefined || join.resolving > 0 || waiting.length === 0) return
-    const chosen = new Set(choose(waiting.map(({ place }) => place)))
-    for (const dial of waiting) if (!chosen.has(dial.place)) dial.state = 'left-out'
+  /** Skips the addresses that the request does not select, once all names are resolved. */
+  #select(join: Join): void {
+    const { select } = join.request
+    const queued = [...join.dials.values()].filter(({ state }) => state === 'queued')
+    if (select === undefined || join.resolving > 0 || queued.length === 0) return
+    const selected = new Set(select(queued.map(({ address }) => address)))
+    for (const dial of queued) if (!selected.has(dial.address)) dial.state = 'skipped'
   }
 
   #dial(join: Join, dial: Dial): void {
-    const { ip, port } = dial.place
+    const { ip, port } = dial.address
     dial.state = 'open'
     dial.startedAt = this.#now
-    dial.tries += 1
+    dial.attempts += 1
     const done = (error: string, { peerEntry = ABSENT, refusal, overload }: Findings) => {
       if (dial.state !== 'open') return
       if (error === '') this.#reach(join, dial, peerEntry)
-      else if (overload === undefined || !this.#planRetry(dial, overload))
-        this.#fail(join, dial, error, refusal === 'label' && dial.isAnswering ? 'busy' : refusal)
+      else if (overload === undefined || !this.#scheduleRetry(dial, overload))
+        this.#fail(join, dial, error, refusal === 'label' && dial.hasAcked ? 'busy' : refusal)
       this.#advance(join)
     }
     const exchange = { reason: 'join', oldEvents: join.request.oldEvents, done } as const
-    const names = dial.outcomes.map(({ seed }) => join.request.memberAt?.(seed))
-    dial.member = names.includes(undefined) ? undefined : names[0]
-    dial.exchange =
-      dial.member === undefined
+    const names = dial.outcomes.map(({ seed }) => join.request.expectedName?.(seed))
+    dial.expectedName = names.includes(undefined) ? undefined : names[0]
+    dial.pushPullId =
+      dial.expectedName === undefined
         ? this.#pushPull.start(ip, port, exchange)
-        : this.#pushPull.startWith(dial.member, ip, port, exchange)
+        : this.#pushPull.startWith(dial.expectedName, ip, port, exchange)
   }
 
-  #ping(dial: Dial): void {
-    this.#lastPing -= 1
-    this.#pinged.set(this.#lastPing, dial)
-    const ping = { type: 'ping', number: this.#lastPing, name: ANY_NAME } as const
-    this.#context.outbox.toDetector({ ...ping, ...dial.place })
-  }
-
-  /**
-   * Plans another dial of a member that is busy, or may be. Returns false when its time is over.
-   */
-  #planRetry(dial: Dial, overload: Overload): boolean {
-    const { settings, random } = this.#context
-    const isBusy = overload === 'certain' || dial.isAnswering
-    // A ping carries broadcasts, which are not for strangers.
-    if (!isBusy && dial.member === undefined) this.#ping(dial)
-    const patience = isBusy ? settings.tcpTimeout : Math.min(settings.tcpTimeout, SILENT_CLOSE_TIMEOUT_MS)
+  /** Schedules another dial of a member that may be busy. Returns false if its time is up. */
+  #scheduleRetry(dial: Dial, overload: Overload): boolean {
+    const { tcpTimeout } = this.#context.settings
+    const isBusy = overload === 'certain' || dial.hasAcked
+    // A ping carries broadcasts, which only the expected member may get.
+    if (!isBusy && dial.expectedName === undefined)
+      this.#pings.send(dial.address, () => {
+        dial.hasAcked = true
+      })
+    const timeout = isBusy ? tcpTimeout : Math.min(tcpTimeout, SILENT_CLOSE_TIMEOUT_MS)
     dial.busySince = Math.min(dial.busySince, this.#now)
-    const pause = Math.min(MIN_RETRY_MS * 2 ** (dial.tries - 1), MAX_RETRY_MS)
-    const again = this.#now + pause * (0.5 + random.next() / 2)
-    const isOver = again >= dial.busySince + patience && dial.tries >= MIN_ATTEMPTS
-    if (this.#isLeaving || isOver) return false
-    dial.state = 'waiting'
-    dial.notBefore = again
+    dial.schedule.backOff()
+    const isTimedOut = dial.schedule.dueAt >= dial.busySince + timeout && dial.attempts >= MIN_ATTEMPTS
+    if (this.#isLeaving || isTimedOut) return false
+    dial.state = 'queued'
     return true
   }
 
   #reach(join: Join, dial: Dial, peerEntry: PeerEntry): void {
     dial.state = 'reached'
-    join.firstContactAt = Math.min(join.firstContactAt, this.#now)
+    join.firstReachedAt = Math.min(join.firstReachedAt, this.#now)
     this.#updateEvents()
     for (const outcome of dial.outcomes) outcome.reached = true
-    join.request.reached?.(dial.place, peerEntry)
+    join.request.reached?.(dial.address, peerEntry)
   }
 
   #fail(join: Join, dial: Dial, error: string, refusal?: Refusal): void {
     dial.state = 'failed'
-    const { ip, port } = dial.place
-    const tries = dial.tries > 1 ? ` (${dial.tries} tries)` : ''
+    const { ip, port } = dial.address
+    const tries = dial.attempts > 1 ? ` (${dial.attempts} tries)` : ''
     for (const outcome of dial.outcomes) {
-      note(join, outcome, `${formatAddress(ip, port)}: ${error}${tries}`)
+      addError(join, outcome, `${formatAddress(ip, port)}: ${error}${tries}`)
       if (refusal !== undefined) outcome.refusal ??= refusal
     }
   }
 
-  /**
-   * Answers the join when nothing is under way any more, or when the time after the first
-   * contact is over.
-   */
+  /** Reports the outcomes when all dials have ended, or when the grace period is over. */
   #conclude(join: Join): void {
-    const isUnderWay =
+    const isPending =
       join.resolving > 0 ||
-      [...join.dials.values()].some(({ state }) => state === 'waiting' || state === 'open')
-    if (isUnderWay && this.#now < join.firstContactAt + GRACE_MS) return
-    this.#answer(join)
-    if (!isUnderWay) this.#remove(join)
+      [...join.dials.values()].some(({ state }) => state === 'queued' || state === 'open')
+    if (isPending && this.#now < join.firstReachedAt + SEED_GRACE_MS) return
+    this.#report(join)
+    if (!isPending) this.#remove(join)
   }
 
-  #answer(join: Join): void {
-    if (join.isAnswered) return
-    join.isAnswered = true
+  #report(join: Join): void {
+    if (join.isDone) return
+    join.isDone = true
     const outcomes = join.outcomes.map((outcome) => ({
       ...outcome,
       addresses: [...outcome.addresses],
@@ -489,7 +439,7 @@ export class SeedDialer {
   }
 }
 
-function note(join: Join, outcome: SeedOutcome, error: string): void {
+function addError(join: Join, outcome: SeedOutcome, error: string): void {
   const errors = join.errors.get(outcome)
   if (errors === undefined) join.errors.set(outcome, [error])
   else errors.push(error)

@@ -2,23 +2,23 @@
  * What confirms a join, in virtual time, and what its result is when nothing does within
  * two probe intervals.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LocalNode } from '../../../../src/actors/local-node.ts'
 import type { ToDetector } from '../../../../src/actors/mail.ts'
-import {
-  JoinConfirmation,
-  type JoinResult,
-  type Waiting,
-} from '../../../../src/gossip/join/join-confirmation.ts'
+import type { RequiredMember } from '../../../../src/gossip/join/confirmed-by.ts'
+import { JoinConfirmation, type PendingJoin } from '../../../../src/gossip/join/join-confirmation.ts'
+import { JoinPings } from '../../../../src/gossip/join/join-pings.ts'
+import type { JoinResult } from '../../../../src/gossip/join/join-result.ts'
 import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange.ts'
 import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
 
 const INTERVAL = 1_000
-const PLACE = { ip: '10.0.0.1', port: 7946 }
-const peerEntry = (state: PeerEntry['state'], place = '10.0.0.9:7946'): PeerEntry => ({
+const SEED = { ip: '10.0.0.1', port: 7946 }
+const peerEntry = (state: PeerEntry['state'], address = '10.0.0.9:7946'): PeerEntry => ({
   state,
-  address: place,
+  address,
 })
 const ABSENT = peerEntry('absent', '')
 const LISTED = peerEntry('current')
@@ -35,13 +35,16 @@ class JoinFixture {
   ackAfter = Number.POSITIVE_INFINITY
   later: { error: string; findings: Findings; after: number } = { error: '', findings: {}, after: 5 }
   pings = 0
+  /** The live members that match `confirmedBy`, and the names of those that got a push/pull. */
+  required: RequiredMember[] = []
+  readonly asked: string[] = []
   exchanges: { at: number; done: Exchange['done'] }[] = []
   result: JoinResult | undefined
   resultAt = Number.NaN
   readonly confirmations: JoinConfirmation
   readonly #due: { at: number; run(): void }[] = []
 
-  constructor(interval = INTERVAL) {
+  constructor(interval = INTERVAL, confirmedBy = {}) {
     const isAlone = () => this.isAlone
     const members = {
       get aliveCount() {
@@ -50,13 +53,14 @@ class JoinFixture {
       findAt: () => -1,
       name: () => new Uint8Array(0),
     }
-    const toDetector = (mail: ToDetector) => {
+    const toDetector = (mail: ToDetector): void => {
       if (mail.type !== 'ping') return
       this.pings += 1
-      this.#due.push({ at: this.now + this.ackAfter, run: () => this.confirmations.onAck(mail.number) })
+      this.#due.push({ at: this.now + this.ackAfter, run: () => pings.onAck(mail.number) })
     }
-    const settings = { probeInterval: interval, requireNodeNames: false }
-    const context = { settings, clock: this, self: this.self, members, outbox: { toDetector } }
+    const settings = { probeInterval: interval, requireNodeNames: false, confirmedBy }
+    const context = { settings, clock: this, self: this.self, members }
+    const pings = new JoinPings({ toDetector })
     const start = (_ip: string, _port: number, { done, reason }: Exchange) => {
       assert.equal(reason, 'sync')
       this.exchanges.push({ at: this.now, done })
@@ -64,7 +68,11 @@ class JoinFixture {
       this.#due.push({ at: this.now + after, run: () => done(error, findings) })
       return this.exchanges.length
     }
-    this.confirmations = new JoinConfirmation(context, { start })
+    const startWith = (name: Uint8Array, ip: string, port: number, exchange: Exchange) => {
+      this.asked.push(new TextDecoder().decode(name))
+      return start(ip, port, exchange)
+    }
+    this.confirmations = new JoinConfirmation(context, { start, startWith }, pings, () => this.required)
   }
 
   /** The result in two words; empty while there is none. */
@@ -78,15 +86,15 @@ class JoinFixture {
     return this.result === undefined || this.result.kind === 'confirmed' ? '' : this.result.detail
   }
 
-  join(first: PeerEntry = ABSENT, ticket = 0): Waiting {
-    const waiting = this.confirmations.open(ticket, 'deliver')
-    this.confirmations.onReached(waiting, PLACE, first)
-    this.confirmations.settle(waiting, (result) => {
+  join(first: PeerEntry = ABSENT, ticket = 0): PendingJoin {
+    const pending = this.confirmations.open(ticket, 'deliver')
+    this.confirmations.onReached(pending, SEED, first)
+    this.confirmations.settle(pending, (result) => {
       assert.equal(this.result, undefined, 'answered twice')
       this.result = result
       this.resultAt = this.now
     })
-    return waiting
+    return pending
   }
 
   run(milliseconds: number): void {
@@ -297,4 +305,60 @@ test('waits at least one second when the probe interval is short', () => {
   assert.equal(fixture.outcome, '')
   fixture.run(100)
   assert.equal(fixture.outcome, 'unconfirmed silent')
+})
+
+test('ends a join whose push/pulls all time out', () => {
+  const fixture = new JoinFixture()
+  fixture.later = { error: 'ETIMEDOUT', findings: {}, after: 10_000 }
+  fixture.join()
+  fixture.run(60_000)
+  assert.deepEqual([fixture.outcome, fixture.exchanges.length], ['unconfirmed silent', 2])
+})
+
+/** A join that a seed has confirmed, and that now waits for the servers with these names. */
+function awaitingServers(names: string[], later: Partial<JoinFixture['later']>): JoinFixture {
+  const fixture = new JoinFixture(INTERVAL, { tags: { role: 'server' } })
+  fixture.required = names.map((name, i) => ({
+    name: new TextEncoder().encode(name),
+    address: { ip: `10.0.1.${i}`, port: 7946 },
+  }))
+  fixture.later = { ...fixture.later, ...later }
+  fixture.join(ABSENT, 7)
+  fixture.confirmations.onMessage('own')
+  return fixture
+}
+
+test('asks the members that match confirmedBy in turn, until one lists this member', () => {
+  const fixture = awaitingServers(['a', 'b'], { findings: { peerEntry: ABSENT } })
+  fixture.run(300)
+  fixture.confirmations.onMessage('own')
+  fixture.confirmations.onServed('join', undefined)
+  assert.equal(fixture.outcome, '')
+  fixture.later = { ...fixture.later, findings: { peerEntry: LISTED } }
+  fixture.run(300)
+  assert.deepEqual([fixture.outcome, fixture.asked, fixture.pings], ['confirmed', ['a', 'b', 'a'], 0])
+})
+
+test('reports why no member that matches confirmedBy lists this member', () => {
+  const cases: [names: string[], later: Partial<JoinFixture['later']>, outcome: string][] = [
+    [[], {}, 'unconfirmed missing'],
+    [['a'], { findings: { peerEntry: ABSENT } }, 'refused rule'],
+    [['a'], { findings: { peerEntry: peerEntry('elsewhere') } }, 'refused name'],
+    [['a'], { findings: { peerEntry: peerEntry('gone') } }, 'refused name'],
+    [['a'], { error: 'ECONNREFUSED' }, 'unconfirmed silent'],
+    [['a'], { error: 'ETIMEDOUT', after: 10_000 }, 'unconfirmed silent'],
+    [['a'], { findings: { peerEntry: LISTED }, after: 4_000 }, 'confirmed'],
+  ]
+  for (const [names, later, outcome] of cases) {
+    const fixture = awaitingServers(names, later)
+    fixture.run(30_000)
+    assert.equal(fixture.outcome, outcome, JSON.stringify(later))
+  }
+})
+
+test('cancels a join that waits for confirmedBy', () => {
+  const fixture = awaitingServers(['a'], { findings: { peerEntry: LISTED } })
+  fixture.confirmations.cancel(7)
+  fixture.run(10_000)
+  assert.deepEqual([fixture.outcome, fixture.asked], ['unconfirmed silent', ['a']])
 })

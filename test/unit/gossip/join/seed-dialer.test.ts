@@ -2,11 +2,13 @@
  * Joins in virtual time: when each seed is dialled, when the join is answered, and the
  * outcome of each seed.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LocalNode } from '../../../../src/actors/local-node.ts'
 import type { ResolvedAddress, ToDetector } from '../../../../src/actors/mail.ts'
 import type { SeedOutcome } from '../../../../src/errors/errors.ts'
+import { JoinPings } from '../../../../src/gossip/join/join-pings.ts'
 import { SeedDialer } from '../../../../src/gossip/join/seed-dialer.ts'
 import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
@@ -17,8 +19,8 @@ const SELF = { name: 'self', ip: '10.0.0.99', port: 7946, bindPort: 7946 }
 class DialerFixture {
   now = 0
   answers: Record<string, number> = {}
-  readonly names = new Map<string, { places: ResolvedAddress[]; after: number }>()
-  readonly dialled: { place: string; at: number }[] = []
+  readonly names = new Map<string, { addresses: ResolvedAddress[]; after: number }>()
+  readonly dialled: { address: string; at: number }[] = []
   readonly cancelled: number[] = []
   /** The names of members that alone may answer. */
   readonly named: string[] = []
@@ -26,13 +28,14 @@ class DialerFixture {
   readonly pinged: string[] = []
   readonly joins: SeedDialer
   readonly #self: LocalNode
+  readonly #pings = new JoinPings({ toDetector: (mail) => this.#answer(mail) })
   outcomes: SeedOutcome[] | undefined
   answeredAt = Number.NaN
   mostOpen = 0
   #open = new Map<number, { exchange: Exchange; at: number }>()
   /** What the next connections to an address find, in order, before it answers. */
   readonly findings = new Map<string, Findings[]>()
-  readonly #lookups: { lookup: number; places: ResolvedAddress[]; at: number }[] = []
+  readonly #lookups: { lookup: number; addresses: ResolvedAddress[]; at: number }[] = []
 
   constructor(
     bindIp = '10.0.0.99',
@@ -46,17 +49,16 @@ class DialerFixture {
       clock: this,
       self: this.#self,
       random: new SeededRandom(1),
-      outbox: { toDetector: (mail: ToDetector) => this.#answer(mail) },
     }
     const resolve = (lookup: number, host: string) => {
-      const { places, after } = this.names.get(host) ?? { places: [], after: 5 }
-      this.#lookups.push({ lookup, places, at: this.now + after })
+      const { addresses, after } = this.names.get(host) ?? { addresses: [], after: 5 }
+      this.#lookups.push({ lookup, addresses, at: this.now + after })
     }
     const start = (ip: string, port: number, exchange: Exchange) => {
-      const place = `${ip}:${port}`
-      this.dialled.push({ place, at: this.now })
+      const address = `${ip}:${port}`
+      this.dialled.push({ address, at: this.now })
       // A connection to an address without an answer stays open until its deadline.
-      this.#open.set(this.dialled.length, { exchange, at: this.now + (this.answers[place] ?? 10_000) })
+      this.#open.set(this.dialled.length, { exchange, at: this.now + (this.answers[address] ?? 10_000) })
       this.mostOpen = Math.max(this.mostOpen, this.#open.size)
       return this.dialled.length
     }
@@ -71,7 +73,13 @@ class DialerFixture {
         this.cancelled.push(id)
       },
     }
-    this.joins = new SeedDialer(context, { resolve }, pushPull, { setJoinIgnoringOld: () => undefined })
+    this.joins = new SeedDialer(
+      context,
+      { resolve },
+      pushPull,
+      { setJoinIgnoringOld: () => undefined },
+      this.#pings,
+    )
   }
 
   join(seeds: string[], ticket = 0): void {
@@ -84,7 +92,7 @@ class DialerFixture {
   }
 
   #answer(mail: ToDetector): void {
-    if (mail.type === 'ping' && this.pinged.includes(mail.ip)) this.joins.onAck(mail.number)
+    if (mail.type === 'ping' && this.pinged.includes(mail.ip)) this.#pings.onAck(mail.number)
   }
 
   leave(): void {
@@ -96,14 +104,15 @@ class DialerFixture {
     for (const until = this.now + milliseconds; this.now < until; this.now++) {
       for (const [id, { exchange, at }] of [...this.#open]) {
         if (at > this.now || !this.#open.delete(id)) continue
-        const { place } = this.dialled[id - 1]
-        const finding = this.findings.get(place)?.shift()
+        const { address } = this.dialled[id - 1]
+        const finding = this.findings.get(address)?.shift()
         if (finding !== undefined) exchange.done('closed', finding)
-        else exchange.done(place in this.answers ? '' : 'no answer within 10000 ms', {})
+        else exchange.done(address in this.answers ? '' : 'no answer within 10000 ms', {})
       }
       for (const asked of this.#lookups.splice(0)) {
         if (asked.at > this.now) this.#lookups.push(asked)
-        else this.joins.onResolved(asked.lookup, asked.places, asked.places.length > 0 ? '' : 'ENOTFOUND')
+        else
+          this.joins.onResolved(asked.lookup, asked.addresses, asked.addresses.length > 0 ? '' : 'ENOTFOUND')
       }
       if (this.now >= this.joins.wakeAt) this.joins.wake()
     }
@@ -123,7 +132,7 @@ test('joins within two seconds when 32 of 33 seeds never answer', () => {
   fixture.answers = { '10.0.0.1:7946': 40 }
   fixture.join([...silentAddresses(32), '10.0.0.1'])
   fixture.run(60_000)
-  const contact = fixture.dialled.find(({ place }) => place === '10.0.0.1:7946')
+  const contact = fixture.dialled.find(({ address }) => address === '10.0.0.1:7946')
   assert.ok(contact !== undefined && contact.at < 1_000, `dialled at ${contact?.at}`)
   assert.ok(fixture.answeredAt < 2_000 + 50, `answered at ${fixture.answeredAt}`)
   assert.equal(fixture.outcome('10.0.0.1').reached, true)
@@ -168,8 +177,8 @@ test('completes a push/pull that answers after the join has ended', () => {
 test('dials each address of a name once', () => {
   const fixture = new DialerFixture()
   const fifty = silentAddresses(50).map((ip) => ({ ip, port: 0 }))
-  fixture.names.set('many.example.org', { places: fifty, after: 5 })
-  fixture.names.set('_serf._udp.example.org', { places: [{ ip: '10.9.0.1', port: 7000 }], after: 5 })
+  fixture.names.set('many.example.org', { addresses: fifty, after: 5 })
+  fixture.names.set('_serf._udp.example.org', { addresses: [{ ip: '10.9.0.1', port: 7000 }], after: 5 })
   fixture.answers = { '10.9.0.50:7946': 5, '10.9.0.1:7000': 5 }
   fixture.join(['many.example.org', '_serf._udp.example.org', '10.9.0.50'])
   fixture.run(20_000)
@@ -185,7 +194,7 @@ test('does not dial its own address', () => {
   const bound = { ip: '10.0.0.99', boundIps: ['10.0.0.99', '192.168.1.7', 'fd00::7'] }
   for (const ip of ['10.0.0.99', '192.168.1.7', '127.0.0.1', '127.9.9.9', '::1', 'fd00::7']) {
     const fixture = new DialerFixture('::', bound)
-    fixture.names.set('me', { places: [{ ip, port: 0 }], after: 5 })
+    fixture.names.set('me', { addresses: [{ ip, port: 0 }], after: 5 })
     fixture.join(['me'])
     fixture.run(100)
     assert.match(fixture.outcome('me').error, /our own address/, ip)
@@ -199,7 +208,7 @@ test('does not dial its own address', () => {
 test('does not dial addresses of a family that the UDP socket cannot reach', () => {
   const fixture = new DialerFixture('0.0.0.0')
   fixture.names.set('both', {
-    places: [
+    addresses: [
       { ip: 'fd00::1', port: 0 },
       { ip: '10.0.0.1', port: 0 },
     ],
@@ -209,7 +218,7 @@ test('does not dial addresses of a family that the UDP socket cannot reach', () 
   fixture.join(['both', '[fd00::2]:7946'])
   fixture.run(2_000)
   assert.deepEqual(
-    fixture.dialled.map(({ place }) => place),
+    fixture.dialled.map(({ address }) => address),
     ['10.0.0.1:7946'],
   )
   assert.match(fixture.outcome('[fd00::2]:7946').error, /bound to IPv4 only/)
@@ -217,13 +226,13 @@ test('does not dial addresses of a family that the UDP socket cannot reach', () 
 
 test('fails only the seed whose name is not resolved in time', () => {
   const fixture = new DialerFixture()
-  fixture.names.set('slow', { places: [{ ip: '10.0.0.2', port: 0 }], after: 60_000 })
+  fixture.names.set('slow', { addresses: [{ ip: '10.0.0.2', port: 0 }], after: 60_000 })
   fixture.answers = { '10.0.0.1:7946': 5 }
-  fixture.join(['slow', '10.0.0.1', 'nobody', 'no place'])
+  fixture.join(['slow', '10.0.0.1', 'nobody', 'no address'])
   fixture.run(1_100)
   assert.ok(fixture.answeredAt < 1_100)
   assert.match(fixture.outcome('nobody').error, /ENOTFOUND/)
-  assert.match(fixture.outcome('no place').error, /not an address/)
+  assert.match(fixture.outcome('no address').error, /not an address/)
   fixture.run(60_000)
   assert.deepEqual([fixture.joins.size, fixture.dialled.length], [0, 1])
 })
@@ -243,15 +252,15 @@ test('stops dialling when the join is cancelled', () => {
 
 test('dials only the chosen addresses when all names are resolved', () => {
   const fixture = new DialerFixture()
-  fixture.names.set('late', { places: [{ ip: '10.0.0.3', port: 0 }], after: 500 })
+  fixture.names.set('late', { addresses: [{ ip: '10.0.0.3', port: 0 }], after: 500 })
   fixture.answers = { '10.0.0.3:7946': 5 }
   const seen: string[] = []
   fixture.joins.start(0, {
     seeds: ['10.0.0.1', 'late'],
     oldEvents: 'deliver',
-    choose: (places) => {
-      seen.push(...places.map(({ ip }) => ip))
-      return places.filter(({ ip }) => ip === '10.0.0.3')
+    select: (addresses) => {
+      seen.push(...addresses.map(({ ip }) => ip))
+      return addresses.filter(({ ip }) => ip === '10.0.0.3')
     },
     done: (outcomes) => {
       fixture.outcomes = outcomes
@@ -262,7 +271,7 @@ test('dials only the chosen addresses when all names are resolved', () => {
   fixture.run(100)
   assert.deepEqual(seen, ['10.0.0.1', '10.0.0.3'])
   assert.deepEqual(
-    fixture.dialled.map(({ place }) => place),
+    fixture.dialled.map(({ address }) => address),
     ['10.0.0.3:7946'],
   )
   assert.equal(fixture.outcome('late').reached, true)
@@ -309,10 +318,10 @@ test('gives up a seed that stays busy, or that closes without an answer', () => 
 test("uses this node's port for a seed without one", () => {
   const picked = new DialerFixture('10.0.0.99', { port: 40_123, bindPort: 40_123 }, 0)
   picked.join(['10.0.0.1'])
-  assert.equal(picked.dialled[0].place, '10.0.0.1:7946')
+  assert.equal(picked.dialled[0].address, '10.0.0.1:7946')
   const chosen = new DialerFixture('10.0.0.99', { port: 5_000, bindPort: 5_000 }, 5_000)
   chosen.join(['10.0.0.1'])
-  assert.equal(chosen.dialled[0].place, '10.0.0.1:5000')
+  assert.equal(chosen.dialled[0].address, '10.0.0.1:5000')
 })
 
 test('dials no seed after leave()', () => {
@@ -323,7 +332,7 @@ test('dials no seed after leave()', () => {
   assert.match(own.outcome('10.9.0.30').error, /leaves/)
   const host = new DialerFixture()
   host.answers = { '10.9.0.1:7946': 20 }
-  host.names.set('late', { places: [{ ip: '10.0.0.3', port: 0 }], after: 15 })
+  host.names.set('late', { addresses: [{ ip: '10.0.0.3', port: 0 }], after: 15 })
   host.join([...silentAddresses(11), 'late'], 1)
   host.leave()
   host.run(20_000)
@@ -340,9 +349,9 @@ test('dials a remembered member by its name, and a seed at its address without o
   const fixture = new DialerFixture()
   const request = { oldEvents: 'deliver', done: () => undefined } as const
   const seeds = [...names.keys(), '10.0.0.2']
-  fixture.joins.start(0, { ...request, seeds, memberAt: (seed) => names.get(seed) })
+  fixture.joins.start(0, { ...request, seeds, expectedName: (seed) => names.get(seed) })
   assert.deepEqual(
-    fixture.dialled.map(({ place }) => place),
+    fixture.dialled.map(({ address }) => address),
     ['10.0.0.1:7946', '10.0.0.2:7946'],
   )
   assert.deepEqual(fixture.named, ['web-1'])

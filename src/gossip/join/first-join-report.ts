@@ -1,19 +1,19 @@
 /**
- * Reports the outcome of the first join by the option `seeds`, since no call waits for it. A
- * refusal is logged and becomes an event. An unconfirmed join and silent seeds are logged. The join
- * is tried again and again, so the same outcome is reported once in ten minutes.
+ * Reports the outcome of the first join by the option `seeds`, which no call waits for. Each outcome
+ * is logged, and a refusal also becomes an event. The join is retried, so the same outcome is
+ * reported only once in ten minutes.
  */
 import { type FolkmootError, JoinFailed, JoinRefused, seedErrors } from '../../errors/errors.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
 
 const REPORT_INTERVAL_MS = 600_000
-/** The line about silent seeds begins with this. */
+/** The start of the log line about unresponsive seeds. */
 export const NO_RESPONSE_MESSAGE = 'seeds: no other member answers yet'
 
-export class EntryReport {
+export class FirstJoinReport {
   readonly #context: GossipContext
-  /** One key, so that another outcome is reported at once, and the first one again after it. */
+  /** One key, so that each change of the outcome is reported immediately. */
   readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, 1)
 
   constructor(context: GossipContext) {
@@ -37,7 +37,7 @@ export class EntryReport {
   }
 }
 
-/** The first member of a cluster reaches no other one, which is no error. */
+/** The first member of a cluster reaches no other member, which is not an error. */
 function unreachedText({ outcomes }: JoinFailed): string {
   const others = outcomes.filter(({ own }) => !own)
   if (others.length === 0) return 'seeds: this member is the only seed'
