@@ -1,15 +1,15 @@
 /**
- * Carries the packets and streams of a member. By default these are UDP and TCP; an application
- * can write its own. Packets may be lost, doubled and reordered. Streams keep the order of
- * bytes, and report when they break. All methods except `bind`, `listen` and `close` return at
- * once, and do not throw for errors of the network. Events may come at any time after `bind` or
- * `listen` was called.
+ * Carries the packets and streams of a member. By default these are UDP and TCP; an application can
+ * write its own. Packets may be lost, doubled and reordered. Streams keep the order of bytes, and
+ * report when they break. All methods except `bind`, `listen` and `close` return at once, and do
+ * not throw for errors of the network. Events may come at any time after `bind` or `listen` was
+ * called.
  *
  *     detector  -- packets() -->  one socket for packets;  -- streams() -->  dials for pings over TCP
  *     gossip    -- streams() -->  one listener, and dials for push/pulls
  *
- * With `threads: 'per-actor'` the two run in different threads, each with its own copy of
- * the transport's module.
+ * With `threads: 'per-actor'` the two run in different threads, each with its own copy of the
+ * transport's module.
  */
 
 /** Makes the sockets of one member, and new ones for each try to bind. */

@@ -70,7 +70,10 @@ export interface ClientOptions {
    * @default 30,000
    */
   timeout?: number
-  /** Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default none. */
+  /**
+   * Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default
+   * none.
+   */
   logger?: Logger
 }
 

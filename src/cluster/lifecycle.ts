@@ -4,7 +4,7 @@
  *     drain()   tag `draining` -> acked by all, or 1 s -> `until` -> open queries and handlers
  *               -> leave -> work accepted in the meantime
  *
- * The deadline covers the first line. Work that is unfinished after the leave is cut off.
+ * The deadline bounds every step except the leave. Work that is still unfinished is then cut off.
  */
 
 import type { ActorExited } from '../errors/errors.ts'

@@ -9,7 +9,9 @@ import { makeCompound } from '../wire/framing/packet.ts'
 
 /** The number of packets that carry the copies. */
 const MAX_PACKETS = 2
-/** A member without live peers sends no pings. Its copies must not reach the next one that joins. */
+/**
+ * A member without live peers sends no pings. Its copies must not reach the next one that joins.
+ */
 const MAX_AGE_MS = 1_000
 
 export class Piggyback {

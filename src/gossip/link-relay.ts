@@ -138,7 +138,9 @@ export class LinkRelay implements TimedPart {
     for (const facade of facades) this.#send(before.has(facade) ? mail : { ...mail, senders }, facade)
   }
 
-  /** To be called before the keys are replaced. A link must not outlive the key that has let it in. */
+  /**
+   * To be called before the keys are replaced. A link must not outlive the key that has let it in.
+   */
   onKeys(keys: readonly Uint8Array[]): void {
     const before = this.#context.framing.encryption.keyring.keys
     const isRemoved = before.some((old) => !keys.some((key) => isEqual(key, old)))

@@ -45,7 +45,8 @@ export type MetricType = 'counter' | 'gauge' | 'histogram'
 
 /**
  * A metric with a value for each set of labels. `help` explains it in one line. `shared` is set
- * with the option `share`: all processes of the share report the same values, so do not add them up.
+ * with the option `share`: all processes of the share report the same values, so do not add them
+ * up.
  */
 export type Metric =
   | {

@@ -45,7 +45,7 @@ export function checkDnsServers(servers: unknown): string[] {
   })
 }
 
-/** Whether `advertise` or `bind` is an IP address. Then this node does not look for another one. */
+/** Whether `advertise` or `bind` is an IP address, in which case no other one is chosen. */
 export function isAddressFixed({ advertiseIp, bindIp }: { advertiseIp: string; bindIp: string }): boolean {
   return advertiseIp === '' ? !isUnspecified(bindIp) : parseIp(advertiseIp) !== undefined
 }
@@ -58,11 +58,11 @@ export function isUnspecified(ip: string): boolean {
   return ip === '0.0.0.0' || ip === '::'
 }
 
-/** How seeds are kept and tried again. Durations in milliseconds. */
+/** How seeds are kept and retried. Durations are in milliseconds. */
 export interface RejoinSettings {
   /** Whether members that a snapshot remembers are tried. */
   isOn: boolean
-  /** Whether seeds are tried again after the first join. */
+  /** Whether seeds are retried after the first join. */
   keepsSeeds: boolean
   /** Tried from the start. */
   seeds: string[]
@@ -75,7 +75,7 @@ export interface RejoinSettings {
   firstEvents: 'deliver' | 'ignore'
   /** First wait while alone; it doubles with every try. */
   minInterval: number
-  /** Longest wait while alone, and the time between two tries of lost seeds while joined. */
+  /** The maximum backoff while alone, and the retry interval for lost seeds while joined. */
   maxInterval: number
 }
 
@@ -217,8 +217,8 @@ export function checkConfirmedBy(wanted: unknown): MemberDescription {
 }
 
 /**
- * Checks the seeds of one `join()`. Their number is limited, since each can cost a
- * look-up and a connection.
+ * Validates the seeds of one `join()`. Their number is limited, since each can cost a lookup and a
+ * connection.
  */
 export function seedsOfJoin(seeds: unknown): Seed[] {
   const isList = Array.isArray(seeds) && seeds.every((seed) => ['string', 'function'].includes(typeof seed))

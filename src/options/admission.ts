@@ -1,4 +1,4 @@
-/** Options about new members: the networks, names and rules that they must fit. */
+/** The admission options: the networks, names and rules that new members must match. */
 import { InvalidOption } from '../errors/errors.ts'
 import { parseIp } from '../wire/address.ts'
 import { isNetwork, Networks } from '../wire/networks.ts'
@@ -28,8 +28,8 @@ export interface AdmissionOptions {
 /** Rules for new members. What is left out does not matter. */
 export interface AdmitRules {
   /**
-   * Tags that a member must have: this value, or one of these; an empty list for any value. If a tag
-   * has comma-separated values, each of them must be in the list.
+   * Tags that a member must have: this value, or one of these; an empty list for any value. If a
+   * tag has comma-separated values, each of them must be in the list.
    */
   tags?: Record<string, string | readonly string[]>
   /** A name must begin with one of these. */

@@ -34,7 +34,7 @@ export function list(option: string, value: unknown): string[] {
   throw new InvalidOption(option, value, 'a list of strings')
 }
 
-/** An object whose values are texts. */
+/** An object whose values are strings. */
 export function texts(option: string, value: unknown): Record<string, string> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw new InvalidOption(option, value, 'an object of strings')

@@ -1,6 +1,6 @@
 /**
- * Options about keys and labels, and the framing that they give. An error about a key names its
- * place in the list and its size, never the key itself.
+ * The options for keys and labels, and the resulting framing. An error about a key names its index
+ * and size, never the key itself.
  */
 import { InvalidOption } from '../errors/errors.ts'
 import { COMPOUND, CRC_BYTES, type Framing, labelBytes } from '../wire/framing/framing.ts'
@@ -22,9 +22,7 @@ export interface FramingSettings {
 }
 
 const MAX_LABEL_BYTES = 255
-/**
- * A packet must hold this many bytes of messages: a probe between members with the longest names.
- */
+/** A packet must at least hold a probe between members with the longest names. */
 const MIN_PAYLOAD_BYTES = 400
 
 /**
@@ -55,8 +53,8 @@ export interface PacketSettings {
 }
 
 /**
- * Bytes of the longest message that fits into a packet alone. Encryption always counts, since keys
- * can be set at run time.
+ * The largest message that fits into a packet alone. Encryption always counts, since keys can be
+ * set at run time.
  */
 export function maxDirectMessageBytes({ udpBufferSize, label }: PacketSettings): number {
   const framing = { compression: false, label: new TextEncoder().encode(label) }
@@ -64,8 +62,8 @@ export function maxDirectMessageBytes({ udpBufferSize, label }: PacketSettings):
 }
 
 /**
- * The most bytes that the encoded tags of this node can have: memberlist's limit, or less if its
- * alive message would not fit into a packet.
+ * The size limit for this node's encoded tags: memberlist's, or less if its alive message would not
+ * fit into a packet.
  */
 export function maxTagsBytes(settings: PacketSettings): number {
   return Math.min(MAX_TAGS_BYTES, roomForTags(settings))

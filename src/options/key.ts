@@ -17,8 +17,8 @@ export function checkKey(option: string, key: unknown): Uint8Array {
 }
 
 /**
- * The bytes of a text in base64 with its padding; undefined for other texts. Keys often come from
- * files, so line ends are ignored, as in Go, and also blanks and a byte order mark around the text.
+ * Decodes padded base64; undefined if invalid. Keys often come from files, so line breaks are
+ * ignored, as in Go, and so are surrounding spaces and a byte order mark.
  */
 export function fromBase64(text: string): Uint8Array | undefined {
   const digits = text.replaceAll('\r', '').replaceAll('\n', '').trim()
@@ -27,8 +27,7 @@ export function fromBase64(text: string): Uint8Array | undefined {
 }
 
 /**
- * The type of a value, for errors. The value itself is not shown, since it may be a key
- * in the wrong place.
+ * The type of a value, for errors. The value itself is not shown, since it may be a misplaced key.
  */
 export function kindOf(value: unknown): string {
   if (typeof value === 'string') return 'a string'

@@ -101,7 +101,7 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   transport: TransportModule | undefined
   tcpFallbackPings: boolean
   tcpFallbackExcept: readonly string[]
-  /** Whether a suspect is told so in its ping. */
+  /** Whether the ping to a suspect includes the suspicion. */
   buddy: boolean
   /**
    * How long an indirect ping waits for its ack before it sends a nack, as a part of

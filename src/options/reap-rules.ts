@@ -18,7 +18,7 @@ export interface ReapRule {
 const MAX_RULES = 64
 const MAX_REAP_AFTER_MS = 365 * 24 * 3_600_000
 
-/** The time that the first matching rule gives a member; undefined when none matches. */
+/** The timeout of the first rule that matches a member; undefined if none does. */
 export function ruledTimeout(rules: readonly ReapRule[], meta: Uint8Array): number | undefined {
   const has = decodeTags(meta)
   return rules.find(({ tags }) => Object.entries(tags).every(([tag, value]) => hasTagValue(has, tag, value)))

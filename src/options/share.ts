@@ -11,7 +11,7 @@ export interface ShareOption {
 
 /** As in the settings. */
 export interface ShareSettings {
-  /** The name, or the folder. */
+  /** The name, or the directory. */
   location: string
   /** The tags of this process alone. The member has those of all. */
   tags: Record<string, string>

@@ -9,7 +9,7 @@ export type ThreadName = 'detector' | 'gossip' | 'dispatch' | 'member'
 /** A file for each thread: a `file:` or `data:` URL, as URL or text, or an absolute path. */
 export type ThreadFiles = { readonly [Name in ThreadName]?: string | URL }
 
-/** An empty text stands for the file beside the library. */
+/** An empty string means the file next to the library. */
 export type ThreadFileSettings = Record<ThreadName, string>
 
 const THREAD_NAMES: readonly ThreadName[] = ['detector', 'gossip', 'dispatch', 'member']

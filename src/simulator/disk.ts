@@ -8,7 +8,7 @@ import type { FileOperation, FileOutcome } from '../actors/mail.ts'
 import type { SeededRandom } from '../util/random.ts'
 import type { Schedule } from './schedule.ts'
 
-/** The longest time of an operation in milliseconds, without `delay`. */
+/** The maximum duration of an operation, without `delay`. */
 const MAX_LATENCY_MS = 5
 const EMPTY = new Uint8Array(0)
 
@@ -36,7 +36,7 @@ export class SimulatedDisk {
   readonly #files = new Map<string, File>()
   #inFlight: PendingOperation[] = []
   readonly #freeAt = new Map<string, number>()
-  /** Bytes for all files together. A write beyond it is cut off, and fails. */
+  /** The total bytes for all files. A write beyond it is truncated, and fails. */
   capacity = Number.POSITIVE_INFINITY
   /**
    * Whether files can be written, and whether new files can be created. Replacing a file

@@ -19,7 +19,6 @@ import type { NodeActors, SimulatedNode } from './node/node.ts'
 /** The sender of the push/pulls. No member has this address. */
 const SENDER = { ip: '192.0.2.1', port: 7946 }
 
-/** Ignores the answer to a push/pull. */
 const IGNORE_RESPONSE: SimulatedStream = {
   write: () => undefined,
   end: () => undefined,
@@ -54,7 +53,7 @@ export function fillTables(nodes: readonly SimulatedNode[], settle: () => number
   for (const node of nodes) insideOf(node).gossip.antiEntropy.spreadPeriodic(now)
 }
 
-/** Gives each node the state of all, in the framing of its label and keys. */
+/** Sends each node the state of all, framed with its label and keys. */
 export function introduce(nodes: readonly SimulatedNode[]): void {
   const state = stateOf(nodes)
   for (const node of nodes) {

@@ -1,6 +1,6 @@
 /**
- * Equal records of members, kept once for all nodes of a simulation. Without this, ten thousand
- * nodes that know each other would not fit into memory.
+ * Interns the member records of all nodes of a simulation. Without this, 10,000 nodes that know
+ * each other would not fit into memory.
  */
 
 import { EventReader, withRow } from '../actors/event-records.ts'
@@ -14,8 +14,8 @@ const EMPTY = new Uint8Array(0)
 const NONE = 0
 
 /**
- * The newest record of each member, by row, as `PackedMembers` has it. Each node has other rows, so
- * the shared records have none.
+ * The newest record of each member, by row, like `PackedMembers`. Rows differ between nodes, so the
+ * shared records have none.
  */
 export class SharedMembers implements MemberRecords {
   readonly #slab: SharedSlab

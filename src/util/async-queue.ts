@@ -51,7 +51,9 @@ export abstract class AsyncQueue<Item, Entry = Item> implements AsyncIterableIte
     return Promise.resolve({ done: true, value: undefined })
   }
 
-  /** Accepts no more entries. Buffered ones can still be read; then one read rejects with `error`. */
+  /**
+   * Accepts no more entries. Buffered ones can still be read; then one read rejects with `error`.
+   */
   close(error?: unknown): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -1,4 +1,6 @@
-/** Collections that evict their oldest entry at a limit. An entry that is added again is the newest. */
+/**
+ * Collections that evict their oldest entry at a limit. Adding an entry again makes it the newest.
+ */
 
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #capacity: number

@@ -20,7 +20,9 @@ export function tagValues(tag: string | undefined): string[] {
   return tag === undefined ? [] : tag.split(TAG_SEPARATOR)
 }
 
-/** Whether a tag equals `wanted`, or has it among its joined values. `wanted` may contain commas. */
+/**
+ * Whether a tag equals `wanted`, or has it among its joined values. `wanted` may contain commas.
+ */
 export function hasTagValue(tags: Readonly<Record<string, string>>, name: string, wanted: string): boolean {
   const tag = tags[name]
   if (tag === wanted) return true

@@ -1,12 +1,12 @@
 /**
- * `MemoryNetwork`: a network in memory for tests. Members of one process meet in it without
- * sockets. A function of the application may delay or lose packets and streams; without it
- * everything arrives at once.
+ * `MemoryNetwork`: an in-memory network for tests, which connects members of one process without
+ * sockets. A `fate` function may delay or drop packets and stream data; without it, everything
+ * arrives immediately.
  *
  *     send()    -> fate: lost, or a delay in milliseconds -> the receiver's `packet`
- *     write()   -> fate: lost, and sent again later, or a delay -> the other end of the stream, in order
+ *     write()   -> fate: lost and retransmitted, or a delay -> the stream's other end, in order
  *
- * As with a datagram socket, at most 1,024 packets are under way to one address. More are lost.
+ * As with a datagram socket, at most 1,024 packets are in flight to one address. More are lost.
  */
 
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'

@@ -94,8 +94,8 @@ export class Frames<Sent, Received> {
 }
 
 /**
- * Node destroys a socket when a write fails. A process that was blocked while the host process exited
- * would then lose the messages that wait in the kernel, which include its last events.
+ * Node destroys a socket when a write fails. A process that was blocked while the host process
+ * exited would then lose the messages that wait in the kernel, which include its last events.
  */
 function keepReadingAfterWriteErrors(socket: Socket): void {
   const writev = socket._writev?.bind(socket)

@@ -42,7 +42,9 @@ export type HelloResponse = { protocol?: number } & (
   /** The member is about to stop. The process should look for the next host process. */
   | { state: 'later' }
   | { state: 'refused'; reason: string }
-  /** The process cannot attach yet. The connection stays open, and `welcome` or `vacant` may follow. */
+  /**
+   * The process cannot attach yet. The connection stays open, and `welcome` or `vacant` may follow.
+   */
   | { state: 'wait'; reason: string; self: Self }
   /** The member has closed its port, and a waiting process should take it over. */
   | { state: 'vacant'; member: MemberState }

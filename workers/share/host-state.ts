@@ -79,7 +79,9 @@ export class HostState {
   /** The number of processes of the previous host process that have not returned yet. */
   #expected: number
   readonly #expectedUntil: number
-  /** Commands that would drain or remove the member while this process only seems to be the last. */
+  /**
+   * Commands that would drain or remove the member while this process only seems to be the last.
+   */
   #deferred: (() => void)[] = []
   #ownHasLeft = false
   /** The member's leave: the callbacks that wait for it, and then its reply. */

@@ -3,8 +3,8 @@
  * host process takes no part and can be blocked.
  *
  * A process that does not read affects only itself: dispatch sends it a few deliveries and then
- * holds its events. If its socket still fills up, the connection is closed, and the process attaches
- * again when it reads again.
+ * holds its events. If its socket still fills up, the connection is closed, and the process
+ * attaches again when it reads again.
  */
 import type { Socket } from 'node:net'
 import type { ToMainThread } from '../../src/actors/mail.ts'
@@ -57,7 +57,9 @@ export class Host {
     return this.#state?.route(mail, facade) ?? false
   }
 
-  /** Wraps the actors for the main thread of this process. Others can attach once they have begun. */
+  /**
+   * Wraps the actors for the main thread of this process. Others can attach once they have begun.
+   */
   serve(member: Placement): Placement {
     return {
       ...member,

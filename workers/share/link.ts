@@ -24,7 +24,9 @@ export interface LinkEvents {
   lost(link: HostLink): void
 }
 
-/** The member has moved to another process without running the command. It can be repeated there. */
+/**
+ * The member has moved to another process without running the command. It can be repeated there.
+ */
 export class HostMoved extends Error {}
 
 type Mail<Type> = Extract<ToAttached, { type: Type }>

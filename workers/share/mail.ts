@@ -8,7 +8,9 @@ import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/
 import type { SerializedError } from '../../src/errors/serialize.ts'
 import type { Overrides, Tags } from './processes.ts'
 
-/** The progress after `prepare`. `preparing` is repeated. `unable`: the thread cannot be started. */
+/**
+ * The progress after `prepare`. `preparing` is repeated. `unable`: the thread cannot be started.
+ */
 export type Readiness = 'preparing' | 'ready' | 'unable'
 
 export type ToHost =

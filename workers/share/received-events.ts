@@ -24,8 +24,8 @@ export class ReceivedEvents {
   readonly #queries = new BoundedMap<string, { origin: QueryOrigin; deadline: number }>(MAX_QUERIES)
 
   /**
-   * `memory`: the member's crash memory at the time when this process first attached. `tracker`: how
-   * far the application has got in each sender's stream.
+   * `memory`: the member's crash memory at the time when this process first attached. `tracker`:
+   * how far the application has got in each sender's stream.
    */
   constructor(memory: Uint8Array, clock: { readonly now: number }, tracker: () => EventPosition | undefined) {
     this.#first = crashMemoryOf(memory).memory.recall().eventTime

@@ -69,7 +69,9 @@ export class Rendezvous {
     return IS_WINDOWS ? pipePrefix(this.#share) : ownDirectory(this.#share)
   }
 
-  /** Whether other processes can find the claim. `clean()` may have removed it before it was open. */
+  /**
+   * Whether other processes can find the claim. `clean()` may have removed it before it was open.
+   */
   get hasClaim(): boolean {
     const { path } = this.#claim
     return path !== undefined && (IS_WINDOWS || existsSync(path))
@@ -120,7 +122,9 @@ export class Rendezvous {
     this.#portFile = undefined
   }
 
-  /** Removes the files of processes that have exited. Only the winner of an election may call it. */
+  /**
+   * Removes the files of processes that have exited. Only the winner of an election may call it.
+   */
   async clean(): Promise<void> {
     const paths = this.#paths()
     const live = await Promise.all(this.#claimants(paths))
@@ -222,8 +226,8 @@ function isOpen(path: string): Promise<boolean> {
 }
 
 /**
- * macOS and the BSDs also refuse connections to a socket with a full backlog. So a claim counts there
- * while its process exists. Process IDs from before the last boot mean nothing.
+ * macOS and the BSDs also refuse connections to a socket with a full backlog. So a claim counts
+ * there while its process exists. Process IDs from before the last boot mean nothing.
  */
 function mayBeFull(claim: string, pid: number): boolean {
   if (process.platform === 'linux') return false

@@ -11,7 +11,9 @@ import type { ServedCluster } from '../served-cluster.ts'
 import { Holder } from './holder.ts'
 import { recordOwner, removeStaleSocket, socketIdOf } from './socket-file.ts'
 
-/** The delay before an attempt to listen doubles between these bounds, and is shortened at random. */
+/**
+ * The delay before an attempt to listen doubles between these bounds, and is shortened at random.
+ */
 const MIN_RETRY_MS = 25
 const MAX_RETRY_MS = 1_000
 const FILE_CHECK_INTERVAL_MS = 1_000
@@ -53,7 +55,8 @@ export class Endpoint {
     // A failed attempt is not an error of the service.
     const listener = new RpcListener((text) => this.listener === listener && this.#log(text))
     await listener.listen(this.#address)
-    // If the file was removed just now, the next attempt repairs what closing the old listener breaks.
+    // If the file was removed just now, the next attempt repairs what closing the old listener
+    // breaks.
     void this.#stopListening()
     try {
       this.#listening = {

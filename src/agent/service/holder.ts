@@ -34,7 +34,9 @@ export class Holder {
     })
   }
 
-  /** Whether the process serves the member of this name. Stays pending while it does not respond. */
+  /**
+   * Whether the process serves the member of this name. Stays pending while it does not respond.
+   */
   async identify(name: string, token: string): Promise<Identity> {
     try {
       await this.#handshake

@@ -121,7 +121,9 @@ async function mayBeOwn(cluster: Cluster, address: string, token: string): Promi
   return identity !== 'other'
 }
 
-/** Whether only this machine can connect to an address at which this process does not listen yet. */
+/**
+ * Whether only this machine can connect to an address at which this process does not listen yet.
+ */
 async function isLocal(address: RpcAddress): Promise<boolean> {
   return 'path' in address || isLoopback((await lookup(address.host)).address)
 }

@@ -1,4 +1,6 @@
-/** The socket file of `serveAgent()`: whether it is stale, and whether it is still the same file. */
+/**
+ * The socket file of `serveAgent()`: whether it is stale, and whether it is still the same file.
+ */
 import { lstatSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { uptime } from 'node:os'

@@ -1,4 +1,6 @@
-/** The event `resync`, which sums up all events after which this member may have missed something. */
+/**
+ * The event `resync`, which sums up all events after which this member may have missed something.
+ */
 import type { EventLoop } from '../environment.ts'
 import type { Resync, ResyncCause } from '../event-types.ts'
 

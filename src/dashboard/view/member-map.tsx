@@ -1,6 +1,7 @@
 /**
- * The members around the one that serves the page, by round trip. It is drawn on a canvas, which takes thousands of members in one frame. Everything on it is also in the
- * table: there it can be read by keyboard and by screen readers.
+ * The members around the one that serves the page, by round trip. It is drawn on a canvas, which
+ * takes thousands of members in one frame. Everything on it is also in the table: there it can be
+ * read by keyboard and by screen readers.
  */
 import { computed, effect, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'

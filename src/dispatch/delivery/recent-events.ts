@@ -33,7 +33,9 @@ export class RecentEvents {
     this.#forget()
   }
 
-  /** The events that `known` lacks, as packed records, and the number of those that are not kept. */
+  /**
+   * The events that `known` lacks, as packed records, and the number of those that are not kept.
+   */
   missedBy(known: SummedEvents): { records: Uint8Array; dropped: number } {
     this.#forget()
     const records = new ByteBuffer()

@@ -1,9 +1,9 @@
 /**
- * Queries of other members, and of this node itself, as `handleQuery` in Serf: whether this node
- * should answer, the ack, and the handler. Gossip has made sure that each query comes once.
+ * Handles queries from other members and from this node, like Serf's `handleQuery`: filtering, the
+ * ack, and the handler. Gossip has already deduplicated them.
  *
- * A query for the application stays among the events. All others are removed from them. A query
- * that is not answered is forgotten after its deadline.
+ * A query for the application stays among the events, and all others are removed. An unanswered
+ * query is dropped after its deadline.
  */
 
 import type { TimedPart } from '../../actors/actor.ts'
@@ -37,17 +37,17 @@ import { INTERNAL_PREFIX, type InternalQueries, type InternalQuery } from './int
 import type { QueryResponses } from './query-responses.ts'
 import { fits, isAffordable, Patterns } from './tag-filters.ts'
 
-/** Queries that wait for a response. Beyond it the oldest is dropped and counted. */
+/** Beyond this, the oldest is dropped and counted. */
 const MAX_OPEN_QUERIES = 4_096
 /** Milliseconds between two searches for queries after their deadline. */
 const SWEEP_INTERVAL_MS = 1_000
-/** The longest time for which a query is kept, in milliseconds, whatever its origin says. */
+/** Caps the timeout that the origin requests. */
 const MAX_TIMEOUT_MS = 3_600_000
 
 interface OpenQuery {
   origin: QueryOrigin
   deadline: number
-  /** The facades that have answered. Only the first answer was sent. */
+  /** The facades that have responded. Only the first response was sent. */
   answeredBy: readonly number[]
 }
 

@@ -83,7 +83,8 @@ export class EventRepair implements TimedPart {
     // Only the sender names a first event.
     if (hasEnded || first > 0) stream.hasEnded = hasEnded
     if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 ? 'sender' : 'peer')
-    // A sender of version 0.3 has no history. It names its first event since the Lamport time of the join.
+    // A sender of version 0.3 has no history. It names its first event since the Lamport time of
+    // the join.
     else if (first > 0 && probe === 0) order.begin(stream, first)
     if (stream.first > 0) order.giveUp(stream, first)
     if (events.length > 0) order.gaps.get(stream)?.onEvents(this.#context.clock.now)

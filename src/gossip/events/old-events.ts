@@ -36,7 +36,9 @@ export class OldEventLimit {
     this.#hasState = position !== undefined
   }
 
-  /** Events before this Lamport time look older than the join. Only sequence numbers are certain. */
+  /**
+   * Events before this Lamport time look older than the join. Only sequence numbers are certain.
+   */
   get joinTime(): number {
     return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
   }

@@ -1,18 +1,17 @@
 /**
- * Decides whether a new member is let in: by its network, its name, the application's
- * rules, and the functions of the application's module. These are memberlist's
- * `AliveDelegate` and `MergeDelegate`. Refusals are counted, and reported to the
- * application once in ten seconds for each name.
+ * Admission control for new members, by network, name, the application's rules and its admission
+ * module. It corresponds to memberlist's `AliveDelegate` and `MergeDelegate`. Rejections are
+ * counted, and reported to the application at most every ten seconds per name.
  *
- * It also limits new names, since a peer with the key can invent members, and each one costs
- * memory on all members:
+ * New names are also limited, since a peer with the key can invent members, and each costs memory
+ * on every member:
  *
  *     source                                    new names
- *     a push/pull that this node started        up to `maxMembers` in all
- *     packets and push/pulls from an address    also at most 16,384 at once and 1,024 a second
+ *     a push/pull that this node started        up to `maxMembers` in total
+ *     packets and push/pulls from an address    also a burst of 16,384, then 1,024 a second
  *
- * A packet can have a forged address, so only `maxMembers` limits memory. The rate stops a faulty
- * member from filling the table.
+ * A packet can have a forged address, so only `maxMembers` bounds memory. The rate limit stops a
+ * faulty member from filling the table.
  */
 
 import type { AdmitRules } from '../../options/admission.ts'
@@ -33,7 +32,7 @@ import { addressStart } from '../table/claim-checks.ts'
 const REPORT_INTERVAL_MS = 10_000
 const MAX_REPORTED_NAMES = 1_024
 const SERF_VERSION_OFFSET = 5
-/** New names from one address: at once, and in a second. */
+/** The rate limit for new names from one address. */
 const NEW_NAME_BURST = 16_384
 const NEW_NAMES_PER_SECOND = 1_024
 const MAX_SOURCES = 1_024
@@ -41,8 +40,7 @@ const WARN_INTERVAL_MS = 60_000
 
 export class Admission {
   /**
-   * The address that the current messages come from. Empty for the answer to a push/pull
-   * of this node.
+   * The source address of the current messages. Empty for the response to this node's push/pull.
    */
   source = ''
   /** Whether the application has rules for new members. */

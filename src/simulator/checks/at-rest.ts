@@ -1,7 +1,7 @@
 /**
- * Checks of a cluster at rest. The table of gossip, the peers of the detector and the members of
- * dispatch must agree. So must the mirror of the application and the events that it has seen. No
- * broadcast may be left in a queue.
+ * Checks a cluster at rest. Gossip's table, the detector's peers and dispatch's members must agree,
+ * and so must the application's mirror and the events that it has seen. No broadcast may be left in
+ * a queue.
  */
 import { STATUS } from '../../actors/event-records.ts'
 import { type Member, memberOf } from '../../actors/member.ts'

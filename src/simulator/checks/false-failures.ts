@@ -1,9 +1,9 @@
 /**
- * Counts `member-failed` events about healthy processes: these run, and datagrams pass between them
- * and most other running processes in both directions. Both must have been so for a while, since
- * the news of an earlier death or partition can still be on its way. Losses, blackouts, and
- * whatever happens to TCP are no excuse. The process that sees the event must be healthy too: one
- * that is cut off is right to miss the others.
+ * Counts false positives: `member-failed` events about healthy processes. A process is healthy if
+ * it runs, and datagrams pass in both directions between it and most other running processes. That
+ * must have held for a while, since reports of an earlier death or partition can still be in
+ * flight. Packet loss, blackouts and TCP faults are no excuse. The observing process must be
+ * healthy too: a partitioned one is right to report the others.
  */
 import type { Network } from '../network.ts'
 import type { Transition } from '../node/application.ts'
@@ -26,7 +26,7 @@ export class FalseFailures {
     this.#now = now
   }
 
-  /** Looks at all processes. Must be called after each fault and its end. */
+  /** Examines all processes. Call this after each fault and after its end. */
   update(nodes: readonly SimulatedNode[], frozen: ReadonlySet<SimulatedNode>): void {
     const up = nodes.filter((node) => node.isUp && !frozen.has(node))
     for (const node of nodes) {
@@ -44,8 +44,8 @@ export class FalseFailures {
     // Two processes with one name are a conflict, not a failure.
     const [subject, ...rivals] = nodes.filter((node) => node.isUp && node.name === name)
     if (subject === undefined || rivals.length > 0 || member?.address !== subject.ip) return
-    // Of two with the observer's name, the others answer one alone. The other one is
-    // right to miss them.
+    // If two processes have the observer's name, the others respond to only one. The other is right
+    // to report them.
     const [witness, ...doubles] = nodes.filter((node) => node.isUp && node.name === observer)
     if (doubles.length > 0 || ![subject, witness].every((node) => this.#isHealthy(node, at))) return
     this.count += 1

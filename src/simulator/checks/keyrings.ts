@@ -1,7 +1,7 @@
 /**
  * Checks the keyrings of a cluster at rest: an installed key must reach all members, and a removed
  * one must be gone everywhere. Push/pulls do not spread queries, so each query is repeated until
- * all members have answered, as an operator would do.
+ * all members have responded, as an operator would do.
  */
 import { writeKeyRequest } from '../../wire/messages/internal-queries.ts'
 import type { SimulatedNode } from '../node/node.ts'

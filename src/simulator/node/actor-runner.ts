@@ -1,6 +1,6 @@
 /**
  * Runs one actor of a simulated node in virtual time. Mail from other actors arrives in order after
- * a random delay, so that the timing of real threads can be repeated from a seed. Mail can be
+ * a random delay, which makes the timing of real threads reproducible from a seed. Mail can be
  * cloned, to prove that actors share no memory.
  */
 import type { Actor, Lane, Mailbox } from '../../actors/actor.ts'
@@ -14,7 +14,7 @@ export interface AnyMail {
   weight?: number
 }
 
-/** The longest delay of mail between two actors in milliseconds, as on a busy machine. */
+/** The maximum delay of mail between two actors, as on a busy machine. */
 const MAX_HOP_MS = 0.3
 
 export type Handling = 'clone' | 'pass' | 'share'
@@ -27,7 +27,7 @@ export class ActorRunner<Mail extends AnyMail> {
   #actor: Actor<Mail> | undefined
   #plannedAt = Number.POSITIVE_INFINITY
   #lastAt = 0
-  /** Mail that waits while the process is frozen or in a long turn. */
+  /** Mail that is queued while the process is frozen or in a long turn. */
   #waiting: Mail[] = []
   #isFrozen = false
   #isBusy = false

@@ -55,7 +55,7 @@ export class SimulatedMainThread {
   }
 }
 
-/** The longest delay between the main thread and an actor in milliseconds. */
+/** The maximum delay between the main thread and an actor. */
 const MAX_HOP_MS = 0.3
 
 /** The actors of a node for its `Cluster`. */
