@@ -34,6 +34,8 @@ import { lifeguard } from './sections/lifeguard.ts'
 import { manyInOne } from './sections/many-in-one-process.ts'
 import { massJoin } from './sections/mass-join.ts'
 import { memberCost } from './sections/member-cost.ts'
+import { messaging } from './sections/messaging.ts'
+import { messagingLimits } from './sections/messaging-limits.ts'
 import { micro } from './sections/micro.ts'
 import { newsSection } from './sections/news.ts'
 import { pingLatency } from './sections/ping-latency.ts'
@@ -53,6 +55,8 @@ const SECTIONS: readonly Section[] = [
   growth,
   pingLatency,
   httpLatency,
+  messaging,
+  messagingLimits,
   processPools,
   newsSection,
   manyInOne,

@@ -11,7 +11,7 @@ const PROGRAM = new URL('./member-program.js', import.meta.url)
 /** The bundle that users get, seen from dist/. */
 export const BUNDLE = new URL('../../../lib/index.js', import.meta.url).href
 /** CI runs the bundle, which also starts faster. Elsewhere the bundle may be stale. */
-const DEFAULT_LIBRARY = process.env.CI === 'true' ? BUNDLE : 'folkmoot'
+export const DEFAULT_LIBRARY = process.env.CI === 'true' ? BUNDLE : 'folkmoot'
 
 /** A process that can hold several members. */
 export class MemberHost {

@@ -1,0 +1,62 @@
+/** Servers of NATS and Redis on loopback. Debian's packages are `nats-server` and `redis-server`. */
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { killAtExit } from '../../harness/processes/child-process.ts'
+
+export const HOST = '127.0.0.1'
+
+export type BrokerName = 'NATS' | 'Redis'
+
+interface Broker {
+  command: string
+  args(port: string): string[]
+  /** Its log contains this text once it listens. */
+  ready: string
+}
+
+const BROKERS: Readonly<Record<BrokerName, Broker>> = {
+  NATS: { command: 'nats-server', args: (port) => ['-a', HOST, '-p', port], ready: 'Server is ready' },
+  Redis: {
+    command: 'redis-server',
+    args: (port) => ['--bind', HOST, '--port', port, '--save', '', '--dir', tmpdir()],
+    ready: 'Ready to accept connections',
+  },
+}
+
+export function isBroker(name: string): name is BrokerName {
+  return Object.hasOwn(BROKERS, name)
+}
+
+/** Undefined if the broker is not installed. */
+export function brokerVersion(name: BrokerName): string | undefined {
+  const { error, stdout } = spawnSync(BROKERS[name].command, ['--version'], { encoding: 'utf8' })
+  return error === undefined ? /\d+\.\d+\.\d+/.exec(stdout)?.[0] : undefined
+}
+
+/** Resolves when the broker listens. It is killed when this process exits. */
+export async function startBroker(name: BrokerName): Promise<{ child: ChildProcess; port: number }> {
+  const { command, args, ready } = BROKERS[name]
+  const port = await unusedPort()
+  const child = spawn(command, args(String(port)), { stdio: ['ignore', 'pipe', 'pipe'] })
+  killAtExit(child)
+  return new Promise((resolve, reject) => {
+    let log = ''
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', (text: Buffer) => {
+        log += text
+        if (log.includes(ready)) resolve({ child, port })
+      })
+    }
+    child.once('error', reject).once('close', () => reject(new Error(`${command} exited:\n${log}`)))
+  })
+}
+
+async function unusedPort(): Promise<number> {
+  const server = createServer()
+  await once(server.listen(0, HOST), 'listening')
+  const address = server.address()
+  await once(server.close(), 'close')
+  return typeof address === 'object' ? (address?.port ?? 0) : 0
+}

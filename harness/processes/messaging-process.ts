@@ -1,0 +1,43 @@
+/** A process that runs messaging-program.ts, for the tests and benchmarks of links. */
+import { type ChildProcess, fork } from 'node:child_process'
+import type { ClusterOptions } from 'folkmoot'
+import { Calls, kill, killAtExit } from './child-process.ts'
+import { DEFAULT_LIBRARY } from './member-host.ts'
+import type { MessagingFunctions } from './messaging-program.ts'
+
+/** The tags of the members that receive `flood()`. */
+export const FLOODED = { flooded: 'yes' }
+
+export class MessagingProcess {
+  readonly call: Calls<MessagingFunctions>['call']
+  readonly #child: ChildProcess
+  readonly #calls: Calls<MessagingFunctions>
+
+  /** `library` is the specifier of the build of Folkmoot to run. */
+  constructor(library: string = DEFAULT_LIBRARY) {
+    this.#child = fork(new URL('./messaging-program.js', import.meta.url), [library], {
+      execArgv: ['--expose-gc'],
+      serialization: 'advanced',
+      stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
+    })
+    killAtExit(this.#child)
+    this.#calls = new Calls(this.#child, 'a messaging member')
+    this.call = (name, ...args) => this.#calls.call(name, ...args)
+  }
+
+  /** Starts the member, and returns its address as `ip:port`. */
+  async start(options: ClusterOptions, ...seeds: string[]): Promise<string> {
+    await this.#calls.ready
+    return this.call('start', options, seeds)
+  }
+
+  /** Blocks its main thread. Returns the function that unblocks it. */
+  async block(): Promise<() => void> {
+    await this.call('block')
+    return () => void this.#child.stdin?.write('x')
+  }
+
+  kill(): Promise<void> {
+    return kill(this.#child)
+  }
+}
