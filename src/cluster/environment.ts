@@ -13,7 +13,7 @@ import type { ActorExited } from '../errors/errors.ts'
 import type { LinkStreams } from '../links/context.ts'
 import type { DiscoverySettings } from '../options/discovery.ts'
 import type { Logger, Settings } from '../options/options.ts'
-import type { ClusterEvents, HandledEvent } from './event-types.ts'
+import type { ClusterEvents, HandledEvent, HandledMessage } from './event-types.ts'
 
 /** The event loop of the main thread. */
 export interface EventLoop {
@@ -138,7 +138,7 @@ export interface HandlerThreads {
    * Rejects with the error that the function threw, with HandlerTimeout after `timeout`
    * milliseconds, and when its thread ends.
    */
-  run(event: HandledEvent, timeout: number): Promise<unknown>
+  run(event: HandledEvent | HandledMessage, timeout: number): Promise<unknown>
   /** Ends all threads. Resolves when they have ended. */
   close(): Promise<void>
 }

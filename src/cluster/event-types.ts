@@ -120,7 +120,7 @@ export interface UserEventOptions {
 }
 
 /** The events that `handle()` can handle. */
-export type HandledKind = 'query' | 'user-event'
+export type HandledKind = 'query' | 'user-event' | 'message'
 
 /**
  * A handler of `handle`, or a listener of queries or user events, failed. `threw`: it threw, or its
@@ -172,8 +172,8 @@ export interface Resync {
 /** Received data does not match its `typed()` schema, and was not passed to typed listeners. */
 export interface Invalid {
   readonly type: 'invalid'
-  readonly what: 'tags' | 'user-event' | 'query' | 'answer'
-  /** Of the user event or query; of the member, for tags. */
+  readonly what: 'tags' | 'user-event' | 'query' | 'message' | 'answer'
+  /** The name of the user event or query, or the topic. For tags, the name of the member. */
   readonly name: string
   /** Name of the member that sent it; undefined for user events of Serf agents. */
   readonly member: string | undefined
@@ -262,6 +262,17 @@ export interface QueryEvent extends Payload {
  * that the handler returns.
  */
 export type HandledEvent = Omit<UserEvent, PayloadMethod> | Omit<QueryEvent, PayloadMethod | 'respond'>
+
+/** The published message or request that a handler of `handle('message', …)` gets in its thread. */
+export interface HandledMessage {
+  readonly type: 'message'
+  readonly topic: string
+  /** The name of the member that sent it. */
+  readonly source: string
+  /** Whether the sender waits for the return value of the handler. */
+  readonly isRequest: boolean
+  readonly payload: Uint8Array
+}
 
 /**
  * The application fell behind, and `count` events were dropped. `members` is the member list at the

@@ -1,6 +1,6 @@
 /**
- * `typed()`: tags, user events and queries with a schema each. Values that the application sends
- * are checked first. Values of other members are checked when they arrive, and those that do not
+ * `typed()`: tags, user events, queries and topics with a schema each. Values that the application
+ * sends are checked first. Values of other members are checked when they arrive, and those that do not
  * fit become `invalid` events.
  *
  *     send      value -> schema -> codec (by default JSON) -> payload -> codec -> schema -> must be the same value, or the call rejects
@@ -20,6 +20,7 @@ import type {
 } from '../cluster/event-types.ts'
 import type { QueryAnswer, QueryHandle, QueryOptions, QueryResult } from '../cluster/queries.ts'
 import { InvalidArgument, InvalidPayload, type SchemaIssue } from '../errors/errors.ts'
+import type { Message, RequestOptions, Subscription } from '../links/types.ts'
 import { codecChange } from './codec-changes.ts'
 import {
   asIssue,
@@ -50,6 +51,8 @@ export interface Schemas {
   readonly tags?: StandardSchema
   readonly events?: Readonly<Record<string, StandardSchema>>
   readonly queries?: Readonly<Record<string, QuerySchemas>>
+  /** `request` is also the schema of the messages that are published on the topic. */
+  readonly topics?: Readonly<Record<string, QuerySchemas>>
 }
 
 /** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
@@ -62,15 +65,18 @@ export interface Codec {
 
 type EventsOf<S> = S extends { readonly events: infer Events } ? Events : Record<never, never>
 type QueriesOf<S> = S extends { readonly queries: infer Queries } ? Queries : Record<never, never>
+type TopicsOf<S> = S extends { readonly topics: infer Topics } ? Topics : Record<never, never>
 type TagsOf<S> = S extends { readonly tags: infer Tags } ? Tags : undefined
 type EventName<S> = keyof EventsOf<S> & string
 type QueryName<S> = keyof QueriesOf<S> & string
-type Request<S, Name extends QueryName<S>> = QueriesOf<S>[Name] extends { readonly request: infer Schema }
-  ? Schema
-  : undefined
-type Response<S, Name extends QueryName<S>> = QueriesOf<S>[Name] extends { readonly response: infer Schema }
-  ? Schema
-  : undefined
+type Topic<S> = keyof TopicsOf<S> & string
+type RequestOf<Pair> = Pair extends { readonly request: infer Schema } ? Schema : undefined
+type ResponseOf<Pair> = Pair extends { readonly response: infer Schema } ? Schema : undefined
+type Request<S, Name extends QueryName<S>> = RequestOf<QueriesOf<S>[Name]>
+type Response<S, Name extends QueryName<S>> = ResponseOf<QueriesOf<S>[Name]>
+type TopicRequest<S, Name extends Topic<S>> = RequestOf<TopicsOf<S>[Name]>
+type TopicResponse<S, Name extends Topic<S>> = ResponseOf<TopicsOf<S>[Name]>
+type Encoded = Uint8Array | string | undefined
 
 /**
  * The arguments after a name: the value, which may be left out if the schema accepts
@@ -87,6 +93,11 @@ export interface TypedEvent<Value> extends Omit<UserEvent, keyof Payload> {
 
 /** A query whose payload fits its schema. */
 export interface TypedQuery<Value> extends Omit<QueryEvent, keyof Payload | 'respond'> {
+  readonly value: Value
+}
+
+/** A published message or a request whose payload matches its schema. */
+export interface TypedMessage<Value> extends Omit<Message, keyof Payload> {
   readonly value: Value
 }
 
@@ -126,6 +137,27 @@ const JSON_CODEC: Codec = {
     return text
   },
   decode: (payload) => JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(payload)),
+}
+
+class CheckedMessage<Value> implements TypedMessage<Value> {
+  readonly topic: string
+  readonly source: string
+  readonly isRequest: boolean
+  readonly value: Value
+  readonly #message: Message
+
+  constructor(message: Message, value: Value) {
+    this.topic = message.topic
+    this.source = message.source
+    this.isRequest = message.isRequest
+    this.value = value
+    this.#message = message
+  }
+
+  /** A getter, because a message creates its signal on first use. */
+  get signal(): AbortSignal {
+    return this.#message.signal
+  }
 }
 
 /** The typed calls and events of a cluster. The cluster can still be used directly. */
@@ -195,7 +227,7 @@ export class Typed<const S extends Schemas> {
     const onEvent = (event: UserEvent) => {
       if (event.name !== name) return undefined
       const { payload, ...rest } = event
-      return whenChecked(this.#decoded(schema, payload), (result) => {
+      return then(this.#decoded(schema, payload), (result) => {
         if (result.issues === undefined) return listener({ ...rest, value: result.value })
         return this.#invalid('user-event', name, event.source, result.issues)
       })
@@ -259,6 +291,68 @@ export class Typed<const S extends Schemas> {
     return this.#listen(
       () => this.cluster.on('query', onQuery),
       () => this.cluster.off('query', onQuery),
+    )
+  }
+
+  /**
+   * Publishes a message. Rejects as `cluster.publish()` does, and with InvalidPayload if the value
+   * does not match its schema or the codec would change it.
+   */
+  publish<Name extends Topic<S>>(
+    topic: Name,
+    ...[value, filter]: Sent<SchemaInput<TopicRequest<S, Name>>, MemberFilter>
+  ): Promise<void> {
+    const send = async () => {
+      const encoded = this.#encoded(`message ${topic}`, topicSchemas(this.#schemas, topic).request, value)
+      await then(encoded, (payload) => this.cluster.publish(topic, payload, filter))
+    }
+    return ignorable(this.cluster, 'publish', send())
+  }
+
+  /**
+   * Sends a request. Rejects as `cluster.request()` does, and with InvalidPayload if the value or the
+   * response does not match its schema.
+   */
+  async request<Name extends Topic<S>>(
+    member: Member | string | undefined,
+    topic: Name,
+    ...[value, options]: Sent<SchemaInput<TopicRequest<S, Name>>, RequestOptions>
+  ): Promise<TypedAnswer<SchemaOutput<TopicResponse<S, Name>>>> {
+    const { request, response } = topicSchemas(this.#schemas, topic)
+    const { from, payload } = await then(this.#encoded(`request ${topic}`, request, value), (encoded) =>
+      this.cluster.request(member, topic, encoded, options),
+    )
+    const result = await this.#decoded(response, payload)
+    if (result.issues === undefined) return { from, value: result.value }
+    this.#invalid('answer', topic, from, result.issues)
+    throw refusal(`the response of ${from} to ${topic}`, result.issues)
+  }
+
+  /**
+   * Subscribes as `cluster.subscribe()` does. A payload that does not match its schema causes an
+   * `invalid` event instead of a call. If a request or its response does not match, the caller gets
+   * RequestFailed with the code of InvalidPayload in its `cause`.
+   */
+  subscribe<Name extends Topic<S>>(
+    topic: Name,
+    handler: (
+      message: TypedMessage<SchemaOutput<TopicRequest<S, Name>>>,
+    ) => Answer<SchemaInput<TopicResponse<S, Name>>>,
+  ): Subscription {
+    const { request, response } = topicSchemas(this.#schemas, topic)
+    if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
+    const respond = async (returned: unknown) =>
+      this.#encoded(`the response to ${topic}`, response, await returned)
+    return this.cluster.subscribe(topic, (message) =>
+      then(this.#decoded(request, message.payload), (result): unknown => {
+        if (result.issues === undefined) {
+          const returned = handler(new CheckedMessage(message, result.value))
+          return message.isRequest ? respond(returned) : returned
+        }
+        this.#invalid('message', topic, message.source, result.issues)
+        if (message.isRequest) throw refusal(`request ${topic}`, result.issues)
+        return undefined
+      }),
     )
   }
 
@@ -344,21 +438,25 @@ export class Typed<const S extends Schemas> {
     return { ...result, answers, invalid }
   }
 
-  async #encoded(what: string, schema: unknown, value: unknown): Promise<Uint8Array | string | undefined> {
-    const sent = await check(schema, value)
-    if (sent.issues !== undefined) throw refusal(what, sent.issues)
-    if (value === undefined) return undefined
-    const payload = this.#payload(what, value)
-    const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : payload
-    const received = await this.#decoded(schema, bytes)
-    if (received.issues !== undefined) throw refusal(`${what}, as the codec carries it,`, received.issues)
-    const change = codecChange(sent.value, received.value)
-    if (change === undefined) return payload
-    // A schema with random defaults returns another value each time. That is no change by
-    // the codec.
-    const again = await check(schema, value)
-    if (again.issues === undefined && codecChange(sent.value, again.value) !== undefined) return payload
-    throw refusal(what, [change])
+  /** Synchronous unless the schema is not, so that calls keep their order. Throws InvalidPayload. */
+  #encoded(what: string, schema: unknown, value: unknown): Encoded | Promise<Encoded> {
+    return then(check(schema, value), (sent) => {
+      if (sent.issues !== undefined) throw refusal(what, sent.issues)
+      if (value === undefined) return undefined
+      const payload = this.#payload(what, value)
+      const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : payload
+      return then(this.#decoded(schema, bytes), (received) => {
+        if (received.issues !== undefined) throw refusal(`${what}, as the codec carries it,`, received.issues)
+        const change = codecChange(sent.value, received.value)
+        if (change === undefined) return payload
+        // A schema with random defaults returns another value each time. That is no change by
+        // the codec.
+        return then(check(schema, value), (again) => {
+          if (again.issues === undefined && codecChange(sent.value, again.value) !== undefined) return payload
+          throw refusal(what, [change])
+        })
+      })
+    })
   }
 
   #payload(what: string, value: unknown): Uint8Array | string {
@@ -382,9 +480,12 @@ export class Typed<const S extends Schemas> {
   }
 }
 
-/** Calls the function with the result, at once unless the result is a promise. */
-function whenChecked<Output>(checked: Checked<Output>, run: (result: SchemaResult<Output>) => void): unknown {
-  return checked instanceof Promise ? checked.then(run) : run(checked)
+/** Calls `next` with the value: synchronously, unless the value is a promise. */
+function then<Value, Result>(
+  value: Value | Promise<Value>,
+  next: (value: Value) => Result | Promise<Result>,
+): Result | Promise<Result> {
+  return value instanceof Promise ? value.then(next) : next(value)
 }
 
 /** The result of a schema that must not return a promise. */
@@ -408,6 +509,14 @@ function responseSchema<S extends Schemas, Name extends QueryName<S>>(
 ): Response<S, Name>
 function responseSchema({ queries = {} }: Schemas, name: string): unknown {
   return known(queries, name).response
+}
+
+function topicSchemas<S extends Schemas, Name extends Topic<S>>(
+  schemas: S,
+  topic: Name,
+): { request: TopicRequest<S, Name>; response: TopicResponse<S, Name> }
+function topicSchemas({ topics = {} }: Schemas, topic: string): { request?: unknown; response?: unknown } {
+  return known(topics, topic)
 }
 
 function tagSchema<S extends Schemas>(schemas: S): TagsOf<S>

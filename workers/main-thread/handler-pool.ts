@@ -10,7 +10,7 @@
 import nodeModule from 'node:module'
 import type { Piscina } from 'piscina'
 import type { HandlerThreads } from '../../src/cluster/environment.ts'
-import type { HandledEvent } from '../../src/cluster/event-types.ts'
+import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
 import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 import { nodeOptions } from './node-options.ts'
@@ -66,7 +66,7 @@ async function runWithin(
   pool: Piscina,
   module: string,
   exportName: string,
-  event: HandledEvent,
+  event: HandledEvent | HandledMessage,
   timeout: number,
 ): Promise<unknown> {
   const overdue = new AbortController()

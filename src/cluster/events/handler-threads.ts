@@ -1,14 +1,22 @@
 /**
- * `cluster.handle()`: handlers of queries and user events that run in threads of their own, since
+ * `cluster.handle()`: handlers of queries, user events and topics that run in dedicated threads, since
  * they take long. A slow handler delays neither the main thread nor other handlers.
  *
  *     event -> the queue of its handler, at most 1,024 events; further ones are not handled, and reported
  *           -> a thread of the handler, at most `concurrency` of them; a thread that takes too long is ended
- *           -> for a query: the response
+ *           -> for a query or a request: the response
  */
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
+import type { Message, MessageHandler, Subscription } from '../../links/types.ts'
 import type { HandlerThreads, MainThread } from '../environment.ts'
-import type { HandledEvent, HandledKind, HandlerFailed, QueryEvent, UserEvent } from '../event-types.ts'
+import type {
+  HandledEvent,
+  HandledKind,
+  HandledMessage,
+  HandlerFailed,
+  QueryEvent,
+  UserEvent,
+} from '../event-types.ts'
 
 export interface HandlerOptions {
   /**
@@ -17,14 +25,14 @@ export interface HandlerOptions {
    */
   module: string | URL
   /**
-   * Name of the export, a function that gets a `HandledEvent` and may be async. The text or bytes
-   * that it returns are the response to a query. If it returns nothing, the query is not
-   * answered. Default `default`.
+   * Name of the export, a function that gets a `HandledEvent` or a `HandledMessage` and may be async.
+   * The string or bytes that it returns are the response to a query or request. If it returns nothing,
+   * a query gets no response and a request an empty one. Default `default`.
    */
   export?: string
   /**
    * Longest time for one call, in ms, 1 to 86,400,000. After it the thread is ended. Default: until
-   * the deadline of a query; 30,000 for a user event.
+   * the deadline of a query; 30,000 for a user event or a message.
    */
   timeout?: number
   /** Calls at the same time, 1 to 64, each in a thread of its own. Default 1. */
@@ -33,6 +41,8 @@ export interface HandlerOptions {
 
 /** A handler that was added by `handle()`. */
 export interface HandlerHandle {
+  /** For a topic, `ready` of its subscription. Otherwise it is already resolved. */
+  readonly ready: Promise<void>
   /**
    * Removes the handler and ends its threads, also during a call. Resolves when they have ended.
    */
@@ -45,6 +55,7 @@ export interface HandledEmitter {
   on(kind: 'user-event', listener: (event: UserEvent) => unknown): unknown
   off(kind: 'query', listener: (event: QueryEvent) => unknown): unknown
   off(kind: 'user-event', listener: (event: UserEvent) => unknown): unknown
+  subscribe(topic: string, handler: MessageHandler): Subscription
 }
 
 export interface HandlerContext {
@@ -66,31 +77,30 @@ interface HandlerSettings {
   concurrency: number
 }
 
-/** A call that waits or is under way. */
+type Input = UserEvent | QueryEvent | Message
+
+/** A call that is queued or running. Only a request has a response, and only its call can reject. */
 interface HandlerCall {
-  readonly event: UserEvent | QueryEvent
-  end(): void
+  readonly input: Input
+  resolve(response?: unknown): void
+  reject(error: unknown): void
 }
 
 class Handler {
   readonly #threads: HandlerThreads
   readonly #settings: HandlerSettings
   readonly #mainThread: HandlerContext['mainThread']
-  readonly #report: (
-    event: { lamportTime: number } | undefined,
-    reason: HandlerFailed['reason'],
-    error: unknown,
-  ) => void
-  #waiting: HandlerCall[] = []
+  readonly #report: (input: Input | undefined, reason: HandlerFailed['reason'], error: unknown) => void
+  readonly #waiting: HandlerCall[] = []
   readonly #running = new Set<HandlerCall>()
   #isStopped = false
 
   constructor(kind: HandledKind, name: string, settings: HandlerSettings, context: HandlerContext) {
     this.#settings = settings
     this.#mainThread = context.mainThread
-    this.#report = (event, reason, error) => {
+    this.#report = (input, reason, error) => {
       if (this.#isStopped) return
-      const lamportTime = event?.lamportTime
+      const lamportTime = input === undefined || isMessage(input) ? undefined : input.lamportTime
       context.report({ type: 'handler-failed', kind, name, lamportTime, reason, error })
     }
     const { module, name: exported, concurrency } = settings
@@ -99,28 +109,28 @@ class Handler {
     )
   }
 
-  /** Resolves when the call is over, also after a failure. Never rejects. */
-  take(event: UserEvent | QueryEvent): Promise<void> {
-    if (this.#isStopped) return DONE
-    if (this.#waiting.length >= MAX_QUEUED_EVENTS) {
-      this.#report(event, 'queue-full', new HandlerQueueFull(MAX_QUEUED_EVENTS))
-      return DONE
-    }
-    return new Promise((end) => {
-      this.#waiting.push({ event, end })
-      this.#next()
+  /** Settles when the call is over. */
+  take(input: Input): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const call = { input, resolve, reject }
+      if (this.#isStopped) this.#fail(call, 'cut', new HandlerCut())
+      else if (this.#waiting.length >= MAX_QUEUED_EVENTS)
+        this.#fail(call, 'queue-full', new HandlerQueueFull(MAX_QUEUED_EVENTS))
+      else {
+        this.#waiting.push(call)
+        this.#next()
+      }
     })
   }
 
-  /** Reports all calls that wait or are under way. */
+  /** Reports all calls that are queued or running. */
   cut(): void {
-    for (const { event } of [...this.#running, ...this.#waiting]) this.#report(event, 'cut', new HandlerCut())
+    for (const { input } of [...this.#running, ...this.#waiting]) this.#report(input, 'cut', new HandlerCut())
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    for (const { end } of this.#waiting) end()
-    this.#waiting = []
+    for (const call of this.#waiting.splice(0)) this.#fail(call, 'cut', new HandlerCut())
     await this.#threads.close()
   }
 
@@ -129,25 +139,35 @@ class Handler {
       const call = this.#waiting.shift()
       if (call === undefined) return
       this.#running.add(call)
-      this.#call(call.event).finally(() => {
+      this.#run(call).finally(() => {
         this.#running.delete(call)
-        call.end()
         this.#next()
       })
     }
   }
 
   /** Never rejects. */
-  async #call(event: UserEvent | QueryEvent): Promise<void> {
-    const left = event.type === 'query' ? event.deadline - this.#mainThread.date() : EVENT_TIMEOUT_MS
-    const timeout = this.#settings.timeout ?? left
-    if (left <= 0) return this.#report(event, 'timeout', new HandlerTimeout(0))
+  async #run(call: HandlerCall): Promise<void> {
+    const { input } = call
+    // The caller gave up while the request was queued.
+    if (isRequest(input) && input.signal.aborted) return call.resolve()
+    const left = isQuery(input) ? input.deadline - this.#mainThread.date() : EVENT_TIMEOUT_MS
+    if (left <= 0) return this.#fail(call, 'timeout', new HandlerTimeout(0))
     try {
-      const response = await this.#threads.run(handledEvent(event), timeout)
-      if (event.type === 'query' && !this.#isStopped) await this.#respond(event, response)
+      const response = await this.#threads.run(cloneable(input), this.#settings.timeout ?? left)
+      if (isQuery(input) && !this.#isStopped) await this.#respond(input, response)
+      call.resolve(isRequest(input) ? response : undefined)
     } catch (error) {
-      this.#report(event, error instanceof HandlerTimeout ? 'timeout' : 'threw', error)
+      if (this.#isStopped) this.#fail(call, 'cut', new HandlerCut())
+      else this.#fail(call, error instanceof HandlerTimeout ? 'timeout' : 'threw', error)
     }
+  }
+
+  /** The failure of a request goes to its caller, as with `subscribe()`. */
+  #fail({ input, resolve, reject }: HandlerCall, reason: HandlerFailed['reason'], error: unknown): void {
+    if (isRequest(input)) return reject(error)
+    this.#report(input, reason, error)
+    resolve()
   }
 
   async #respond(query: QueryEvent, response: unknown): Promise<void> {
@@ -171,16 +191,17 @@ export class Handlers {
   readonly #handlers: Record<HandledKind, Map<string, Handler>> = {
     query: new Map(),
     'user-event': new Map(),
+    message: new Map(),
   }
   /** Calls that wait or are under way. */
-  readonly #calls = new Set<Promise<void>>()
+  readonly #calls = new Set<Promise<unknown>>()
   /**
    * They return a promise for every query, so that a query without a handler does not
    * count as open.
    */
   readonly #listeners = {
-    query: (event: QueryEvent) => this.#take(event),
-    'user-event': (event: UserEvent) => this.#take(event),
+    query: (event: QueryEvent) => this.#take(this.#handlers.query.get(event.name), event),
+    'user-event': (event: UserEvent) => this.#take(this.#handlers['user-event'].get(event.name), event),
   }
 
   constructor(context: HandlerContext) {
@@ -189,19 +210,21 @@ export class Handlers {
 
   /** Throws InvalidArgument and HandlersUnavailable. */
   add(kind: HandledKind, name: string, options: HandlerOptions): HandlerHandle {
-    if (kind !== 'query' && kind !== 'user-event') {
-      throw new InvalidArgument("handle: the kind must be 'query' or 'user-event'")
-    }
+    if (!Object.hasOwn(this.#handlers, kind))
+      throw new InvalidArgument("handle: the kind must be 'query', 'user-event' or 'message'")
     if (typeof name !== 'string') throw new InvalidArgument('handle: the name must be a string')
     const handlers = this.#handlers[kind]
     if (handlers.has(name)) throw new InvalidArgument(`handle: ${kind} ${name} already has a handler`)
     const handler = new Handler(kind, name, settle(options), this.#context)
+    const subscription = kind === 'message' ? this.#subscribe(name, handler) : undefined
     if (handlers.size === 0) this.#listen(kind, 'on')
     handlers.set(name, handler)
     return {
+      ready: subscription?.ready ?? DONE,
       stop: async () => {
         if (handlers.get(name) === handler) {
           handlers.delete(name)
+          subscription?.close()
           if (handlers.size === 0) this.#listen(kind, 'off')
         }
         await handler.stop()
@@ -221,7 +244,7 @@ export class Handlers {
 
   /** Resolves when all calls that were accepted until now are over. */
   async settled(): Promise<void> {
-    await Promise.all(this.#calls)
+    await Promise.allSettled(this.#calls)
   }
 
   /**
@@ -242,8 +265,17 @@ export class Handlers {
     return Object.values(this.#handlers).flatMap((handlers) => [...handlers.values()])
   }
 
-  #take(event: QueryEvent | UserEvent): Promise<void> {
-    const call = this.#handlers[event.type].get(event.name)?.take(event)
+  #subscribe(topic: string, handler: Handler): Subscription {
+    try {
+      return this.#context.emitter.subscribe(topic, (message) => this.#take(handler, message))
+    } catch (error) {
+      void handler.stop()
+      throw error
+    }
+  }
+
+  #take(handler: Handler | undefined, input: Input): Promise<unknown> {
+    const call = handler?.take(input)
     if (call === undefined) return DONE
     this.#calls.add(call)
     return call.finally(() => this.#calls.delete(call))
@@ -252,14 +284,32 @@ export class Handlers {
   #listen(kind: HandledKind, change: 'on' | 'off'): void {
     const { emitter } = this.#context
     if (kind === 'query') emitter[change](kind, this.#listeners.query)
-    else emitter[change](kind, this.#listeners[kind])
+    else if (kind === 'user-event') emitter[change](kind, this.#listeners[kind])
   }
 }
 
-/** The event without its function, which cannot be sent to a thread. */
-function handledEvent(event: UserEvent | QueryEvent): HandledEvent {
-  if (event.type === 'user-event') return event
-  const { respond: _, ...rest } = event
+function isMessage(input: Input): input is Message {
+  return 'topic' in input
+}
+
+function isRequest(input: Input): input is Message & { isRequest: true } {
+  return isMessage(input) && input.isRequest
+}
+
+function isQuery(input: Input): input is QueryEvent {
+  return !isMessage(input) && input.type === 'query'
+}
+
+/** The fields that can be sent to a thread. */
+function cloneable(input: Input): HandledEvent | HandledMessage {
+  if (isMessage(input)) {
+    const { topic, source, isRequest, payload } = input
+    // Cloning a view would copy its whole buffer, with the payloads of other messages.
+    const isView = payload.length < payload.buffer.byteLength
+    return { type: 'message', topic, source, isRequest, payload: isView ? new Uint8Array(payload) : payload }
+  }
+  if (input.type === 'user-event') return input
+  const { respond: _, ...rest } = input
   return rest
 }
 

@@ -1,0 +1,25 @@
+/** Handlers for the tests of `cluster.handle('message', …)`. */
+import { appendFileSync, existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isMainThread } from 'node:worker_threads'
+import type { HandledMessage } from 'folkmoot'
+
+export function describe({ payload, ...fields }: HandledMessage): string {
+  const text = Buffer.from(payload).toString()
+  return JSON.stringify({ ...fields, text, bufferBytes: payload.buffer.byteLength, isMainThread })
+}
+
+export function fail(): never {
+  throw new RangeError('the handler is broken')
+}
+
+export function hang(): Promise<never> {
+  return new Promise(() => setInterval(() => undefined, 1_000))
+}
+
+/** Appends a line to a file, as soon as the file `gate` exists. */
+export async function append({ payload }: HandledMessage): Promise<void> {
+  const [file, gate, line] = JSON.parse(Buffer.from(payload).toString())
+  while (!existsSync(gate)) await sleep(10)
+  appendFileSync(file, `${line}\n`)
+}
