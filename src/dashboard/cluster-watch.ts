@@ -9,7 +9,7 @@ import type { ClusterEventType } from '../cluster/event-types.ts'
 import { ClusterView } from './cluster-view.ts'
 import { EventStreams } from './event-streams.ts'
 import { pathRecords } from './paths.ts'
-import type { HistoryRecord, PathRecord } from './records.ts'
+import type { HistoryRecord, LinkRecord, PathRecord } from './records.ts'
 
 /** Milliseconds between two checks for new suspicions, while there are readers. */
 const POLL_INTERVAL_MS = 1_000
@@ -66,6 +66,10 @@ export class ClusterWatch {
       this.#paths = { at: now, records: pathRecords(this.#cluster), text: undefined }
     }
     return this.#paths
+  }
+
+  links(): LinkRecord[] {
+    return this.#cluster.links().map(({ process: _, error = null, ...link }) => ({ ...link, error }))
   }
 
   async history(name: string): Promise<HistoryRecord[]> {

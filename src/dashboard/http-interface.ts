@@ -39,7 +39,8 @@ export class HttpInterface {
   async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const isPage = path === '' || path === '/'
     const isSession = path === '/session'
-    if (!isPage && !isSession && !/^\/v1\/(members(\/[^/]+)?|coordinates|events)$/.test(path)) return false
+    if (!isPage && !isSession && !/^\/v1\/(members(\/[^/]+)?|coordinates|links|events)$/.test(path))
+      return false
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value)
     const allowed = isSession ? ['POST'] : ['GET', 'HEAD']
     if (!allowed.includes(request.method ?? '')) {
@@ -68,7 +69,8 @@ export class HttpInterface {
       sendJson(response, 200, { self, now, members })
     } else if (path === '/v1/coordinates') {
       response.writeHead(200, { 'content-type': 'application/json' }).end(await this.#watch.pathsText())
-    } else if (path !== '/v1/events') await this.#showMember(path.slice('/v1/members/'.length), response)
+    } else if (path === '/v1/links') sendJson(response, 200, { links: this.#watch.links() })
+    else if (path !== '/v1/events') await this.#showMember(path.slice('/v1/members/'.length), response)
     else if (streams.isFull) {
       response.setHeader('retry-after', '10')
       sendJson(response, 503, { error: 'Too many readers' })
@@ -83,7 +85,8 @@ export class HttpInterface {
     if (member === undefined) return sendJson(response, 404, { error: 'There is no member of this name' })
     const [paths, history] = await Promise.all([this.#watch.paths(), this.#watch.history(member.name)])
     const path = paths.find((record) => record.name === member.name) ?? null
-    sendJson(response, 200, { member, path, history })
+    const links = this.#watch.links().filter((link) => link.member === member.name)
+    sendJson(response, 200, { member, path, history, links })
   }
 
   /** Replaces the token by a cookie, which scripts of the page cannot read. */

@@ -41,6 +41,24 @@ export interface PathRecord {
 /** The paths that are fully open, or not known yet. All others are closed in part. */
 export const OPEN_PATHS: readonly (string | null)[] = ['UDP works', 'not probed yet', null]
 
+/** A link between the serving process and a member. */
+export interface LinkRecord {
+  readonly member: string
+  /** The serving process sends messages and requests on an `outbound` link, and receives them on an `inbound` one. */
+  readonly direction: 'outbound' | 'inbound'
+  readonly state: 'connecting' | 'open' | 'closing' | 'retrying'
+  readonly encrypted: boolean
+  /** The number of topics that the receiving end subscribes to. */
+  readonly topics: number
+  readonly queuedBytes: number
+  /** Requests that have no response yet. */
+  readonly pending: number
+  readonly sentBytes: number
+  readonly receivedBytes: number
+  /** Why the last attempt to connect failed; null unless the state is `retrying`. */
+  readonly error: string | null
+}
+
 /** One change of a member, with the member that suspected it. */
 export interface HistoryRecord {
   readonly at: number

@@ -183,6 +183,37 @@ describe('the page', { skip: withoutBrowser }, () => {
     }
   })
 
+  test('shows the links to a member, and keeps them current', async (t) => {
+    const sim = new SimulatedCluster('one', { one: {}, two: {} })
+    const link = {
+      member: 'two',
+      process: 0,
+      encrypted: true,
+      topics: 1,
+      sentBytes: 1_250_000,
+      receivedBytes: 90,
+    }
+    sim.linked = [
+      { ...link, direction: 'inbound', state: 'open', queuedBytes: 0, pending: 2, error: undefined },
+    ]
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    await rowOf(page, 'two').click()
+    await page
+      .getByText('inbound, open, encrypted, 1 topic, 1.3 MB sent, 90 bytes received, 2 pending requests')
+      .waitFor()
+    sim.linked = [
+      {
+        ...link,
+        direction: 'outbound',
+        state: 'retrying',
+        queuedBytes: 2_000,
+        pending: 0,
+        error: '<b>no</b>',
+      },
+    ]
+    await page.getByText('outbound, retrying, 2 kB queued: <b>no</b>').waitFor()
+  })
+
   test('asks for the token once', async (t) => {
     const sim = new SimulatedCluster('web-1', places(3))
     const page = await open(t, (await serve(t, sim.cluster, { token: 'secret' })).url)

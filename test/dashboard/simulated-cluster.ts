@@ -8,6 +8,7 @@ import type { Member, MemberStatus } from '../../src/actors/member.ts'
 import type { MemberPath, NetworkCoordinate } from '../../src/actors/network-types.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import type { ClusterEvent, MemberEvent } from '../../src/cluster/event-types.ts'
+import type { LinkInfo } from '../../src/links/types.ts'
 
 const PROTOCOL = { min: 1, max: 5, current: 2 }
 const DELEGATE = { min: 2, max: 5, current: 5 }
@@ -27,6 +28,8 @@ interface Place {
 
 export class SimulatedCluster {
   readonly state = 'alive'
+  /** What `links()` returns. */
+  linked: LinkInfo[] = []
   readonly #self: string
   readonly #members = new Map<string, Member>()
   readonly #places = new Map<string, Place>()
@@ -100,6 +103,10 @@ export class SimulatedCluster {
         wake = resolve
       })
     }
+  }
+
+  links(): LinkInfo[] {
+    return this.linked
   }
 
   async history(name = ''): Promise<HistoryEntry[]> {

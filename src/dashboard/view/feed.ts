@@ -3,7 +3,14 @@
  * and the history of one member.
  */
 import { signal } from '@preact/signals'
-import type { EventRecord, HistoryRecord, MemberRecord, PathRecord, SnapshotRecord } from '../records.ts'
+import type {
+  EventRecord,
+  HistoryRecord,
+  LinkRecord,
+  MemberRecord,
+  PathRecord,
+  SnapshotRecord,
+} from '../records.ts'
 
 /** `token`: the page needs one. `closed`: it may not be seen from here at all. */
 export type FeedState = 'connecting' | 'open' | 'lost' | 'token' | 'closed'
@@ -12,6 +19,7 @@ export interface Details {
   readonly member: MemberRecord
   readonly path: PathRecord | null
   readonly history: readonly HistoryRecord[]
+  readonly links: readonly LinkRecord[]
 }
 
 export interface Listener {

@@ -1,6 +1,7 @@
 /** One member: its tags, its versions, the way to it, and its history. */
 import { useEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
+import { linkText } from '../page/link-text.ts'
 import type { HistoryRecord, Versions } from '../records.ts'
 import type { Details } from './feed.ts'
 import { details, selected, self, table } from './store.ts'
@@ -40,7 +41,7 @@ export function MemberDetails() {
   )
 }
 
-function Properties({ member, path, history }: Details) {
+function Properties({ member, path, history, links }: Details) {
   const condition = table.row(member.name)?.condition ?? member.status
   const tags = Object.entries(member.tags)
   return (
@@ -65,6 +66,23 @@ function Properties({ member, path, history }: Details) {
             <dd>
               {path?.rtt == null ? 'no round trip known' : rttText(path.rtt)}
               {path?.path != null && `, ${path.path}`}
+            </dd>
+          </>
+        )}
+        {links.length > 0 && (
+          <>
+            <dt>Links</dt>
+            <dd>
+              {links.map((link, i) => (
+                <div key={`${link.direction}-${i}`}>
+                  {linkText(link)}
+                  {link.error !== null && (
+                    <>
+                      : <Name text={link.error} />
+                    </>
+                  )}
+                </div>
+              ))}
             </dd>
           </>
         )}

@@ -150,6 +150,8 @@ function tick(): void {
 }
 
 setInterval(tick, 1_000)
+// The counters of links change without an event.
+setInterval(() => document.hidden || void loadDetails(), 3_000)
 
 function mediaSignal(query: string) {
   const media = matchMedia(query)
