@@ -1,0 +1,89 @@
+/** Serf agents, Consul servers and older releases never see a link. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import type { Cluster } from 'folkmoot'
+import { consulPool } from 'folkmoot/consul'
+import { MemberHost } from '../../harness/processes/member-host.ts'
+import { eventually } from '../helpers/eventually.ts'
+import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { freshIp } from '../helpers/networks/addresses.ts'
+import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
+import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { ConsulAgent } from '../helpers/servers/consul-server.ts'
+import { without } from '../helpers/servers/programs.ts'
+import { localMember, PATIENT } from './members.ts'
+
+/** What memberlist and Serf would log about a link or a version. Load can cause other warnings. */
+const COMPLAINT =
+  /\[(WARN|ERR|ERROR)\].*(protocol|version|msgType|decod|failed to receive|unknown|invalid|link)/i
+
+/** Two members find each other through `other`, and exchange messages without it. */
+async function exchangeBeside(other: string, seed: string, [one, two]: readonly Cluster[]): Promise<void> {
+  const received: string[] = []
+  two.subscribe('news', (message) => void received.push(message.text()))
+  two.subscribe('echo', ({ payload }) => payload)
+  for (const member of [one, two]) await member.join([seed])
+  for (const member of [one, two]) await member.waitFor({}, 3)
+
+  await one.publish('news', 'to all')
+  await one.publish('news', 'to the other member', { name: other })
+  await assert.rejects(one.request(other, 'echo', '', PATIENT), { reason: 'no-links', mayHaveRun: false })
+  assert.equal((await one.request('two', 'echo', 'hello', PATIENT)).text(), 'hello')
+  await eventually('the message arrives', () => received.length > 0)
+  assert.deepEqual(received, ['to all'])
+  const linked = one.links().map(({ member }) => member)
+  assert.deepEqual(linked, ['two'])
+}
+
+function localMembers(t: TestContext): Promise<Cluster[]> {
+  return Promise.all(['one', 'two'].map((name) => localMember(t, name)))
+}
+
+test('works beside a Serf agent', { skip: withoutSerf }, async (t) => {
+  const agent = await SerfAgent.start(t, { name: 'agent' })
+  await exchangeBeside('agent', agent.address, await localMembers(t))
+  await agent.sees('two', 'alive')
+  assert.doesNotMatch(agent.output, COMPLAINT)
+})
+
+test('works beside a Consul server', { skip: without('consul') }, async (t) => {
+  const consul = await ConsulAgent.start(t)
+  // Members from `consulPool()` itself accept no links, so these only take its tags.
+  const start = (nodeName: string) => {
+    const { fixedTags: tags = {} } = consulPool({ datacenter: 'dc1', nodeName })
+    return localMember(t, nodeName, {
+      tags,
+      bind: `${freshIp()}:8301`,
+      probeInterval: 3_000,
+      probeTimeout: 2_000,
+    })
+  }
+  const members = [await start('one'), await start('two')]
+  const logBefore = consul.server.output.length
+  await exchangeBeside(consul.name, `${consul.ip}:8301`, members)
+  await consul.hasHealth('two', 'passing')
+  assert.doesNotMatch(consul.server.output.slice(logBefore), COMPLAINT)
+})
+
+test('works beside a member of the last release', { skip: withoutReleased }, async (t) => {
+  const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const log: string[] = []
+  const host = await MemberHost.start(
+    (news) => log.push(...news.log.map(({ level, text }) => `[${level}] ${text}`)),
+    '',
+    [],
+    library,
+  )
+  t.after(() => host.kill())
+  const address = await host.call('start', {
+    nodeName: 'old',
+    bind: '127.0.0.1:0',
+    ...LOAD_TOLERANT,
+    threads: 'none',
+  })
+  await exchangeBeside('old', address, await localMembers(t))
+  await eventually('it lists both', async () => (await host.call('memberCount', 'old')) === 3)
+  assert.doesNotMatch(log.join('\n'), COMPLAINT)
+})
