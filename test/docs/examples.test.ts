@@ -39,12 +39,13 @@ async function run({ code, info, output, page, line }: Block): Promise<void> {
   process.once('exit', endGroup)
   let printed = ''
   const wanted = output === undefined ? undefined : patternOf(output)
+  const runsUntilSignal = code.includes("'SIGINT'") || page === 'README.md'
   let isInterrupted = false
   const read = (text: Buffer) => {
     // Output after the signal is not compared.
     if (isInterrupted) return
     printed += text
-    if (!code.includes("'SIGINT'") || wanted?.test(printed) === false) return
+    if (!runsUntilSignal || wanted?.test(printed) === false) return
     isInterrupted = true
     child.kill('SIGINT')
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { test } from 'node:test'
-import { blocksOf, pages, root, textOf } from './pages.ts'
+import { blocksOf, pages, root, rowsOf, textOf } from './pages.ts'
 
 /** The anchor of a heading as Markdown renderers make it. */
 function anchorOf(heading: string): string {
@@ -36,6 +36,13 @@ test('leads from every relative link to a file and a heading', () => {
   assert.ok(count > 20, 'the pages are read')
 })
 
+test('has the same figures in the Korean README', () => {
+  const figuresOf = (page: string) =>
+    rowsOf(textOf(page)).flatMap(([, ...cells]) => cells.filter((cell) => /^\d/.test(cell)))
+  assert.notDeepEqual(figuresOf('README.md'), [])
+  assert.deepEqual(figuresOf('README.ko.md'), figuresOf('README.md'))
+})
+
 test('links every page from the README', () => {
   const readme = textOf('README.md')
   assert.deepEqual(
@@ -45,7 +52,9 @@ test('links every page from the README', () => {
 })
 
 test('has the same code and links in the Korean README', () => {
-  const codeOf = (page: string) => blocksOf(page).map(({ info, code }) => ({ info, code }))
+  // Comments are translated.
+  const codeOf = (page: string) =>
+    blocksOf(page).map(({ info, code }) => ({ info, code: code.replace(/ +(#|\/\/) .*/g, '') }))
   assert.deepEqual(codeOf('README.ko.md'), codeOf('README.md'))
   const linksOf = (page: string) => [...textOf(page).matchAll(/\]\((docs\/[^)]+)\)/g)].map(([, link]) => link)
   assert.deepEqual(linksOf('README.ko.md'), linksOf('README.md'))

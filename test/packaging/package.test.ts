@@ -167,7 +167,7 @@ const until = (holds: () => boolean, output: () => string) =>
   eventually(output, holds, { within: 30_000, every: 50 })
 
 const ESM = programUnder('First program', 'README.md')
-const COMMON_JS = `const { Cluster } = require('folkmoot')
+const COMMON_JS = `const { Cluster, handleSignals } = require('folkmoot')
 async function main() {${ESM.replace(/^import.*$/m, '')}}
 main()
 `
