@@ -3,8 +3,8 @@ import { FolkmootError } from './errors.ts'
 import { type KeyResult, unprinted } from './keys.ts'
 
 /**
- * The agent could not be reached, ended the connection, took too long, or sent something that is
- * not its protocol. A call that was sent may or may not have taken effect.
+ * The agent is unreachable, closed the connection, timed out, or speaks another protocol. A call
+ * that was sent may have taken effect.
  */
 export class AgentUnavailable extends FolkmootError {
   /** The address of the agent, as it was given. */
@@ -33,8 +33,8 @@ const CODES: readonly (readonly [reason: RegExp, code: string])[] = [
 ]
 
 /**
- * The agent refuses a request, or the token of this client. `code` is that of a Cluster's error
- * where a Cluster refuses the same, such as ERR_EVENT_TOO_LARGE, and else ERR_AGENT_REFUSED.
+ * The agent rejected a request or the token. `code` is the one that a Cluster would use, such as
+ * ERR_EVENT_TOO_LARGE, or otherwise ERR_AGENT_REFUSED.
  */
 export class AgentRefused extends FolkmootError {
   declare readonly code: string

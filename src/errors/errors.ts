@@ -238,8 +238,8 @@ export class QueryTooLarge extends FolkmootError {
 }
 
 /**
- * A message for one member does not fit into a packet. It was not sent. Split it: a packet above
- * `udpBufferSize` would be cut into fragments, and lost with any of them.
+ * A direct message does not fit in a packet, and was not sent. A packet above `udpBufferSize` would
+ * be fragmented, and lost with any fragment.
  */
 export class PacketTooLarge extends FolkmootError {
   /** Size of the message with its encoding. */
@@ -298,7 +298,7 @@ export class QueryExpired extends FolkmootError {
   }
 }
 
-/** The query does not name its origin, and `requireNodeNames` is on. The answer was not sent. */
+/** The query does not name its sender, and `requireNodeNames` is set. No response was sent. */
 export class OriginUnnamed extends FolkmootError {
   constructor() {
     super('ERR_ORIGIN_UNNAMED', 'respond: the query does not name its sender, and requireNodeNames is set')
@@ -478,10 +478,7 @@ export class SubscriptionOverflow extends FolkmootError {
   }
 }
 
-/**
- * A handler exceeded its timeout. Its thread was ended. Its effects up to then remain,
- * and its result is lost.
- */
+/** A handler timed out, and its thread was terminated. Its side effects so far remain. */
 export class HandlerTimeout extends FolkmootError {
   /** The timeout in milliseconds. */
   readonly timeout: number

@@ -10,9 +10,7 @@ export interface EndpointOutcome {
   readonly error: string
 }
 
-/**
- * No server of the store answered, or none has a leader. A write may or may not have taken effect.
- */
+/** No server of the store responded, or none has a leader. A write may have taken effect. */
 export class StoreUnavailable extends FolkmootError {
   /** Each address that was tried. */
   readonly endpoints: readonly EndpointOutcome[]
@@ -25,8 +23,8 @@ export class StoreUnavailable extends FolkmootError {
 }
 
 /**
- * The store refused a request: the token is missing, unknown or lacks a right, or a value is too
- * large. The request did nothing.
+ * The store rejected a request: the token is missing, unknown or lacks a permission, or a value is
+ * too large. The request had no effect.
  */
 export class StoreRefused extends FolkmootError {
   /** The HTTP status. */

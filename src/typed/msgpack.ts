@@ -20,7 +20,7 @@ const options = {
 // is not exact. The types of msgpackr lack `auto`.
 const packr = Object.assign(new Packr(options), { int64AsType: 'auto' })
 
-/** Carries maps, lists, texts, numbers, booleans, null, bytes (Uint8Array) and dates. */
+/** A MessagePack codec for objects, arrays, strings, numbers, booleans, null, bytes and dates. */
 export const msgpack: Codec = {
   // A copy, since msgpackr uses its buffer again.
   encode: (value) => Uint8Array.from(packr.pack(plain(value))),

@@ -51,7 +51,7 @@ export class Etcd implements Leading, AsyncDisposable {
   }
 
   /**
-   * Gives the addresses of members that met under this name. For `join()` and the option `seeds`.
+   * Returns a seed function for the members registered under this name, for `join()` or `seeds`.
    */
   seeds(clusterName: string): () => Promise<readonly string[]> {
     const name = checkedName('seeds', clusterName)
@@ -62,9 +62,14 @@ export class Etcd implements Leading, AsyncDisposable {
   }
 
   /**
-   * Joins the members that met under this name, or begins their cluster. Afterwards it goes on
-   * looking for others. Rejects with JoinRefused, with StoreRefused, and with the reason of the
-   * signal. While etcd is down it waits. When this member leaves, all `lead()` calls end.
+   * Joins the members registered under this name, or starts their cluster, and keeps looking for
+   * others. It waits while etcd is down, and rejects with the signal's reason. When this member
+   * leaves, all `lead()` calls end.
+   *
+   * @throws {JoinRefused} If the cluster refuses this member.
+   * @throws {StoreRefused} If etcd rejects a request.
+   * @example
+   * await etcd({ url: 'http://127.0.0.1:2379' }).meet(cluster, 'web')
    */
   meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal } = {}): Promise<void> {
     return this.#call('meet', this.#meet(cluster, clusterName, options))

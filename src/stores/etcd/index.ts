@@ -25,14 +25,14 @@ export type { EtcdUser } from './etcd-user.ts'
 export interface EtcdOptions {
   /** Addresses of etcd servers, which are tried in turn. Default `http://127.0.0.1:2379`. */
   url?: string | readonly string[]
-  /** Or a function that gives it, for passwords that change. Default none. */
+  /** The user, or a function that returns the current credentials. */
   user?: EtcdUser | (() => EtcdUser)
   /**
-   * Certificates, as for `tls.createSecureContext`. A function that gives them is called for each
-   * connection. Default those that Node trusts.
+   * Options for `tls.createSecureContext()`, or a function that returns them for each connection.
+   * @default the certificates that Node.js trusts
    */
   tls?: Certificates
-  /** Hears when etcd does not answer. Default none. */
+  /** Logs when etcd is unreachable. */
   logger?: Logger
 }
 

@@ -11,11 +11,14 @@ import type { Term } from './term.ts'
 
 export interface Leading {
   /**
-   * Runs `work` while this process leads `name`; no other process does at that time. If the term
-   * ends before the work has, its signal aborts, and it runs again in the next term of this
-   * process. Resolves with what the work returns, once the next one can lead. Rejects with what it
-   * throws, with StoreRefused, and with ClusterLeft when this member leaves while it waits for its
-   * turn. While the store is down it waits.
+   * Runs `work` while this process is the only leader of `name`, and settles with its result once
+   * the lock is released. If the term ends first, its signal aborts, and `work` runs again in this
+   * process's next term. It waits while the store is down.
+   *
+   * @throws {StoreRefused} On a permanent error, such as a missing permission.
+   * @throws {ClusterLeft} If this member leaves while it is waiting to lead.
+   * @example
+   * await store.lead('nightly', async ({ signal, write }) => write({ report: await build(signal) }))
    */
   lead<Value>(
     name: string,

@@ -16,21 +16,16 @@ import type { Changes, Clock, Holding, Lock } from './lock.ts'
 
 /** One term as leader. */
 export interface Term {
-  /**
-   * Higher in each term. Give it to whatever the work writes to, and let that refuse lower ones.
-   */
+  /** A fencing token that increases with each term. Have other systems reject lower ones. */
   readonly token: bigint
-  /** Aborts when the term ends, and when the work is to end because the member leaves. */
+  /** Aborts when the term ends, or when the member leaves. */
   readonly signal: AbortSignal
-  /**
-   * Throws TermOver when the term is over. It reads the clock, so it is also right after
-   * a long computation.
-   */
+  /** Throws TermOver if the term has ended. It reads the clock, so it works after blocking code. */
   check(): void
   /**
-   * Writes keys of the store in one step; `null` deletes. Writes take effect in the order
-   * of the calls. Rejects with TermOver, and the store has refused the write then, unless
-   * its answer was lost.
+   * Writes keys atomically, and deletes those set to `null`. Writes apply in call order.
+   *
+   * @throws {TermOver} If the term has ended. Nothing was written, unless the response was lost.
    */
   write(changes: Record<string, string | null>): Promise<void>
 }
