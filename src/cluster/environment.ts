@@ -17,23 +17,20 @@ import type { ClusterEvents, HandledEvent, HandledMessage } from './event-types.
 
 /** The event loop of the main thread. */
 export interface EventLoop {
-  /** Milliseconds of a clock that never goes back. */
+  /** Monotonic milliseconds. */
   now(): number
   /** Milliseconds of the wall clock. */
   date(): number
-  /** Runs a function in a later turn. */
+  /** Runs a function in a later iteration. */
   defer(run: () => void): void
 }
 
 /** The thread that the cluster was created in. */
 export interface MainThread extends EventLoop {
-  /**
-   * Starts the actors of a member. Rejects with BindFailed or InvalidOption, and then
-   * leaves nothing open.
-   */
+  /** Starts a member's actors. Rejects with BindFailed or InvalidOption, leaving nothing open. */
   startActors(settings: Settings, events: ActorEvents, transport: Transport | undefined): Promise<Actors>
   /**
-   * Starts threads that call an export of a module. `failed` gets errors outside of any call.
+   * Starts threads that call an export of a module. `failed` receives errors outside of any call.
    * Throws HandlersUnavailable.
    */
   startHandlerThreads(
@@ -64,13 +61,12 @@ export interface MainThread extends EventLoop {
   /** Throws an error of the application outside of any call, as an uncaught exception. */
   raise(error: unknown): void
   /**
-   * Reports an error that must not end the process: to the logger, or without one as a
-   * warning of the process.
+   * Reports an error that must not crash the process: to the logger, or else as a process warning.
    */
   warn(error: unknown, message: string, logger: Pick<Logger, 'warn'> | undefined): void
-  /** Shows a warning of the process. */
+  /** Emits a process warning. */
   showWarning(message: string): void
-  /** Finds members by multicast DNS. Nothing is opened before the first look. */
+  /** Finds members by multicast DNS. Nothing is opened before the first query. */
   discover(settings: DiscoverySettings, context: DiscoveryContext): Discovery
 }
 
@@ -90,8 +86,8 @@ export interface Discovery {
 }
 
 /**
- * The running actors of a member. A reply holds the error of a command that was refused. A
- * rejection is an ActorExited.
+ * A member's running actors. A failed command resolves with its error in the reply; a rejection is
+ * an ActorExited.
  */
 export interface Actors {
   ask(command: Command): Promise<Reply<unknown>>
@@ -100,45 +96,43 @@ export interface Actors {
   /** Sends mail to gossip's relay of links. */
   relay(mail: ToRelay): void
   /**
-   * Ends the actors and their threads. Resolves when nothing is left open. A second call
+   * Stops the actors and their threads, and resolves when nothing is left open. A second call
    * returns the same promise. `isRestart`: the watchers are told that the member will be back.
    */
   shutdown(isRestart?: boolean): Promise<void>
 }
 
 /**
- * Called by the main thread when something comes from the actors. Never called inside a
- * call of the facade.
+ * Called by the main thread for input from the actors. Never called during a call of the facade.
  */
 export interface ActorEvents {
   /** Mail of the actors to the facade. */
   receive(mail: ToFacade): void
   /**
-   * An actor threw, or its thread ended unasked. Commands under way get no answer. Returns whether
-   * the actors are to be started again.
+   * An actor threw, or its thread exited unexpectedly. In-flight commands get no reply. Returns
+   * whether to restart the actors.
    */
   crashed(death: ActorExited): 'restart' | 'end'
   /**
-   * The actors have ended and are about to be started again. Returns the known members, as
-   * packed records. Events after this call come from the new actors, and their first
-   * records hold all members.
+   * The actors have stopped and are about to restart. Returns the known members as packed records.
+   * Later events come from the new actors, whose first records hold all members.
    */
   knownMembers(): Uint8Array
   /** The user events that the facade has received. New actors deliver the others. */
   eventPosition?(): EventPosition
-  /** The actors run again. */
+  /** The actors are running again. */
   restarted(death: ActorExited): void
-  /** The actors are not started again. Called once; all calls reject with the error. */
+  /** The actors will not be restarted. Called once; all calls reject with the error. */
   ended(death: ActorExited): void
 }
 
 /** Threads that call one function of the application. */
 export interface HandlerThreads {
   /**
-   * Rejects with the error that the function threw, with HandlerTimeout after `timeout`
-   * milliseconds, and when its thread ends.
+   * Rejects with the function's error, with HandlerTimeout after `timeout` milliseconds, and when
+   * its thread exits.
    */
   run(event: HandledEvent | HandledMessage, timeout: number): Promise<unknown>
-  /** Ends all threads. Resolves when they have ended. */
+  /** Stops all threads, and resolves when they have exited. */
   close(): Promise<void>
 }

@@ -1,20 +1,20 @@
 /**
- * Tells a program without a logger that its member does not find its cluster. Otherwise a
- * misspelt seed looks like a cluster of one member. The log lines of the first join are shown as
- * warnings of the process.
+ * Warns an application without a logger that its member cannot find its cluster. Otherwise a
+ * misspelt seed looks like a cluster of one. The log lines of the first join are emitted as process
+ * warnings.
  */
 import { NO_RESPONSE_MESSAGE } from '../gossip/join/first-join-report.ts'
 import type { LogLevel } from '../util/log-limiter.ts'
 import type { MainThread } from './environment.ts'
 
-/** Milliseconds that seeds have to answer, and the program to add its listeners. */
+/** The time for seeds to respond, and for the application to add its listeners. */
 const WARNING_DELAY_MS = 10_000
 
 export interface JoinWarningContext {
   readonly nodeName: string
   readonly mainThread: Pick<MainThread, 'sleep' | 'showWarning'>
   isJoined(): boolean
-  /** Whether the program hears of refusals by the event `join-refused`. */
+  /** Whether the application listens for `join-refused`. */
   hasRefusalListener(): boolean
 }
 
@@ -27,7 +27,7 @@ export class JoinWarnings {
     this.#context = context
   }
 
-  /** To be called with every line that would go to the log. */
+  /** Call this with every line that would be logged. */
   onLog(level: LogLevel, message: string): void {
     const isUnanswered = message.startsWith(NO_RESPONSE_MESSAGE)
     if (!isUnanswered && !(level === 'warn' && message.startsWith('seeds: '))) return

@@ -11,11 +11,11 @@ import { EventStreams } from './event-streams.ts'
 import { pathRecords } from './paths.ts'
 import type { HistoryRecord, LinkRecord, PathRecord } from './records.ts'
 
-/** Milliseconds between two checks for new suspicions, while there are readers. */
+/** How often to check for new suspicions while there are readers. */
 const POLL_INTERVAL_MS = 1_000
-/** The longest time that an event waits for the name of the member that suspected another one. */
+/** How long an event waits for the name of the suspecting member. */
 const ACCUSER_TIMEOUT_MS = 250
-/** Milliseconds for which coordinates and paths are reused. */
+/** How long coordinates and paths are cached. */
 const PATHS_TTL_MS = 3_000
 
 interface Paths {
@@ -35,8 +35,7 @@ export class ClusterWatch {
     this.#cluster = cluster
     this.view = new ClusterView(cluster.localMember().name, randomUUID().slice(0, 8))
     this.streams = new EventStreams(this.view)
-    // An event iterator would keep queries open that the program does not answer, and `drain()`
-    // would wait for them.
+    // An event iterator would keep unanswered queries open, and `drain()` would wait for them.
     cluster.on('query', async (query) => {
       this.view.apply(query, Date.now())
       this.streams.changed()
@@ -53,7 +52,9 @@ export class ClusterWatch {
     return this.#currentPaths().records
   }
 
-  /** The same as JSON. It is written once for all readers, since it is long in a large cluster. */
+  /**
+   * The paths as JSON. It is serialized once for all readers, since it is long in a large cluster.
+   */
   pathsText(): Promise<string> {
     const current = this.#currentPaths()
     current.text ??= current.records.then((paths) => `${JSON.stringify({ paths })}\n`)
@@ -101,17 +102,16 @@ export class ClusterWatch {
 
   async #learn(): Promise<void> {
     const before = this.view.log.last
-    // This rejects while the actors restart, and after the end.
+    // This rejects while the actors restart, and after the shutdown.
     const history = await this.#cluster.history().catch(() => [])
     this.view.learn(history, Date.now())
     if (this.view.log.last !== before) this.streams.changed()
   }
 }
 
-/** Queries, `lagged` and `handler-failed` are for the program alone. */
+/** Queries, `lagged` and `handler-failed` are only for the application. */
 type ShownType = Exclude<ClusterEventType, 'query' | 'lagged' | 'handler-failed'>
 
-/** The events that the page gets. */
 const SHOWN_EVENTS: Readonly<Record<ShownType, true>> = {
   members: true,
   'member-join': true,

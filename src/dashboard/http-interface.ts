@@ -1,6 +1,6 @@
 /**
- * The requests of the dashboard: the page, the interface under `v1/`, and the exchange of
- * the token for a cookie.
+ * The dashboard's routes: the page, the API under `v1/`, and the exchange of the token for a
+ * cookie.
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -10,7 +10,7 @@ import { ClusterWatch } from './cluster-watch.ts'
 import { sendJson } from './health.ts'
 import { loadPage } from './page.ts'
 
-/** 30 days in seconds. */
+/** 30 days. */
 const COOKIE_MAX_AGE_SECONDS = 2_592_000
 
 const REFUSALS = {
@@ -35,7 +35,7 @@ export class HttpInterface {
     this.#watch = new ClusterWatch(cluster)
   }
 
-  /** Answers a request for a path of the dashboard. Returns false for other paths. */
+  /** Serves a request for a dashboard path. Returns false for other paths. */
   async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const isPage = path === '' || path === '/'
     const isSession = path === '/session'

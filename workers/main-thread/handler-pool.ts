@@ -1,10 +1,10 @@
 /**
- * Threads for the handlers of `cluster.handle()`. Each handler has its own pool of piscina, so that
- * one that hangs does not delay others. Threads start with the first call, and end when they were
+ * Threads for the handlers of `cluster.handle()`. Each handler has its own piscina pool, so that
+ * one that hangs does not delay others. Threads start with the first call, and exit after being
  * idle for a while. A pool never gets more calls than it has threads.
  *
- * Piscina looks for its thread file beside its own file, so it must not be bundled. It is required
- * at run time, in a way that bundlers do not recognise.
+ * Piscina locates its thread file relative to its own, so it must not be bundled. It is required at
+ * run time, in a way that bundlers do not recognise.
  */
 // The default import, since webpack replaces an imported `createRequire` by `undefined`.
 import nodeModule from 'node:module'
@@ -22,8 +22,8 @@ interface PiscinaModule {
 }
 
 /**
- * Loads piscina from the folder of this package, or, in a bundle, from that of the running program.
- * Throws HandlersUnavailable.
+ * Loads piscina from this package's directory or, in a bundle, from that of the application. Throws
+ * HandlersUnavailable.
  */
 function loadPiscina(): typeof Piscina {
   let cause: unknown
@@ -38,7 +38,7 @@ function loadPiscina(): typeof Piscina {
   throw new HandlersUnavailable(cause)
 }
 
-/** Starts threads that call an export of a module. `failed` gets errors outside of any call. */
+/** Starts threads that call an export of a module. `failed` receives errors outside of any call. */
 export function startHandlerThreads(
   module: string,
   exportName: string,
@@ -70,7 +70,7 @@ async function runWithin(
   timeout: number,
 ): Promise<unknown> {
   const overdue = new AbortController()
-  // An abort ends the thread of the call, even in an endless loop.
+  // An abort terminates the call's thread, even in an endless loop.
   const timer = setTimeout(() => overdue.abort(), timeout)
   try {
     return await pool.run(event, { filename: module, name: exportName, signal: overdue.signal })

@@ -1,6 +1,6 @@
 /**
- * Loads the application's own transport from its module, in the thread of the actor that uses it,
- * before the actor binds its sockets.
+ * Loads a custom transport from its module, in the thread of the actor that uses it, before that
+ * actor binds its sockets.
  */
 import type { Transport } from '../../src/actors/transport.ts'
 import type { TransportModule } from '../../src/options/threads.ts'

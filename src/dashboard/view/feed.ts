@@ -28,13 +28,12 @@ export interface Listener {
   paths(paths: readonly PathRecord[]): void
 }
 
-/** Between two attempts to connect again after an answer that was no stream. */
+/** The delay before reconnecting after a response that was not a stream. */
 const RETRY_DELAY_MS = 2_000
-/** An answer that takes longer means that the connection is dead. */
+/** A slower response means that the connection is dead. */
 const REQUEST_TIMEOUT_MS = 10_000
 /**
- * Between two looks at the round trips. Each member adds its part, since each makes the
- * answer longer.
+ * The polling interval for round trips. It grows per member, since each makes the response longer.
  */
 const PATHS_INTERVAL_MS = { all: 4_000, member: 5 }
 
@@ -42,7 +41,7 @@ const PATHS_INTERVAL_MS = { all: 4_000, member: 5 }
 const base = location.pathname.replace(/\/$/, '')
 
 export const feedState = signal<FeedState>('connecting')
-/** Since when there is no connection, in milliseconds since 1970. */
+/** When the connection was lost, in milliseconds since 1970. */
 export const lostAt = signal(0)
 
 let source: EventSource | undefined
@@ -62,7 +61,7 @@ function connect(listener: Listener): void {
   stream.addEventListener('message', ({ data }) => listener.event(JSON.parse(data)))
   stream.addEventListener('error', () => {
     setState('lost')
-    // The browser connects again by itself, unless it got an answer that was no stream.
+    // The browser reconnects by itself, unless the response was not a stream.
     if (stream.readyState === EventSource.CLOSED) void findReason(listener)
   })
 }
@@ -92,7 +91,7 @@ async function watchPaths(listener: Listener): Promise<void> {
         members = paths.length
         listener.paths(paths)
       } else if (answer === undefined && feedState.value === 'open') {
-        // A machine that went down says nothing: its stream would stay open for minutes.
+        // A host that went down sends nothing, so its stream would stay open for minutes.
         setState('lost')
         connect(listener)
       }
@@ -107,10 +106,7 @@ export async function detailsOf(name: string): Promise<Details | undefined> {
   return answer.ok ? answer.json() : undefined
 }
 
-/**
- * Trades the token for a cookie, which the page's scripts cannot read. Says whether it
- * was the right one.
- */
+/** Exchanges the token for a cookie that scripts cannot read. Returns whether it was valid. */
 export async function logIn(token: string, listener: Listener): Promise<boolean> {
   // A header carries no other characters.
   if (!/^[!-~]+$/.test(token)) return false

@@ -1,4 +1,4 @@
-/** The state of the page. Components read it, and are drawn again when it changes. */
+/** The state of the page. Components read it, and re-render when it changes. */
 import { batch, computed, effect, signal } from '@preact/signals'
 import { eventText } from '../page/event-text.ts'
 import { type Layout, MapLayout } from '../page/map-layout.ts'
@@ -8,7 +8,7 @@ import { type Details, detailsOf, type Listener } from './feed.ts'
 
 /** Events that the page keeps. */
 const MAX_EVENTS = 200
-/** More failures than this at once are counted, not named, for those who hear the page. */
+/** For screen readers, more concurrent failures than this are counted instead of named. */
 const MAX_ANNOUNCED = 3
 
 export interface ShownEvent {
@@ -19,7 +19,7 @@ export interface ShownEvent {
 // State of the cluster
 
 export const table = new MemberTable()
-/** Counts the changes of the table, which itself is no signal. */
+/** A change counter for the table, which is not a signal itself. */
 const revision = signal(0)
 /** The member that serves the page. */
 export const self = signal('')
@@ -67,7 +67,7 @@ export const rows = computed(() => {
 const mapLayout = new MapLayout()
 let clockOffset = 0
 let lastKey = 0
-/** Events that wait for the next frame: a thousand at once are drawn once. */
+/** Events queued for the next frame, so that a burst is rendered once. */
 let waiting: EventRecord[] = []
 
 export const listener: Listener = {
@@ -162,7 +162,7 @@ function mediaSignal(query: string) {
   return matches
 }
 
-// The address of the page keeps what the user looks at, over reloads and for others
+// The URL holds the current view, so that it survives reloads and can be shared
 
 function readAddress(): void {
   const fields = new URLSearchParams(location.hash.slice(1))
@@ -184,7 +184,7 @@ effect(() => {
   const hash = fields.size === 0 ? '' : `#${fields}`
   if (hash === location.hash) return
   const isOpening = selected.value !== undefined && !location.hash.includes('member=')
-  // The browser's way back closes the history of a member.
+  // The browser's back button closes the history of a member.
   history[isOpening ? 'pushState' : 'replaceState'](null, '', hash || location.pathname + location.search)
 })
 

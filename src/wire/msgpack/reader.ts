@@ -1,6 +1,6 @@
 /**
- * Reads msgpack one value after the other, without copying. It accepts everything that Go's codec
- * accepts, and throws `Malformed` for anything else. Callers catch it, mostly by `readMessage`.
+ * Reads msgpack value by value, without copying. It accepts everything that Go's codec accepts, and
+ * throws `Malformed` for anything else. Callers usually catch that through `readMessage`.
  */
 
 /**
@@ -19,7 +19,7 @@ export class Malformed extends Error {
   }
 }
 
-/** The reason if the bytes end too soon. On a stream more may follow. */
+/** The reason for truncated input. On a stream, more may follow. */
 export const UNFINISHED = 'bytes end too soon'
 
 const TRUNCATED = new Malformed(UNFINISHED)
@@ -38,8 +38,8 @@ export class Reader {
   at = 0
   end = 0
   /**
-   * Where the byte string read last by `raw()` lies: in `bytes`, or in a copy if it was written
-   * as a list of numbers.
+   * The location of the byte string that `raw()` read last: in `bytes`, or in a copy if it was
+   * encoded as a list of numbers.
    */
   rawBytes: Uint8Array = EMPTY
   rawStart = 0
@@ -63,8 +63,8 @@ export class Reader {
   }
 
   /**
-   * Number of fields of a record; 0 for nil. -1 if it is written as an array: `array()`
-   * then gives the number.
+   * The number of fields of a record; 0 for nil. -1 for the array form, whose length `array()`
+   * returns.
    */
   map(): number {
     const type = this.#next()
@@ -112,14 +112,14 @@ export class Reader {
     this.at = start + length
   }
 
-  /** A whole number from 0 to `max`, which is at most 2^53. */
+  /** An integer from 0 to `max`, which is at most 2^53. */
   uint(max: number): number {
     const value = this.#whole()
     if (typeof value === 'bigint' || value < 0 || value > max) throw OUT_OF_RANGE
     return value
   }
 
-  /** A Lamport time. Refused from 2^53 on, where two different times could be the same number. */
+  /** A Lamport time. Rejected from 2^53 on, where two different times could be the same number. */
   lamport(): number {
     const value = this.#whole()
     if (typeof value === 'bigint') throw LAMPORT_OVERFLOW
@@ -175,8 +175,8 @@ export class Reader {
   }
 
   /**
-   * Reads past one value of any kind, without recursion. `timestamps` refuses all other extensions,
-   * which mean something else in each library.
+   * Skips one value of any kind, without recursion. `timestamps` rejects all other extensions,
+   * whose meaning differs between libraries.
    */
   skip(extensions: 'any' | 'timestamps' = 'any', maxDepth = MAX_DEPTH): void {
     // Values left in the innermost list or map, and in those around it.
@@ -206,7 +206,7 @@ export class Reader {
     if (this.bytes[this.at + 1 + lengthBytes] !== 0xff) throw UNKNOWN_EXTENSION
   }
 
-  /** Reads past one header or simple value, and returns how many values follow inside it. */
+  /** Skips one header or simple value, and returns how many values it contains. */
   #skipOne(): number {
     const type = this.#next()
     if (type < 0x80 || type >= 0xe0) return 0
@@ -254,7 +254,7 @@ export class Reader {
     return 0
   }
 
-  /** A whole number in any form; 0 for nil. Floats are refused. */
+  /** An integer in any form; 0 for nil. Floats are rejected. */
   #whole(): number | bigint {
     const type = this.#next()
     if (type < 0x80) return type
