@@ -5,7 +5,7 @@
  * not throw for errors of the network. Events may come at any time after `bind` or `listen` was
  * called.
  *
- *     detector  -- packets() -->  one socket for packets;  -- streams() -->  dials for pings over TCP
+ *     detector  -- packets() -->  one socket for packets;  -- streams() -->  dials for TCP pings
  *     gossip    -- streams() -->  one listener, and dials for push/pulls
  *
  * With `threads: 'per-actor'` the two run in different threads, each with its own copy of the

@@ -3,7 +3,7 @@
  *
  *     searching --> attached --> the host process exits --> searching, with the member's state
  *               --> hosting
- *               --> waiting: the host process has another protocol, or no process can run the member
+ *               --> waiting: the host process has another protocol, or none can run the member
  */
 import { randomInt } from 'node:crypto'
 import type { Reply } from '../../src/actors/actor.ts'

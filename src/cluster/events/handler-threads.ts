@@ -1,9 +1,9 @@
 /**
- * `cluster.handle()`: handlers of queries, user events and topics that run in dedicated threads, since
- * they take long. A slow handler delays neither the main thread nor other handlers.
+ * `cluster.handle()`: runs slow handlers of queries, user events and topics in dedicated threads,
+ * so that they delay neither the main thread nor each other.
  *
- *     event -> the queue of its handler, at most 1,024 events; further ones are not handled, and reported
- *           -> a thread of the handler, at most `concurrency` of them; a thread that takes too long is ended
+ *     event -> its handler's queue of at most 1,024; further events are dropped and reported
+ *           -> one of at most `concurrency` threads, which is terminated if it takes too long
  *           -> for a query or a request: the response
  */
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
@@ -31,11 +31,11 @@ export interface HandlerOptions {
    */
   export?: string
   /**
-   * Longest time for one call, in ms, 1 to 86,400,000. After it the thread is ended. Default: until
+   * The timeout of one call in ms, from 1 to 86,400,000. The thread is then terminated. Default:
    * the deadline of a query; 30,000 for a user event or a message.
    */
   timeout?: number
-  /** Calls at the same time, 1 to 64, each in a thread of its own. Default 1. */
+  /** The number of concurrent calls, from 1 to 64, each in a dedicated thread. Default 1. */
   concurrency?: number
 }
 
@@ -44,7 +44,8 @@ export interface HandlerHandle {
   /** For a topic, `ready` of its subscription. Otherwise it is already resolved. */
   readonly ready: Promise<void>
   /**
-   * Removes the handler and ends its threads, also during a call. Resolves when they have ended.
+   * Removes the handler and terminates its threads, even during a call. Resolves when they have
+   * exited.
    */
   stop(): Promise<void>
 }
@@ -193,7 +194,7 @@ export class Handlers {
     'user-event': new Map(),
     message: new Map(),
   }
-  /** Calls that wait or are under way. */
+  /** Calls that are queued or running. */
   readonly #calls = new Set<Promise<unknown>>()
   /**
    * They return a promise for every query, so that a query without a handler does not
@@ -237,7 +238,7 @@ export class Handlers {
     return this.#handlers[kind].has(name)
   }
 
-  /** Whether no call is under way and none waits. */
+  /** Whether no call is queued or running. */
   get isIdle(): boolean {
     return this.#calls.size === 0
   }
@@ -248,15 +249,15 @@ export class Handlers {
   }
 
   /**
-   * Reports all calls that wait or are under way, and ends all handlers. Resolves when
-   * their threads have ended.
+   * Reports all queued and running calls, and stops all handlers. Resolves when their threads have
+   * exited.
    */
   async cut(): Promise<void> {
     for (const handler of this.#list) handler.cut()
     await this.close()
   }
 
-  /** Ends all handlers. Resolves when their threads have ended. */
+  /** Stops all handlers. Resolves when their threads have exited. */
   async close(): Promise<void> {
     await Promise.all(this.#list.map((handler) => handler.stop()))
   }

@@ -23,7 +23,7 @@ import { addressesOf, Meeting } from './meeting.ts'
 
 const TTL_MS = { min: 2_000, max: 3_600_000, usual: 10_000 }
 const MAX_NAME_CHARS = 128
-/** Longest wait at the end, until locks are free and addresses are out of etcd. */
+/** How long shutdown waits for locks to be released and addresses to be removed from etcd. */
 const CLOSE_TIMEOUT_MS = 3_000
 
 /** The connection of a process with etcd. `etcd()` makes it. */
@@ -32,9 +32,9 @@ export class Etcd implements Leading, AsyncDisposable {
   readonly #logger: Logger | undefined
   readonly #leads: Leads
   readonly #over = new AbortController()
-  /** Meetings under way: each ends when its member leaves. */
+  /** Meetings in progress. Each ends when its member leaves. */
   readonly #meetings = new Set<Promise<void>>()
-  /** Operators see this name beside a lock. */
+  /** Operators see this name next to a lock. */
   #holder = `${hostname()}, process ${process.pid}`
 
   /** @internal */

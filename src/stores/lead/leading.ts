@@ -38,7 +38,7 @@ export interface LeadsOptions {
 
 const MAX_NAME_CHARS = 128
 
-/** All leads of a process that are under way. */
+/** All active `lead()` calls of a process. */
 export class Leads implements Leading {
   readonly #options: LeadsOptions
   readonly #running = new Set<Promise<unknown>>()
@@ -71,7 +71,7 @@ export class Leads implements Leading {
   }
 
   /**
-   * Ends the leads that are under way, for this reason. Resolves when all their locks are free.
+   * Ends the active `lead()` calls with this reason. Resolves when all their locks are released.
    * Later calls can lead again.
    */
   async end(reason: unknown): Promise<void> {

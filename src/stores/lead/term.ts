@@ -1,14 +1,13 @@
 /**
- * One term of a leader. The store ends a session that is not renewed for its time to
- * live, `ttl`. This process counts it from the moment when the last renewal was sent, so
- * its own term ends earlier:
+ * One term of a leader. The store ends a session that is not renewed within its `ttl`. This process
+ * counts from when it sent the last renewal, so its own term ends earlier:
  *
  *     renewal sent ----------------------- 9/10 ttl: `signal` aborts
  *              '--> received by the store ------------------------------ ttl: another member can lead
  *
- * The tenth between the two allows for clocks of different speed. A process that is stopped, or
- * whose main thread is blocked, cannot notice the end of its term. So the store itself refuses its
- * writes: each one names the holding of the lock.
+ * The remaining tenth allows for clock drift. A process that is suspended, or whose main thread is
+ * blocked, cannot notice that its term has ended. Its writes are therefore fenced: each one names
+ * the lock that it holds, and the store rejects it otherwise.
  */
 import { FolkmootError, InvalidArgument } from '../../errors/errors.ts'
 import { StoreUnavailable, TermOver } from '../../errors/stores.ts'
@@ -46,7 +45,7 @@ export class ActiveTerm {
   readonly #told = new AbortController()
   #holding: Holding
   #endsAt: number
-  /** Renewals end here, when the work was told to end and does not. */
+  /** Renewals stop at this time if the work was told to stop and does not. */
   #lastAt = Number.POSITIVE_INFINITY
   #writing: Promise<void> = Promise.resolve()
 
@@ -133,14 +132,14 @@ export class ActiveTerm {
         this.#endsAt = sentAt + TERM_TTL_FRACTION * this.#ttl
         pause = sentAt + this.#ttl / RENEWALS_PER_TTL - this.#clock.now()
       } catch (error) {
-        // A store without a leader answers with an error, and keeps the session.
+        // A store without a leader responds with an error, and keeps the session.
         if (!(error instanceof FolkmootError)) throw error
         pause = this.#ttl * RETRY_TTL_FRACTION
       }
     }
   }
 
-  /** Ends the term when the time is over, also while a renewal waits for its answer. */
+  /** Ends the term when its time is up, even while a renewal is in flight. */
   async #watch(): Promise<void> {
     for (;;) {
       const left = this.#endsAt - this.#clock.now()
