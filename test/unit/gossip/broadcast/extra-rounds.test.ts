@@ -47,6 +47,11 @@ test('keeps half of the saved rounds for events while members come and go', () =
   assert.ok(soon[3] - soon[0] < 20, soon.join())
 })
 
+test('has free rounds from a third of a packet, or two thirds if it only forwards member updates', () => {
+  const isFree = (own: number, all: number) => roundsWithin(1_000, { own, all }).length > 100
+  assert.deepEqual([isFree(0.03, 0.35), isFree(0, 0.35), isFree(0, 0.7)], [true, false, true])
+})
+
 test('bounds full packets by the rounds a second alone', () => {
   for (const perSecond of [1, 20, 200, 1_000]) {
     const rounds = roundsWithin(10_000, FULL, perSecond).length
