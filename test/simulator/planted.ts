@@ -129,7 +129,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     source: 'src/gossip/broadcast/broadcast-queue.ts',
     changes: [
       [
-        'while (this.#size > most)',
+        'while (this.#size > maxSize)',
         'for (let i = 0; i < 3_000; i++) this.#enqueue({ ...item }); while (this.#size < 0)',
       ],
     ],

@@ -1,16 +1,14 @@
 /**
- * Checks members at once, several at a time and beside the regular probes, when gossip has a reason
- * to doubt that they live.
+ * Checks members on behalf of gossip: immediately, concurrently, and independently of the probes.
  *
  *     ping, and a ping over TCP --> ack ----------------------------------------> alive
- *        |--> the connection is refused --> more pings, also by helpers: no ack --> refused
- *        |--> the connection breaks ------> dialled again: a process that just ends accepts, and resets
- *        '--> nothing comes -------------> more pings, also by helpers: no ack --> silent
+ *        |--> the connection is refused --> more pings, also by relays: no ack --> refused
+ *        |--> the connection breaks ------> dialled again: an exiting process accepts, and resets
+ *        '--> no response ---------------> more pings, also by relays: no ack --> silent
  *
- * The system refuses connections to a process that has ended. Firewalls and proxies refuse them for
- * living members too, so a refusal is evidence and no proof, and it counts only if the port has
- * accepted a connection of this node before. Gossip draws the conclusion: see
- * `gossip/failure/verdict.ts`.
+ * The kernel refuses connections to a process that has exited. Firewalls and proxies also refuse
+ * them for live members, so a refusal is only evidence, and only if the port has accepted a
+ * connection of this node before. `gossip/failure/verdict.ts` draws the conclusion.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import type { CheckResult } from '../../actors/mail.ts'
@@ -20,45 +18,41 @@ import type { Awareness } from './awareness.ts'
 import type { Peer } from './probe-list.ts'
 import { type MayPingOverTcp, TcpPing } from './tcp-ping.ts'
 
-/**
- * Checks at once. Further ones wait, and beyond `MAX_QUEUED_CHECKS` they are dropped: regular probes
- * find these members too.
- */
+/** Further checks are queued. If the queue is full they are dropped, and left to the probes. */
 const MAX_CONCURRENT_CHECKS = 64
 const MAX_QUEUED_CHECKS = 1_024
 
-/** In larger clusters only the ports of watched members are tried. */
+/** In larger clusters, only the ports of watched members are tested. */
 export const MAX_PORT_TEST_MEMBERS = 64
-/** A port may not answer in time while a cluster forms, so it is tried again with later probes. */
+/** A port may not answer in time while a cluster forms, so it is tested again with later probes. */
 const MAX_PORT_TESTS = 5
-/** Ports that are tried for the first time after each probe, besides that of the probed member. */
+/** Ports that are tested for the first time after each probe, besides that of the probed member. */
 const EXTRA_PORTS_PER_PROBE = 3
 
-/** Parts of `probeTimeout`. The first pause between two pings; each later one is twice as long. */
+/** The first pause between two pings, which then doubles. Factors multiply `probeTimeout`. */
 const FIRST_PAUSE_FACTOR = 0.1
 /**
- * The repeated pings with which helpers are asked, both within `probeTimeout`. After a refusal they
+ * The repeated pings with which relays are asked, both within `probeTimeout`. After a refusal they
  * are asked with each ping, since that check is short and can end in a death.
  */
-const HELPER_ROUNDS = [1, 3]
+const RELAY_ROUNDS = [1, 3]
 /**
- * For so long no ack may come after a refusal, and for so long if nothing comes at all. A network
- * may be deaf for half a second.
+ * The wait for an ack after a refusal, and without one. A network may drop all packets for half a
+ * second.
  */
 export const REFUSAL_WAIT_FACTOR = 0.4
 const SILENCE_WAIT_FACTOR = 4
-/** For so long an answer shows that this node is well. */
+/** For this time, an ack shows that this node is healthy. */
 const RECENT_ACK_FACTOR = 4
 /** Round trips that are added after a refusal, which itself takes one. */
 const REFUSAL_ROUND_TRIPS = 3
 /**
  * A wake that is later than this part of `probeTimeout` shows that this node is busy. Acks may lie
- * unread, so the check goes on.
+ * unread, so the check is extended.
  */
 const LATE_WAKE_FACTOR = 0.2
 /**
- * How often a check goes on for this reason. Without a limit an overloaded machine would
- * never have a result.
+ * Without a limit on these extensions, an overloaded machine would never have a result.
  */
 const MAX_LATE_WAKES = 3
 
@@ -82,7 +76,7 @@ interface Check {
   /** The end was noticed once. The socket is read before it counts. */
   isNoticed: boolean
   /** How often the end was noticed too late. */
-  missed: number
+  lateWakes: number
 }
 
 export class Checks implements TimedPart {
@@ -91,13 +85,13 @@ export class Checks implements TimedPart {
   readonly #mayPingOverTcp: MayPingOverTcp
   /** By row. */
   readonly #running = new Map<number, Check>()
-  readonly #waiting = new Map<number, number>()
+  readonly #queued = new Map<number, number>()
   /** Members whose port has accepted a connection of this node, by row. */
   readonly #accepting = new Map<number, { readonly instance: number; readonly isWatched: boolean }>()
   /** When a check was last answered. */
-  #answeredAt = Number.NEGATIVE_INFINITY
-  /** How often the ports of members were tried for this, by row. */
-  readonly #tried = new Map<number, { readonly instance: number; readonly times: number }>()
+  #lastAckAt = Number.NEGATIVE_INFINITY
+  /** How often the ports of members were tested, by row. */
+  readonly #portTests = new Map<number, { readonly instance: number; readonly times: number }>()
 
   constructor(context: DetectorContext, awareness: Awareness, mayPingOverTcp: MayPingOverTcp) {
     this.#context = context
@@ -111,11 +105,11 @@ export class Checks implements TimedPart {
     return next
   }
 
-  /** Checks the member in this row, unless that is under way. */
+  /** Checks the member in this row, unless a check is in flight. */
   start(row: number, instance: number): void {
     if (this.#running.get(row)?.isAlive === false) return
     if (this.#running.size >= MAX_CONCURRENT_CHECKS) {
-      if (this.#waiting.size < MAX_QUEUED_CHECKS) this.#waiting.set(row, instance)
+      if (this.#queued.size < MAX_QUEUED_CHECKS) this.#queued.set(row, instance)
       return
     }
     const { probeList, counters } = this.#context
@@ -123,7 +117,7 @@ export class Checks implements TimedPart {
     if (peer === undefined) return
     counters.add('check.started')
     this.#end(row)
-    this.#begin(peer, 'life')
+    this.#begin(peer, 'liveness')
   }
 
   wake(): void {
@@ -154,8 +148,8 @@ export class Checks implements TimedPart {
     const { clock, settings } = this.#context
     check.isRefused = true
     const roundTrips = REFUSAL_ROUND_TRIPS * (clock.now - check.dialledAt)
-    check.endsAt = clock.now + roundTrips + REFUSAL_WAIT_FACTOR * settings.probeTimeout * this.#patience
-    // Helpers are asked at once.
+    check.endsAt = clock.now + roundTrips + REFUSAL_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier
+    // Relays are asked immediately.
     this.#ping(check)
   }
 
@@ -165,18 +159,18 @@ export class Checks implements TimedPart {
   }
 
   /**
-   * A peer has acknowledged a probe. In a small cluster its port and a few others are tried, so
+   * A peer has acknowledged a probe. In a small cluster its port and a few others are tested, so
    * that their refusals mean something if many die together.
    */
   tryPorts(peer: Peer): void {
     const { probeList } = this.#context
     if (probeList.peers > MAX_PORT_TEST_MEMBERS) return
     const { row, instance } = peer
-    const tried = this.#tried.get(row)
+    const tried = this.#portTests.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS
     if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
-    if (this.#tried.size >= probeList.peers) return
-    const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#tried.has(other.row))
+    if (this.#portTests.size >= probeList.peers) return
+    const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#portTests.has(other.row))
     for (const other of untried.slice(0, EXTRA_PORTS_PER_PROBE)) this.#begin(other, 'port')
   }
 
@@ -188,8 +182,8 @@ export class Checks implements TimedPart {
   /** The peer has left or was declared dead. */
   onPeerGone(row: number): void {
     this.#accepting.delete(row)
-    this.#tried.delete(row)
-    this.#waiting.delete(row)
+    this.#portTests.delete(row)
+    this.#queued.delete(row)
     this.#end(row)
   }
 
@@ -202,18 +196,18 @@ export class Checks implements TimedPart {
   }
 
   /**
-   * A node in bad health waits longer, unless others answer it at this time. Its score also suffers
+   * An unhealthy node waits longer, unless it has just received an ack: its health score also rises
    * if many members are gone.
    */
-  get #patience(): number {
+  get #waitMultiplier(): number {
     const { clock, settings } = this.#context
-    return clock.now - this.#answeredAt < RECENT_ACK_FACTOR * settings.probeTimeout
+    return clock.now - this.#lastAckAt < RECENT_ACK_FACTOR * settings.probeTimeout
       ? 1
       : this.#awareness.score + 1
   }
 
   /** Checks whether a peer lives, or only whether its port accepts connections. */
-  #begin(peer: Peer, what: 'life' | 'port'): void {
+  #begin(peer: Peer, what: 'liveness' | 'port'): void {
     const { settings, clock, pings } = this.#context
     const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout
     const check: Check = {
@@ -228,15 +222,15 @@ export class Checks implements TimedPart {
       rounds: 0,
       pause,
       pingAt: what === 'port' ? Number.POSITIVE_INFINITY : clock.now + pause,
-      endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#patience,
+      endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier,
       isNoticed: false,
-      missed: 0,
+      lateWakes: 0,
     }
     this.#running.set(peer.row, check)
     const { row, instance } = peer
-    const tried = this.#tried.get(row)
-    this.#tried.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
-    if (what === 'life') check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
+    const tried = this.#portTests.get(row)
+    this.#portTests.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
+    if (what === 'liveness') check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
     if (this.#mayPingOverTcp(peer)) this.#dial(check)
   }
 
@@ -248,7 +242,7 @@ export class Checks implements TimedPart {
     check.tcpPing = new TcpPing(this.#context, check.tcpNumber, check.peer)
   }
 
-  /** Pings again, and in some rounds asks helpers to do so too. */
+  /** Pings again, and in some rounds asks relays to do so too. */
   #ping(check: Check): void {
     const { pings, probeList, settings, self, packetSender, clock } = this.#context
     const { peer } = check
@@ -258,7 +252,7 @@ export class Checks implements TimedPart {
     check.pings.push(seqNo)
     if (check.tcpPing?.hasFailed && !check.isRefused && this.hasAccepted(peer)) this.#dial(check)
     check.rounds += 1
-    if (!isUnicast(peer.ip) || !(check.isRefused || HELPER_ROUNDS.includes(check.rounds))) return
+    if (!isUnicast(peer.ip) || !(check.isRefused || RELAY_ROUNDS.includes(check.rounds))) return
     for (const { ip, port } of probeList.randomAlive(settings.indirectChecks, peer.row))
       packetSender.sendWithBroadcasts(self.indirectPing(seqNo, peer, 'ack'), ip, port)
   }
@@ -275,8 +269,8 @@ export class Checks implements TimedPart {
     if (check.isAlive) return this.#end(check.peer.row)
     if (!check.isNoticed) {
       const late = clock.now - check.endsAt
-      if (late > LATE_WAKE_FACTOR * settings.probeTimeout && check.missed < MAX_LATE_WAKES) {
-        check.missed += 1
+      if (late > LATE_WAKE_FACTOR * settings.probeTimeout && check.lateWakes < MAX_LATE_WAKES) {
+        check.lateWakes += 1
         check.endsAt = clock.now + late
         this.#ping(check)
       } else {
@@ -295,7 +289,7 @@ export class Checks implements TimedPart {
     const { row, instance, incarnation } = check.peer
     counters.add(`check.${result}`)
     check.isAlive = result === 'alive'
-    if (check.isAlive) this.#answeredAt = clock.now
+    if (check.isAlive) this.#lastAckAt = clock.now
     check.pingAt = Number.POSITIVE_INFINITY
     check.endsAt = clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout
     const took = clock.now - check.startedAt
@@ -309,9 +303,9 @@ export class Checks implements TimedPart {
     this.#running.delete(row)
     for (const seqNo of check.pings) this.#context.pings.forget(seqNo)
     check.tcpPing?.close()
-    const [next] = this.#waiting
+    const [next] = this.#queued
     if (next === undefined) return
-    this.#waiting.delete(next[0])
+    this.#queued.delete(next[0])
     this.start(...next)
   }
 

@@ -1,18 +1,18 @@
 /**
  * Decides when a round of gossip is a fan-out: one packet to every member. In a small and quiet
- * cluster a member fans out the news that begins with it.
+ * cluster a member fans out its own broadcasts.
  *
  *                    at once                                at the ticks
  *     gossip         every member: 6 packets                every member: 2 packets
  *     fan-out        the first member: 1 packet to each     every member: 7 packets
  *
- * So all know after one hop, and nobody is busy with duplicates meanwhile. The packet has a mark,
- * and counts as the first send of each member that gets it. The number of packets stays the same.
+ * So a broadcast takes one hop, and no member handles duplicates meanwhile. The packet has a mark,
+ * and counts as the first send of each receiver. The number of packets stays the same.
  *
  * No more members are missed. If a share p of the packets is lost, a send of every member misses a
  * given one with a chance of about e^(p - 1), and the fan-out with p, which is never more.
  * But a member that it misses would wait for a tick. So receivers whose probes have met loss ignore
- * the mark, and pass the news on at once.
+ * the mark, and forward the broadcast immediately.
  */
 
 /** Members that get a packet of their own, beside the sender. */

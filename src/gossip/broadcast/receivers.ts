@@ -22,7 +22,7 @@ export class Receivers {
 
   /**
    * Nothing is left to send. A member that joins later would otherwise come first, and get the
-   * news of its own join.
+   * broadcast of its own join.
    */
   forget(): void {
     this.#last = []

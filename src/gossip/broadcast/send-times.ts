@@ -112,14 +112,14 @@ export class SendTimes {
 
   #earlySends(limit: number, others: number): Early {
     if (this.#settings.extraGossipRounds === 0 || others <= 0) return NONE
-    const most = limit - Math.ceil(limit / LATE_SEND_DIVISOR)
+    const maxEarly = limit - Math.ceil(limit / LATE_SEND_DIVISOR)
     const atTick = this.#atTick(others)
     // Two rounds, unless a single one has room for as many sends.
-    const [inOne, inTwo] = [Math.min(atTick, most), Math.min(atTick, most >> 1)]
+    const [inOne, inTwo] = [Math.min(atTick, maxEarly), Math.min(atTick, maxEarly >> 1)]
     if (inOne <= 0) return NONE
     if (2 * inTwo <= inOne) return { receivers: inOne, youngUntil: 1 }
     const needed = Math.ceil((Math.log(others) + EXTRA_EARLY_SENDS) / inTwo)
-    const rounds = Math.max(2, Math.min(needed, Math.floor(most / inTwo)))
+    const rounds = Math.max(2, Math.min(needed, Math.floor(maxEarly / inTwo)))
     return { receivers: inTwo, youngUntil: (rounds - 1) * inTwo + 1 }
   }
 

@@ -163,7 +163,7 @@ export class EventSender implements TimedPart {
     const fits = broadcasts.fits(sequenced.length) && sequenced.length <= MAX_EVENT_BYTES
     const message = fits ? sequenced : this.#write(call)
     lamport.events.increment()
-    broadcasts.noteOwnNews()
+    broadcasts.noteOwnBroadcast()
     const copy = fits && this.#context.settings.share !== undefined ? message.slice() : undefined
     this.#apply(message)
     if (fits) this.#window.onSent(this.#order.own)

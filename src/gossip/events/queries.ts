@@ -127,7 +127,7 @@ export class Queries {
     if (!broadcasts.fits(bytes.length))
       return new QueryTooLarge(bytes.length, broadcasts.longest, 'in a packet')
     this.#addOpen(lamportTime, { id, endsAt: clock.now + timeout, message: bytes.slice() })
-    broadcasts.noteOwnNews()
+    broadcasts.noteOwnBroadcast()
     this.apply(bytes, 0, bytes.length)
     return { id, lamportTime }
   }

@@ -1,29 +1,28 @@
 /**
- * Notices that many processes end together, as those of a host or a rack do. Regular probes would
- * find one of them a second, so all members are checked at the second sign.
+ * Detects that many processes exit together, as those of a host or a rack do. Regular probes would
+ * find one a second, so evidence against a second member triggers a round of checks of all members.
  */
+import { backoffDelay } from '../../util/backoff.ts'
 import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 
-/** Processes that end within so many milliseconds end together. */
+/** Exits within this time belong together. */
 export const MASS_FAILURE_WINDOW_MS = 5_000
-/** So many members that fail at one time are a mass failure. */
-const MIN_FAILING = 3
-/**
- * Milliseconds until all may be checked again. They double each time that all answer, since a
- * network that loses much gives such signs all the time.
- */
-const ROUND_PAUSE_MS = { first: 1_000, last: 60_000 }
+/** This many members that fail their checks at the same time are a mass failure. */
+const MIN_FAILING_MEMBERS = 3
+/** Rounds back off while they find no failure, since a lossy network produces evidence all the time. */
+const MIN_ROUND_PAUSE_MS = 1_000
+const MAX_ROUND_PAUSE_MS = 60_000
 /** Members that a round checks. */
 const MAX_ROUND_MEMBERS = 64
 
 export class MassFailure {
   readonly #context: GossipContext
   readonly #check: (row: number) => void
-  #lastSign = { row: -1, at: Number.NEGATIVE_INFINITY }
-  #manyAt = Number.NEGATIVE_INFINITY
+  #lastEvidence = { row: -1, at: Number.NEGATIVE_INFINITY }
+  #detectedAt = Number.NEGATIVE_INFINITY
   #nextRoundAt = Number.NEGATIVE_INFINITY
-  #pause = ROUND_PAUSE_MS.first
+  #roundsWithoutFailure = 0
 
   constructor(context: GossipContext, check: (row: number) => void) {
     this.#context = context
@@ -32,29 +31,29 @@ export class MassFailure {
 
   /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
   get isOngoing(): boolean {
-    return this.#context.clock.now - this.#manyAt <= MASS_FAILURE_WINDOW_MS
+    return this.#context.clock.now - this.#detectedAt <= MASS_FAILURE_WINDOW_MS
   }
 
-  /** So many members have failed their last checks. */
+  /** This many members have failed their last checks. */
   onFailing(count: number): void {
-    if (count >= MIN_FAILING) this.#manyAt = this.#context.clock.now
+    if (count >= MIN_FAILING_MEMBERS) this.#detectedAt = this.#context.clock.now
   }
 
-  /** A member has failed its first check, so the signs were right. */
+  /** A member has failed its first check, so the evidence was right. */
   onNewFailure(): void {
-    this.#pause = ROUND_PAUSE_MS.first
-    this.#nextRoundAt = Math.min(this.#nextRoundAt, this.#context.clock.now + this.#pause)
+    this.#roundsWithoutFailure = 0
+    this.#nextRoundAt = Math.min(this.#nextRoundAt, this.#context.clock.now + MIN_ROUND_PAUSE_MS)
   }
 
-  /** Something says that the process of this member has ended. */
+  /** There is evidence that the process of this member has exited. */
   onEvidence(row: number): void {
     const { clock, members, random, self } = this.#context
-    const before = this.#lastSign
+    const before = this.#lastEvidence
     const isTogether = before.row !== row && clock.now - before.at <= MASS_FAILURE_WINDOW_MS
-    this.#lastSign = { row, at: clock.now }
+    this.#lastEvidence = { row, at: clock.now }
     if (!isTogether || clock.now < this.#nextRoundAt) return
-    this.#nextRoundAt = clock.now + this.#pause
-    this.#pause = Math.min(ROUND_PAUSE_MS.last, 2 * this.#pause)
+    this.#nextRoundAt =
+      clock.now + backoffDelay(this.#roundsWithoutFailure++, MIN_ROUND_PAUSE_MS, MAX_ROUND_PAUSE_MS)
     const { size } = members.list
     const first = random.below(size)
     for (let i = 0; i < Math.min(size, MAX_ROUND_MEMBERS); i++) {

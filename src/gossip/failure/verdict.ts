@@ -36,7 +36,7 @@ export interface Observations {
   readonly isRefused: boolean
   /** Who else suspects it: a `watcher` has lost its connection too. */
   readonly witness: 'watcher' | 'member' | 'none'
-  /** Whether this node is to watch it. A `settled` member has had the time to connect. */
+  /** Whether this node is one of its watchers. A `settled` member has had the time to connect. */
   readonly watching: 'settled' | 'new' | 'none'
   /** It opens watch connections, which a Serf agent does not. */
   readonly isFolkmoot: boolean

@@ -1,7 +1,7 @@
 /**
- * Who watches whom: the members stand on a ring in the order of hashes of their names, and each is
- * watched by those that follow it. All members compute the same ring from their tables. Members at
- * the watched one's own address come last, since a host that dies takes them along.
+ * Assigns watchers by a hash ring of the member names: each member is watched by its successors. All
+ * members compute the same ring from their tables. Successors at the member's own IP address come
+ * last, since they would fail with its host.
  */
 import { hashOf } from '../../util/bytes.ts'
 import type { MemberTable } from '../table/member-table.ts'
@@ -10,7 +10,7 @@ import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 /** Members that watch another one. Two of them must agree on a death, and one may be dead too. */
 export const WATCHERS_PER_MEMBER = 3
 
-/** Members before one on the ring that are looked at. So many may be dead in a row. */
+/** The predecessors that are examined. This many in a row may be dead. */
 const MAX_PREDECESSORS = 64
 
 /** Members of all versions must compute the same ring, so this never changes. */
@@ -50,8 +50,8 @@ export function followers(
 }
 
 /**
- * The rows of the members that the one in `row` is to watch, suspects included. A suspect watches
- * nobody, so the members behind it are watched by the next one on the ring.
+ * The rows of the members that the one in `row` watches, suspects included. A suspect watches
+ * no member, so the members behind it are watched by the next one on the ring.
  */
 export function followed(members: MemberTable, row: number): number[] {
   const own = ringPositionOf(members, row)

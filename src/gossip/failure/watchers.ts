@@ -1,10 +1,9 @@
 /**
- * Chooses the members that are to watch this one by an open TCP connection. The main thread dials
- * them and holds the connections, so that they end with the process and not with a crash of gossip:
- * see `gossip/failure/watch-connections.ts`.
+ * Chooses the watchers of this member. The main thread dials them and holds the connections, so that
+ * they close with the process and not with a crash of gossip: see `watch-connections.ts`.
  *
- * It also knows the members that this one is to watch. When others before it on the ring are
- * suspected or dead, they become more, and are checked at once.
+ * It also tracks the members that this one watches. When its predecessors on the ring are suspected
+ * or dead, it takes over the members that they watched.
  */
 import type { TimedPart } from '../../actors/actor.ts'
 import type { Watcher } from '../../actors/mail.ts'
@@ -20,12 +19,9 @@ import { followed, followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** Further members for those that do not keep the connection, such as Serf agents. */
 const SPARE_MEMBERS = 9
-/**
- * Milliseconds from a change to the next choice, so that a cluster that just forms causes few.
- * Until then the main thread has its spares.
- */
+/** The delay batches the changes of a forming cluster. Meanwhile the main thread uses its spares. */
 const UPDATE_DELAY_MS = 1_000
-/** The same while members are suspected. */
+/** The delay while members are suspected. */
 const URGENT_UPDATE_DELAY_MS = 50
 /** Stands for the empty list of a member that leaves. */
 const LEAVING = 'leaving'
@@ -36,14 +32,14 @@ export class Watchers implements TimedPart {
   readonly #context: GossipContext
   readonly #environment: Environment
   readonly #streams: WatchedStreams
-  /** The members that this one is to watch, by row, and since when. */
+  /** The members that this one watches, by row, and since when. */
   readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
   /** Called with each row that is new among them. */
   onNewWatched: (row: number) => void = () => undefined
   /** The changes of the member table that the last choice has seen. */
-  #seen = -1
-  /** What the main thread was told, as one text. */
-  #told = ''
+  #seenChanges = -1
+  /** The last list for the main thread, as a string for comparison. */
+  #sentList = ''
   #hasWarned = false
   wakeAt = Number.POSITIVE_INFINITY
 
@@ -57,9 +53,9 @@ export class Watchers implements TimedPart {
   check(): void {
     const { members, self, clock } = this.#context
     if (self.row < 0) return
-    // Nobody is to take the end of this process for a failure.
-    if (self.phase !== 'alive' && this.#told !== LEAVING) this.wakeAt = clock.now
-    if (members.changes === this.#seen) return
+    // No watcher may take the exit of this process for a failure.
+    if (self.phase !== 'alive' && this.#sentList !== LEAVING) this.wakeAt = clock.now
+    if (members.changes === this.#seenChanges) return
     const isSuspecting = members.countOf(NODE_STATE.suspect) > 0
     // In a cluster of ten thousand each choice takes milliseconds.
     const wait = isSuspecting
@@ -70,8 +66,8 @@ export class Watchers implements TimedPart {
 
   /** New connections need a ping with the new keys. */
   keysChanged(): void {
-    this.#told = ''
-    this.#seen = -1
+    this.#sentList = ''
+    this.#seenChanges = -1
   }
 
   /** Warns once of a member whose watch connection is not evidence, since it comes from another address. */
@@ -96,21 +92,21 @@ export class Watchers implements TimedPart {
     const { clock, members, self } = this.#context
     if (clock.now < this.wakeAt) return
     this.wakeAt = Number.POSITIVE_INFINITY
-    this.#seen = members.changes
+    this.#seenChanges = members.changes
     this.#chooseWatched()
     if (self.phase !== 'alive') {
-      if (this.#told !== LEAVING) this.#environment.watchers?.(self.ip, [])
-      this.#told = LEAVING
+      if (this.#sentList !== LEAVING) this.#environment.watchers?.(self.ip, [])
+      this.#sentList = LEAVING
       return
     }
     const rows = followers(members, self.row, WATCHERS_PER_MEMBER + SPARE_MEMBERS, isActive)
     const wanted = rows.map((row) => ({ row, ip: formatIp(members.address(row)), port: members.port[row] }))
-    const told = [
+    const list = [
       self.ip,
       ...wanted.map(({ row, ip, port }) => `${row} ${members.instance.get(row)} ${ip} ${port}`),
     ]
-    if (told.join() === this.#told) return
-    this.#told = told.join()
+    if (list.join() === this.#sentList) return
+    this.#sentList = list.join()
     this.#environment.watchers?.(
       self.ip,
       wanted.map(({ row, ip, port }) => this.#watcher(members.name(row).slice(), ip, port)),

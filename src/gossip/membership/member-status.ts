@@ -247,7 +247,7 @@ export class MemberStatuses {
     this.applyJoinIntent(name, 0, name.length, lamportTime)
     this.#writer.reset().byte(MESSAGE.user)
     writeJoin(this.#writer, { lamportTime, name })
-    broadcasts.noteOwnNews()
+    broadcasts.noteOwnBroadcast()
     broadcasts.add('intents', this.#writer.copy())
   }
 

@@ -11,33 +11,33 @@ function setUp() {
   const { context } = lone.gossip
   const checked: number[] = []
   const massFailure = new MassFailure(context, (row) => checked.push(row))
-  /** The rows that are checked because of a sign about this row at this time. */
-  const signAt = (now: number, row: number) => {
+  /** The rows that are checked because of evidence against this row at this time. */
+  const evidenceAt = (now: number, row: number) => {
     context.clock.now = now
     massFailure.onEvidence(row)
     return checked.splice(0).sort()
   }
-  return { massFailure, signAt, clock: context.clock }
+  return { massFailure, evidenceAt, clock: context.clock }
 }
 
-test('checks all live members at the second sign within five seconds, if it is about another member', () => {
-  const { signAt } = setUp()
-  assert.deepEqual([signAt(0, 1), signAt(10, 1), signAt(5_011, 2)], [[], [], []])
-  assert.deepEqual(signAt(10_000, 1), [1, 2, 3])
+test('checks all live members at evidence against a second member within five seconds', () => {
+  const { evidenceAt } = setUp()
+  assert.deepEqual([evidenceAt(0, 1), evidenceAt(10, 1), evidenceAt(5_011, 2)], [[], [], []])
+  assert.deepEqual(evidenceAt(10_000, 1), [1, 2, 3])
 })
 
 test('doubles the pause between rounds until a member fails a check', () => {
-  const { signAt, massFailure } = setUp()
+  const { evidenceAt, massFailure } = setUp()
   const rounds = (from: number, seconds: number) =>
     Array.from({ length: seconds }, (_, i) => from + i).filter(
-      (at) => signAt(at * 1_000, 1 + (at % 2)).length > 0,
+      (at) => evidenceAt(at * 1_000, 1 + (at % 2)).length > 0,
     )
   assert.deepEqual(rounds(0, 10), [1, 2, 4, 8])
   massFailure.onNewFailure()
   assert.deepEqual(rounds(10, 4), [10, 11, 13])
 })
 
-test('is under way for five seconds after three members were failing', () => {
+test('lasts for five seconds after three members were failing', () => {
   const { massFailure, clock } = setUp()
   massFailure.onFailing(2)
   assert.ok(!massFailure.isOngoing)

@@ -7,6 +7,7 @@ import {
   type Verdict,
   verdictOn,
 } from '../../../../src/gossip/failure/verdict.ts'
+import { rowsOf, textOf } from '../../../docs/pages.ts'
 
 type Key = keyof Observations
 /** For some observations, the values that they may have. */
@@ -88,6 +89,19 @@ test('declares a member dead exactly in the cases of the table', () => {
     verdicts.add(actual)
   })
   assert.equal(verdicts.size, 4)
+})
+
+test('has the rows of this table in the guide', () => {
+  const documented = rowsOf(textOf('docs/guide/failures.md'))
+    .filter(([connection]) => connection === 'Closed' || connection === 'None')
+    .map(([connection, , , , after]) => [
+      connection === 'Closed' ? 'disconnected' : 'refused',
+      after === 'One check' ? 0 : 1_000 * Number.parseFloat(after),
+    ])
+  assert.deepEqual(
+    documented,
+    DEATHS.map(([verdict, , ms]) => [verdict, ms]),
+  )
 })
 
 const isSupported = anyOf(
