@@ -3,7 +3,6 @@
  * members compute the same ring from their tables. Successors at the member's own IP address come
  * last, since they would fail with its host.
  */
-import { hashOf } from '../../util/bytes.ts'
 import type { MemberTable } from '../table/member-table.ts'
 import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
 
@@ -27,13 +26,13 @@ export function followers(
   count: number,
   counts: (state: number) => boolean,
 ): number[] {
-  const from = ringPositionOf(members, row)
+  const from = positionOf(members, row)
   const rows: number[] = []
   const distances: number[] = []
   for (let i = 0; i < members.list.size; i++) {
     const other = members.list.at(i)
     if (other === row || !counts(members.state[other])) continue
-    let distance = (ringPositionOf(members, other) - from) >>> 0
+    let distance = (positionOf(members, other) - from) >>> 0
     if (rows.length === count && distance >= distances[count - 1]) continue
     if (members.sharesAddress(row, other)) distance += RING_SIZE
     if (rows.length === count && distance >= distances[count - 1]) continue
@@ -50,38 +49,92 @@ export function followers(
 }
 
 /**
- * The rows of the members that the one in `row` watches, suspects included. A suspect watches
- * no member, so the members behind it are watched by the next one on the ring.
+ * The watchers of one member, and the members that it watches. Both depend on a short arc of the
+ * ring, so most changes in a large cluster need no pass over the table.
  */
-export function followed(members: MemberTable, row: number): number[] {
-  const own = ringPositionOf(members, row)
+export class RingNeighbors {
+  /** Active members that follow this one, nearest first. */
+  watchers: readonly number[] = []
+  /** Includes suspects. A suspect watches nobody, so the next member takes its place. */
+  watched: readonly number[] = []
+  readonly #members: MemberTable
+  readonly #watcherCount: number
+  /** The part of the ring that the lists depend on; undefined while they are outdated. */
+  #arc: { start: number; length: number } | undefined
+
+  constructor(members: MemberTable, watcherCount: number) {
+    this.#members = members
+    this.#watcherCount = watcherCount
+  }
+
+  /** The member in this row has changed its state or its address. */
+  onChange(row: number): void {
+    const arc = this.#arc
+    if (arc !== undefined && (positionOf(this.#members, row) - arc.start) >>> 0 <= arc.length)
+      this.#arc = undefined
+  }
+
+  /** Brings the lists of the member in `row` up to date. */
+  update(row: number): void {
+    if (this.#arc !== undefined) return
+    const members = this.#members
+    const position = positionOf(members, row)
+    this.watchers = followers(members, row, this.#watcherCount, isActive)
+    const last = this.watchers.at(this.#watcherCount - 1)
+    const ahead =
+      last === undefined || members.sharesAddress(row, last)
+        ? RING_SIZE
+        : (positionOf(members, last) - position) >>> 0
+    const behind = this.#findWatched(row)
+    this.#arc = { start: position - behind, length: behind + ahead }
+  }
+
+  /** Returns the distance of the furthest predecessor that the result depends on. */
+  #findWatched(row: number): number {
+    const members = this.#members
+    const watched: number[] = []
+    const between: number[] = []
+    let missed = 0
+    let reach = 0
+    this.watched = watched
+    for (const { row: other, distance } of predecessors(members, row)) {
+      const isLocal = members.sharesAddress(row, other)
+      const watches = isLocal
+        ? followers(members, other, WATCHERS_PER_MEMBER, isAlive).includes(row)
+        : between.filter((one) => !members.sharesAddress(other, one)).length < WATCHERS_PER_MEMBER
+      reach = Math.max(reach, isLocal ? RING_SIZE : distance)
+      const isOtherAlive = isAlive(members.state[other])
+      if (watches && isAlive(members.state[row])) watched.push(other)
+      else if (isOtherAlive) missed += 1
+      if (isOtherAlive) between.push(other)
+      // Some members in between may share an address with one of those behind them.
+      if (missed > WATCHERS_PER_MEMBER) return reach
+    }
+    return RING_SIZE
+  }
+}
+
+/** The active members before the one in `row`, nearest first. */
+function predecessors(members: MemberTable, row: number): { row: number; distance: number }[] {
+  const own = positionOf(members, row)
   const before: { row: number; distance: number }[] = []
   for (let i = 0; i < members.list.size; i++) {
     const other = members.list.at(i)
     if (other === row || !isActive(members.state[other])) continue
-    const distance = (own - ringPositionOf(members, other)) >>> 0
+    const distance = (own - positionOf(members, other)) >>> 0
     if (before.length === MAX_PREDECESSORS && distance >= before[MAX_PREDECESSORS - 1].distance) continue
     let at = before.length
     while (at > 0 && before[at - 1].distance > distance) at -= 1
     before.splice(at, 0, { row: other, distance })
     if (before.length > MAX_PREDECESSORS) before.pop()
   }
-  const rows: number[] = []
-  let missed = 0
-  for (const { row: other } of before) {
-    if (followers(members, other, WATCHERS_PER_MEMBER, isAlive).includes(row)) rows.push(other)
-    else if (members.state[other] === NODE_STATE.alive) missed += 1
-    // Some members in between may share an address with one of those behind them.
-    if (missed > WATCHERS_PER_MEMBER) break
-  }
-  return rows
+  return before
 }
 
 function isAlive(state: number): boolean {
   return state === NODE_STATE.alive
 }
 
-function ringPositionOf(members: MemberTable, row: number): number {
-  const name = members.name(row)
-  return hashOf(RING_SEED, name, 0, name.length)
+function positionOf(members: MemberTable, row: number): number {
+  return members.hashOfName(row, RING_SEED)
 }

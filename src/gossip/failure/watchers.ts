@@ -14,8 +14,8 @@ import { writePing } from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
 import type { WatchedStreams } from '../streams/watched-streams.ts'
-import { isActive, NODE_STATE } from '../table/protocol-rules.ts'
-import { followed, followers, WATCHERS_PER_MEMBER } from './watch-ring.ts'
+import { NODE_STATE } from '../table/protocol-rules.ts'
+import { RingNeighbors, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** Further members for those that do not keep the connection, such as Serf agents. */
 const SPARE_MEMBERS = 9
@@ -32,6 +32,7 @@ export class Watchers implements TimedPart {
   readonly #context: GossipContext
   readonly #environment: Environment
   readonly #streams: WatchedStreams
+  readonly #neighbors: RingNeighbors
   /** The members that this one watches, by row, and since when. */
   readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
   /** Called with each row that is new among them. */
@@ -47,6 +48,8 @@ export class Watchers implements TimedPart {
     this.#context = context
     this.#environment = environment
     this.#streams = streams
+    this.#neighbors = new RingNeighbors(context.members, WATCHERS_PER_MEMBER + SPARE_MEMBERS)
+    context.members.onChange = (row) => this.#neighbors.onChange(row)
   }
 
   /** Plans a new choice if members have changed. To be called at the end of every turn. */
@@ -93,13 +96,14 @@ export class Watchers implements TimedPart {
     if (clock.now < this.wakeAt) return
     this.wakeAt = Number.POSITIVE_INFINITY
     this.#seenChanges = members.changes
+    this.#neighbors.update(self.row)
     this.#chooseWatched()
     if (self.phase !== 'alive') {
       if (this.#sentList !== LEAVING) this.#environment.watchers?.(self.ip, [])
       this.#sentList = LEAVING
       return
     }
-    const rows = followers(members, self.row, WATCHERS_PER_MEMBER + SPARE_MEMBERS, isActive)
+    const rows = this.#neighbors.watchers
     const wanted = rows.map((row) => ({ row, ip: formatIp(members.address(row)), port: members.port[row] }))
     const list = [
       self.ip,
@@ -115,7 +119,7 @@ export class Watchers implements TimedPart {
 
   #chooseWatched(): void {
     const { members, self, clock } = this.#context
-    const rows = self.phase === 'left' ? [] : followed(members, self.row)
+    const rows = self.phase === 'left' ? [] : this.#neighbors.watched
     for (const row of this.watched.keys()) if (!rows.includes(row)) this.watched.delete(row)
     for (const row of rows) {
       const instance = members.instance.get(row)

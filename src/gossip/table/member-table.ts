@@ -75,6 +75,8 @@ export class MemberTable {
   size = 0
   /** Incremented whenever a member changes its state or its address. */
   changes = 0
+  /** Called for each of these changes. */
+  onChange: (row: number) => void = () => undefined
   /** All rows that memberlist has not forgotten. */
   readonly list = new NodeList()
   /** Number of rows in each state. */
@@ -261,7 +263,7 @@ export class MemberTable {
   /** Replaces address and encoded tags. */
   setAddressAndMeta(row: number, address: Uint8Array, meta: Uint8Array): void {
     const before = this.#record.get(row)
-    if (!this.hasAddressBytes(row, address, 0, address.length)) this.changes += 1
+    if (!this.hasAddressBytes(row, address, 0, address.length)) this.#noteChange(row)
     this.#record.set(row, this.#slab.replace(before, address, meta))
     this.#slab.drop(before)
     this.#compact()
@@ -270,7 +272,7 @@ export class MemberTable {
   setState(row: number, state: number, now: number): void {
     const before = this.state[row]
     if (before !== state) {
-      this.changes += 1
+      this.#noteChange(row)
       if (before === NODE_STATE.forgotten) this.list.add(row)
       else if (state === NODE_STATE.forgotten) this.list.remove(row)
       this.#counts[before] -= 1
@@ -386,6 +388,15 @@ export class MemberTable {
     return this.#slab.hasName(this.#record.get(row), bytes, start, end)
   }
 
+  hashOfName(row: number, seed: number): number {
+    return this.#slab.hash(this.#record.get(row), seed)
+  }
+
+  #noteChange(row: number): void {
+    this.changes += 1
+    this.onChange(row)
+  }
+
   #compact(): void {
     this.#slab.compact(this.#record, this.#isUsed, this.rowCount)
   }
@@ -414,7 +425,7 @@ export class MemberTable {
   }
 
   #hashOf(row: number): number {
-    return this.#slab.hash(this.#record.get(row), this.#seed)
+    return this.hashOfName(row, this.#seed)
   }
 
   #addToIndex(row: number): void {
@@ -464,7 +475,7 @@ export class MemberTable {
     this.versionSet.set(0, this.versions.number(own, 0))
     this.versionSet.set(row, this.versions.number(theirs.bytes(second.versionSet.get(1)), 0))
     this.#counts.set(first.#counts)
-    this.changes += 1
+    this.#noteChange(0)
     while (this.list.size < first.list.size) this.list.add(this.list.size)
     this.rowCount = rows
     this.size = first.size

@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CheckResult } from '../../../../src/actors/mail.ts'
-import { followed } from '../../../../src/gossip/failure/watch-ring.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
@@ -21,6 +20,7 @@ import {
   suspect,
   utf8,
 } from '../../../helpers/actors/gossip-alone.ts'
+import { watchedBy } from '../../../helpers/actors/watched-by.ts'
 
 const ROW = 1
 
@@ -108,7 +108,7 @@ function largeCluster(count = 20): { lone: LoneGossip; row: number; name: string
   lone.advance(2_000)
   checkedRows(lone)
   const { members, self } = lone.gossip.context
-  const watched = followed(members, self.row)
+  const watched = watchedBy(members, self.row)
   let row = 2
   while (watched.includes(row)) row += 1
   return { lone, row, name: `m${row - 2}` }
@@ -497,7 +497,7 @@ test('keeps no evidence against a new member that gets the row of an old one', (
 test('checks a member that it begins to watch, but not again each time that the ring changes', () => {
   const { lone } = largeCluster()
   const { members, self } = lone.gossip.context
-  const [watched] = followed(members, self.row)
+  const [watched] = watchedBy(members, self.row)
   const name = new TextDecoder().decode(members.name(watched))
   const others = (incarnation: number) => {
     lone.receive(suspect(name, incarnation, 'm19'))

@@ -1,10 +1,10 @@
 /** The end of a suspicion: which members check the suspect, and what an ack changes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { followed } from '../../../../src/gossip/failure/watch-ring.ts'
 import { suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { watchedBy } from '../../../helpers/actors/watched-by.ts'
 
 const PEER_PORT = 7_001
 const THIRD_PORT = 7_003
@@ -127,7 +127,7 @@ function clusterOf(size: number) {
   lone.receive(...rows.map((row) => alive({ incarnation: 1, name: `m${row}`, address: [10, 0, 0, row] })))
   lone.advance(3_000)
   const { members, self } = lone.gossip.context
-  const watched = followed(members, self.row)
+  const watched = watchedBy(members, self.row)
   const [unwatched] = rows.filter((row) => !watched.includes(row))
   const accuse = (row: number, accusers = ['a', 'b', 'c']) => {
     lone.receive(...accusers.map((accuser) => suspect(`m${row}`, 1, accuser)))
