@@ -28,6 +28,7 @@ import {
 import { svg } from '../harness/report/svg.ts'
 import { accuracy } from './sections/accuracy.ts'
 import { eventIntake } from './sections/event-intake.ts'
+import { eventStream } from './sections/event-stream.ts'
 import { growth } from './sections/growth.ts'
 import { httpLatency } from './sections/http-latency.ts'
 import { lifeguard } from './sections/lifeguard.ts'
@@ -51,6 +52,7 @@ const SECTIONS: readonly Section[] = [
   memberCost,
   sharedMember,
   eventIntake,
+  eventStream,
   stateMerge,
   growth,
   pingLatency,

@@ -10,6 +10,7 @@ import { hang, work } from './busy-thread.ts'
 import { serveCalls, wallClock } from './child-process.ts'
 import { MemberHistory } from './member-history.ts'
 import { printEvents, SlowListener, stopReading } from './member-listeners.ts'
+import { recordLatencies, sendTimedEvents } from './timed-events.ts'
 
 export type KeyStep = 'install' | 'use' | 'remove'
 
@@ -71,6 +72,7 @@ interface Held {
   history?: MemberHistory
   readOn?: () => Promise<number>
   slow?: SlowListener
+  latencies?: number[]
 }
 
 const members = new Map<string, Held>()
@@ -162,6 +164,17 @@ const functions = {
       }
     }
     return sent
+  },
+
+  sendTimedEvents(name: string, perSecond: number | 'loop', durationMs: number): Promise<number> {
+    return sendTimedEvents(member(name), perSecond, durationMs)
+  },
+
+  /** The latencies of timed events since the last call. The first call starts to record them. */
+  takeLatencies(name: string): number[] {
+    const one = held(name)
+    one.latencies ??= recordLatencies(one.cluster)
+    return one.latencies.splice(0)
   },
 
   eventCounts(name: string): Held['counts'] {

@@ -1,6 +1,6 @@
 /**
  * Sends the application's events, with backpressure. A call resolves when its event is accepted:
- * given a sequence number, delivered locally, queued for gossip and kept for repair. Calls wait in
+ * given a sequence number, delivered locally, queued for sending and kept for repair. Calls wait in
  * order while gossip or a receiver is behind.
  *
  * Each process bounds its own pending calls: see `cluster/events/event-calls.ts`.
@@ -13,6 +13,7 @@ import { MESSAGE } from '../../wire/message-types.ts'
 import { type Origin, writeUserEvent } from '../../wire/messages/user-events.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
+import type { DirectEvents } from './direct-events.ts'
 import type { EventOrder } from './event-order.ts'
 import { MAX_OWN_EVENTS } from './kept-events.ts'
 import type { SendWindow } from './send-window.ts'
@@ -57,6 +58,7 @@ export class EventSender implements TimedPart {
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #window: SendWindow
+  readonly #direct: DirectEvents
   readonly #apply: (message: Uint8Array) => void
   readonly #sizeLimit: number
   readonly #writer = new Writer()
@@ -72,11 +74,13 @@ export class EventSender implements TimedPart {
     context: GossipContext,
     order: EventOrder,
     window: SendWindow,
+    direct: DirectEvents,
     apply: (message: Uint8Array) => void,
   ) {
     this.#context = context
     this.#order = order
     this.#window = window
+    this.#direct = direct
     this.#apply = apply
     this.#sizeLimit = Math.min(context.settings.userEventSizeLimit, MAX_EVENT_BYTES)
   }
@@ -134,14 +138,17 @@ export class EventSender implements TimedPart {
     if (!outbox.hasRoom || clock.now > flushEndsAt - FLUSH_TIMEOUT_MS / 2) return false
     if (this.#isAlone || clock.now >= this.#acceptedAt + MAX_STARVATION_MS) return true
     if (clock.now < this.#pausedUntil || this.#window.isFull(this.#order.own)) return false
-    return broadcasts.events.bytesSentLess(1, 'in turn') < MAX_UNSENT_PACKETS * broadcasts.room
+    const unsentBytes = this.#direct.unsentBytes + broadcasts.events.bytesSentLess(1, 'in turn')
+    return unsentBytes < MAX_UNSENT_PACKETS * broadcasts.room
   }
 
   #endFlushes(): void {
     const { broadcasts, clock, outbox } = this.#context
     const canSend = !this.#isAlone || this.isJoining()
     const mayBeOwn = clock.now < this.#acceptedAt + QUEUED_FOR_MS
-    if (this.#calls.length > 0 || (mayBeOwn && broadcasts.hasFreshEvents)) this.#busyAt = clock.now
+    const hasUnsent = this.#calls.length > 0 || this.#direct.unsentBytes > 0
+    if (hasUnsent || (mayBeOwn && broadcasts.hasFreshEvents)) this.#busyAt = clock.now
+    else this.#direct.repeatLast()
     const isDone = !canSend || clock.now >= this.#busyAt + LINGER_MS
     for (let flush = this.#flushes.first; flush !== undefined; flush = this.#flushes.first) {
       if (!isDone && clock.now < flush.until) return
@@ -163,7 +170,7 @@ export class EventSender implements TimedPart {
     const fits = broadcasts.fits(sequenced.length) && sequenced.length <= MAX_EVENT_BYTES
     const message = fits ? sequenced : this.#write(call)
     lamport.events.increment()
-    broadcasts.noteOwnBroadcast()
+    if (!fits) broadcasts.noteOwnBroadcast()
     const copy = fits && this.#context.settings.share !== undefined ? message.slice() : undefined
     this.#apply(message)
     if (fits) this.#window.onSent(this.#order.own)

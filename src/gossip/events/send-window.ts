@@ -5,11 +5,13 @@
  * At regular sequence numbers the sender probes some members. A probe passes through the same
  * queues as the events, so its response shows that the member has worked through those before it.
  * A member counts from its first response until it has kept the sender waiting without one, so
- * members of version 0.3 and unreachable members do not stop the sender.
+ * members of version 0.3 and unreachable members do not stop the sender. Receivers of direct events
+ * count from their first probe, because nothing else slows the sender then.
  */
 import { isEqual } from '../../util/bytes.ts'
 import { writeRepairRequest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
+import type { DirectEvents } from './direct-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
 import type { SenderStream } from './sender-stream.ts'
 
@@ -33,13 +35,15 @@ interface Receiver {
 export class SendWindow {
   readonly #context: GossipContext
   readonly #routes: RepairRoutes
+  readonly #direct: DirectEvents
   /** A probe's ID combines a sequence number and an index into this list. */
   readonly #receivers: Receiver[] = []
   #retryAt = 0
 
-  constructor(context: GossipContext, routes: RepairRoutes) {
+  constructor(context: GossipContext, routes: RepairRoutes, direct: DirectEvents) {
     this.#context = context
     this.#routes = routes
+    this.#direct = direct
   }
 
   /** Whether the next event of this stream must wait. */
@@ -71,7 +75,7 @@ export class SendWindow {
   #probe({ source, processNumber, newest }: SenderStream): void {
     const { now } = this.#context.clock
     this.#retryAt = now + RETRY_MS
-    this.#addReceivers()
+    this.#addReceivers(newest)
     for (const [index, receiver] of this.#receivers.entries()) {
       if (!this.#routes.isRunning(receiver.name)) {
         receiver.confirmed = undefined
@@ -85,14 +89,16 @@ export class SendWindow {
   }
 
   /** Fills free slots, and those of members that are gone. */
-  #addReceivers(): void {
+  #addReceivers(newest: number): void {
     const receivers = this.#receivers
+    const direct = this.#direct.receivers
+    for (const row of direct) this.#routes.addPeer(this.#context.members.name(row))
     for (const name of this.#routes.runningPeers()) {
       if (receivers.some((receiver) => isEqual(receiver.name, name))) continue
       const gone = receivers.findIndex((receiver) => !this.#routes.isRunning(receiver.name))
       const index = gone >= 0 ? gone : receivers.length
       if (index === MAX_RECEIVERS) return
-      receivers[index] = { name, confirmed: undefined, probedAt: undefined }
+      receivers[index] = { name, confirmed: direct.length > 0 ? newest : undefined, probedAt: undefined }
     }
   }
 }

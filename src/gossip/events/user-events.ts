@@ -28,6 +28,7 @@ import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messa
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { OldEvents } from '../streams/exchange.ts'
+import { DirectEvents } from './direct-events.ts'
 import { SeenEvents } from './event-buffer.ts'
 import { EventCopies } from './event-copies.ts'
 import { EventOrder } from './event-order.ts'
@@ -63,6 +64,7 @@ export class UserEvents implements TimedPart {
   readonly order: EventOrder
   readonly starts: StreamStarts
   readonly sender: EventSender
+  readonly direct: DirectEvents
   readonly #repair: EventRepair
   readonly #responder: EventResponder
   readonly #routes: RepairRoutes
@@ -90,8 +92,9 @@ export class UserEvents implements TimedPart {
       lose: (stream, count) => this.#lose(stream, count),
     })
     const routes = new RepairRoutes(context)
-    const window = new SendWindow(context, routes)
-    const sender = new EventSender(context, order, window, (message) =>
+    const direct = new DirectEvents(context)
+    const window = new SendWindow(context, routes, direct)
+    const sender = new EventSender(context, order, window, direct, (message) =>
       this.apply(message, 0, message.length),
     )
     this.#context = context
@@ -101,6 +104,7 @@ export class UserEvents implements TimedPart {
     this.order = order
     this.starts = new StreamStarts(context, order)
     this.sender = sender
+    this.direct = direct
     this.#routes = routes
     this.#newest = new NewestSeqs(context, order)
     this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
@@ -111,7 +115,7 @@ export class UserEvents implements TimedPart {
       joinTime: () => this.old.joinTime,
       confirm: (probe) => window.onResponse(probe),
     })
-    this.#timed = [this.#repair, this.#newest, sender]
+    this.#timed = [this.#repair, this.#newest, sender, direct]
   }
 
   /** The process starts, possibly from a snapshot or after a crash. */
@@ -248,7 +252,7 @@ export class UserEvents implements TimedPart {
   }
 
   #applyInOrder(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
-    const { broadcasts, counters, lamport } = this.#context
+    const { counters, lamport } = this.#context
     const cursor = this.#cursor
     const { seq, lamportTime } = cursor
     if (!stream.lacks(seq)) return
@@ -260,7 +264,7 @@ export class UserEvents implements TimedPart {
     if (!isKnown && copy === undefined) this.#count(cursor)
     if (status === 'new') {
       this.seen.add(lamportTime, event)
-      if (arrival === 'message') broadcasts.add('events', event.bytes)
+      if (arrival === 'message') this.#forward(stream, event.bytes)
     }
     const source = isKnown ? 'known' : sourceOf(cursor, arrival)
     const sequenced: SequencedEvent = { stream, seq, event, lamportTime, source }
@@ -268,6 +272,15 @@ export class UserEvents implements TimedPart {
     kept.add(sequenced)
     this.order.take(sequenced)
     this.#newest.onEvent()
+  }
+
+  #forward(stream: SenderStream, message: Uint8Array): void {
+    const { broadcasts } = this.#context
+    if (this.order.isOwn(stream)) {
+      if (this.direct.add(message)) return
+      broadcasts.noteOwnBroadcast()
+    } else if (broadcasts.cameByFanOut && this.direct.receivers.length > 0) return
+    broadcasts.add('events', message)
   }
 
   #deliver({ stream, event, lamportTime, source }: SequencedEvent): void {

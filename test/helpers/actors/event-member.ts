@@ -23,7 +23,7 @@ import type { SlotEvent } from '../../../src/wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor } from '../../../src/wire/messages/user-events.ts'
 import { decodeSerf } from '../../../src/wire/objects/decode.ts'
 import { encodeSerf } from '../../../src/wire/objects/encode.ts'
-import { alive, LoneGossip, userEvent, utf8 } from './gossip-alone.ts'
+import { alive, LoneGossip, OLD_VERSIONS, userEvent, utf8, VERSIONS } from './gossip-alone.ts'
 
 const FIRST_PORT = 8_000
 const PEERS = ['a', 'b', 'c']
@@ -89,6 +89,8 @@ interface Setup {
   /** Whether the member has merged the first state of a cluster without events. Default: true. */
   hasJoined?: boolean
   peers?: readonly string[]
+  /** Whether the peers accept direct events. Default: they need gossip, like version 0.3. */
+  isDirect?: boolean
 }
 
 export class EventMember extends LoneGossip {
@@ -96,10 +98,11 @@ export class EventMember extends LoneGossip {
   #read = 0
   #sent = 0
 
-  constructor({ options, restored, hasJoined = true, peers = PEERS }: Setup = {}) {
+  constructor({ options, restored, hasJoined = true, peers = PEERS, isDirect = false }: Setup = {}) {
     super({ pushPullInterval: 0, ...options }, undefined, restored)
     this.#peers = peers
-    this.receive(...peers.map((name, i) => alive({ incarnation: 1, name, port: FIRST_PORT + i })))
+    const versions = isDirect ? VERSIONS : OLD_VERSIONS
+    this.receive(...peers.map((name, i) => alive({ incarnation: 1, name, port: FIRST_PORT + i, versions })))
     if (hasJoined) this.join()
     this.heard()
   }

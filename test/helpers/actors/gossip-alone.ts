@@ -22,6 +22,8 @@ import { statsIn } from '../stats.ts'
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
+/** Those of a Serf agent, or of a member before 0.4. */
+export const OLD_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
 const KINDS = new Map<number, string>([
   [EVENT.memberJoin, 'join'],
   [EVENT.memberLeave, 'leave'],

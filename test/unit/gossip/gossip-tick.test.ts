@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachMessage, eachOutgoing } from '../../../src/actors/message-batches.ts'
-import { alive, dead, hex, LoneGossip } from '../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, OLD_VERSIONS } from '../../helpers/actors/gossip-alone.ts'
 
 const AT_ONCE = { extraGossipRounds: 200 }
 const EVENT = { type: 'user-event', name: 'deploy', payload: null, coalesce: false } as const
@@ -57,7 +57,9 @@ test('tells a dead member that it is dead, and nothing else', () => {
   for (const extraGossipRounds of [0, 200]) {
     const lone = new LoneGossip({ extraGossipRounds, pushPullInterval: 0, reconnectInterval: 0 })
     for (const i of [2, 3]) {
-      lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+      lone.receive(
+        alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i], versions: OLD_VERSIONS }),
+      )
     }
     lone.advance(10_000)
     lone.toDetector.length = 0

@@ -12,16 +12,19 @@ import {
   hex,
   LoneGossip,
   leaveIntent,
+  OLD_VERSIONS,
   suspect,
   userEvent,
   utf8,
 } from '../../../helpers/actors/gossip-alone.ts'
 
-/** A member at rest among so many others. */
+/** A member at rest among so many others, for which it gossips events too. */
 function among(others: number, extraGossipRounds = 200): LoneGossip {
   const lone = new LoneGossip({ extraGossipRounds, pushPullInterval: 0 })
   for (let i = 2; i < others + 2; i++)
-    lone.receive(alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i] }))
+    lone.receive(
+      alive({ incarnation: 1, name: `peer-${i}`, address: [127, 0, 0, i], versions: OLD_VERSIONS }),
+    )
   lone.advance(30_000)
   lone.toDetector.length = 0
   return lone
