@@ -1,7 +1,7 @@
 /** What happened to a member. `refuted`: this node has refuted suspicion of itself. */
 export type Change = 'alive' | 'suspect' | 'confirmed' | 'dead' | 'left' | 'refuted'
 
-/** One change of a member, as `cluster.history()` gives it. */
+/** One change of a member, as returned by `cluster.history()`. */
 export interface HistoryEntry {
   readonly name: string
   readonly change: Change
@@ -11,8 +11,8 @@ export interface HistoryEntry {
   /** How many other members had confirmed the suspicion by then. */
   readonly confirmations: number
   /**
-   * How a death was known: `its connections to a and b ended`, `refused, seen by a and b`, or
-   * `silent`. Only deaths have it.
+   * How a failure was detected: `its connections to a and b ended`, `refused, seen by a and b`, or
+   * `silent`. Only set for `dead`.
    */
   readonly evidence?: string
   /** How long ago, in milliseconds. */

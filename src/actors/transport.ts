@@ -1,9 +1,9 @@
 /**
- * Carries the packets and streams of a member. By default these are UDP and TCP; an application can
- * write its own. Packets may be lost, doubled and reordered. Streams keep the order of bytes, and
- * report when they break. All methods except `bind`, `listen` and `close` return at once, and do
- * not throw for errors of the network. Events may come at any time after `bind` or `listen` was
- * called.
+ * Carries a member's packets and streams. The default is UDP and TCP, and an application can supply
+ * a custom transport. Packets may be lost, duplicated and reordered. Streams keep the order of
+ * bytes, and report when they break. All methods except `bind`, `listen` and `close` return
+ * immediately, and do not throw on network errors. Events may be emitted at any time after `bind`
+ * or `listen` was called.
  *
  *     detector  -- packets() -->  one socket for packets;  -- streams() -->  dials for TCP pings
  *     gossip    -- streams() -->  one listener, and dials for push/pulls
@@ -12,7 +12,7 @@
  * transport's module.
  */
 
-/** Makes the sockets of one member, and new ones for each try to bind. */
+/** Creates the sockets of one member, and new ones for each bind attempt. */
 export interface Transport {
   /** The IP address of this transport. It is the default of the option `bind`, with port 7946. */
   readonly address?: string
@@ -22,22 +22,22 @@ export interface Transport {
 
 /** Events of packets. */
 export interface PacketEvents {
-  /** A packet has come from an IP address. The transport must not use the bytes again. */
+  /** A packet has arrived from an IP address. The transport must not reuse the bytes. */
   packet(bytes: Uint8Array, ip: string, port: number): void
-  /** A packet could not be sent. `seqNo` is the number that `send` got. */
+  /** A packet could not be sent. `seqNo` is the number that was passed to `send`. */
   unsent(seqNo: number, error: Error): void
 }
 
 /** A socket for packets. */
 export interface Packets {
   /**
-   * Receives packets at an IP address from now on. Rejects with a `code` of the operating system,
-   * such as EADDRINUSE. Called once.
+   * Starts receiving packets at an IP address. Rejects with a system error `code`, such as
+   * EADDRINUSE. Called once.
    */
   bind(ip: string, port: number): Promise<void>
   /**
-   * Sends a packet to an IP address. The bytes belong to the transport from now on. If it fails and
-   * `seqNo` is not 0, `unsent` must be called.
+   * Sends a packet to an IP address, and takes ownership of the bytes. If it fails and `seqNo` is
+   * not 0, `unsent` must be called.
    */
   send(packet: Uint8Array, ip: string, port: number, seqNo: number): void
   /**
@@ -55,33 +55,33 @@ export interface StreamEvents {
   accepted(stream: number, ip: string, port: number): void
   /** A stream of `dial` is open and can be written to. */
   connected(stream: number): void
-  /** Bytes have come. The transport must not use them again. */
+  /** Bytes have arrived. The transport must not reuse them. */
   data(stream: number, bytes: Uint8Array): void
   /**
-   * The peer has ended its side, and `error` is empty. Or the stream could not be opened, or has
-   * broken, and `error` is the reason. Called once at most. A reason with the word ECONNREFUSED
-   * means that nobody listens at the port. It is a sign that the process there has ended.
+   * The peer has closed its side, and `error` is empty; or the stream failed to open or broke, and
+   * `error` is the reason. Called at most once. A reason that contains ECONNREFUSED means that
+   * nothing listens at the port, which is evidence that the process there has exited.
    */
   closed(stream: number, error: string): void
 }
 
 /**
- * The streams of one actor. It gives negative numbers to those that it dials. Unknown
- * numbers are ignored.
+ * The streams of one actor, which uses negative numbers for those that it dials. Unknown numbers
+ * are ignored.
  */
 export interface Streams {
   /**
    * Listens at an IP address and returns the port, which the transport chooses if it is 0. Rejects
-   * if that fails. Called once at most.
+   * on failure. Called at most once.
    */
   listen(ip: string, port: number): Promise<number>
   /** Dials an IP address. `connected` or `closed` follows. */
   dial(stream: number, ip: string, port: number): void
-  /** The bytes belong to the transport from now on. */
+  /** The transport takes ownership of the bytes. */
   write(stream: number, bytes: Uint8Array): void
-  /** Ends this side after the bytes that were written. Bytes of the peer still come. */
+  /** Half-closes the stream after the written bytes. The peer's bytes still arrive. */
   end(stream: number): void
-  /** Drops the stream and its bytes at once. No event of it follows. */
+  /** Discards the stream and its bytes immediately. It emits no further events. */
   destroy(stream: number): void
   /**
    * Drops all streams and closes the listener. Resolves when everything is closed and no

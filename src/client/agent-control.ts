@@ -1,4 +1,4 @@
-/** `client.agent`: the agent itself, which other programs of the host may use too. */
+/** `client.agent`: the agent itself, which other applications on the host may use too. */
 import { assertKnownOptions, assertSignal } from '../options/checks.ts'
 import { errorOf, type MemberPatterns } from './agent-session.ts'
 import type { Connections } from './connections.ts'
@@ -7,7 +7,7 @@ import { type Member, memberOf } from './member.ts'
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'err'
 
 export interface MonitorOptions {
-  /** The lowest level of the lines. Default `info`. */
+  /** The minimum log level. Default `info`. */
   level?: LogLevel
   /** Ends the iteration. */
   signal?: AbortSignal
@@ -32,9 +32,9 @@ export class AgentControl {
   }
 
   /**
-   * The members as the agent lists them now. The list can be newer than that of `members()`,
-   * which changes with the events of the agent. A pattern must match the whole value. An agent
-   * hangs up on an invalid one.
+   * The agent's current member list. It can be newer than `members()`, which is updated by the
+   * agent's events. A pattern must match the whole value. An agent closes the connection on an
+   * invalid pattern.
    */
   async members(patterns: MemberPatterns = {}): Promise<readonly Member[]> {
     assertKnownOptions('agent.members', patterns, ['name', 'status', 'tags'])
@@ -66,7 +66,7 @@ export class AgentControl {
     }
   }
 
-  /** The agent leaves the cluster and ends, for all programs that use it. */
+  /** Makes the agent leave the cluster and exit, which affects all of its clients. */
   leave(): Promise<void> {
     return this.#context.connections.callApart('agent.leave', (agent) => agent.leave())
   }

@@ -23,9 +23,7 @@ type KeyOperation = KeysUnconfirmed['operation']
 
 const NS_PER_MS = 1_000_000
 
-/**
- * What an agent tells about itself. Whole numbers are numbers, as in the statistics of a Cluster.
- */
+/** An agent's statistics. Integers are numbers, as in the statistics of a Cluster. */
 export interface AgentStats {
   /** The values of `serf info`, under Serf's names. */
   readonly serf: Readonly<Record<string, number | string>>
@@ -177,7 +175,7 @@ export class AgentSession {
     return this.#rpc.call('force-leave', { node, prune })
   }
 
-  /** The agent leaves the cluster and ends. */
+  /** The agent leaves the cluster and exits. */
   leave(): Promise<void> {
     return this.#rpc.call('leave')
   }

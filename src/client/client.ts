@@ -1,6 +1,6 @@
 /**
- * `Client`: the cluster of an agent, for programs that have no member of their own. Its names
- * are those of `Cluster`.
+ * `Client`: an agent's cluster, for applications that do not run a member. Its API mirrors
+ * `Cluster`.
  */
 
 import { EventEmitter } from 'node:events'
@@ -357,8 +357,8 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * It is often called without `await`. So its errors are logged, and it rejects only for
-   * code that waits for it.
+   * This is often called without `await`, so its errors are logged, and it rejects only for code
+   * that awaits it.
    */
   #answer(agent: AgentSession, id: U64, name: string, response: unknown): Promise<void> {
     const answer = async () => {
@@ -372,7 +372,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     }
     const sent = answer()
     sent.catch((error: unknown) => {
-      // Another program of this host may have answered first.
+      // Another client on this host may have responded first.
       if (!(isFolkmootError(error) && error.code === 'ERR_QUERY_ANSWERED'))
         this.#logger?.warn(`query ${JSON.stringify(name)}: ${messageOf(error)}`)
     })
@@ -384,8 +384,8 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
   }
 
   /**
-   * Gives an event to all readers and listeners. After an error of a listener the others are called
-   * too, as in a `Cluster`.
+   * Passes an event to all readers and listeners. As in a `Cluster`, a listener that throws does
+   * not stop the others.
    */
   #emit(event: ClientEvent): void {
     if (!this.#memberWaits.isEmpty) this.#memberWaits.check()

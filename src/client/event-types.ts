@@ -1,6 +1,6 @@
 /**
- * What clients of an agent get. The names are those of a `Cluster`, so that a program can change
- * from one to the other. What an agent does not tell is missing from the types.
+ * The events of an agent's clients. Their names are those of a `Cluster`, so that an application
+ * can switch between the two. Fields that an agent does not report are missing from the types.
  */
 import type * as cluster from '../cluster/event-types.ts'
 import type { Member } from './member.ts'
@@ -19,7 +19,7 @@ export interface MemberEvent {
 /** A user event of any member. Each is delivered at most once. */
 export type UserEvent = Omit<cluster.UserEvent, 'replayed'>
 
-/** A query of any member. Each is delivered at most once, and expires without an answer. */
+/** A query from any member. Each is delivered at most once, and expires if it gets no response. */
 export interface QueryEvent extends Omit<cluster.QueryEvent, 'source' | 'deadline' | 'respond'> {
   /**
    * Sends the member's response. Of all clients of the agent, the first response wins. You do not
@@ -80,8 +80,8 @@ export interface ClientEvents {
 }
 
 /**
- * The events that an iterator with these types can give. `members` may come first, and
- * `lagged` at any time.
+ * The events that an iterator with these types can yield. `members` may come first, and `lagged` at
+ * any time.
  */
 export type ClientEventOf<Type extends ClientEventType> = NarrowedEvent<
   ClientEvent,

@@ -1,4 +1,4 @@
-/** `folkmoot/client`: the cluster of an agent, for programs that have no member of their own. */
+/** `folkmoot/client`: an agent's cluster, for applications that do not run a member. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type AgentAddress, addressToDial } from '../agent/service/address.ts'
@@ -113,7 +113,7 @@ export async function connect(
   })
 }
 
-/** The program may change its working directory later. */
+/** Resolves the path now, since the working directory may change. */
 function absolutePath(address: AgentAddress): AgentAddress {
   return 'path' in address ? { path: resolve(address.path) } : address
 }
@@ -133,7 +133,7 @@ function tokenOf({ token, tokenFile }: ClientOptions): () => string | PromiseLik
 
 function tokenIn(path: string): string {
   try {
-    // Most files end with a line end.
+    // Most files end with a line break.
     return decodeText(readFileSync(path)).trim()
   } catch (error) {
     throw new InvalidOption('tokenFile', path, `a file that can be read: ${messageOf(error)}`)

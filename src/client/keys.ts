@@ -1,6 +1,6 @@
 /**
- * `client.keys`: changes of the keys that all members encrypt with. The agent asks all members, and
- * its clients get the result.
+ * `client.keys`: changes the cluster's encryption keys. The agent queries all members, and returns
+ * the result.
  */
 import type { AgentKeyResult } from '../errors/agent.ts'
 import { assertKnownOptions } from '../options/checks.ts'
@@ -27,17 +27,17 @@ export class Keys {
     return this.#change('install', key, options)
   }
 
-  /** Lets every member encrypt with a key that is installed. Rejects as `install` does. */
+  /** Makes every member encrypt with an installed key. Rejects like `install`. */
   use(key: string | Uint8Array, options: KeyOptions = {}): Promise<AgentKeyResult> {
     return this.#change('use', key, options)
   }
 
-  /** Removes a key that is not in use from every member. Rejects as `install` does. */
+  /** Removes a key that is not in use from every member. Rejects like `install`. */
   remove(key: string | Uint8Array, options: KeyOptions = {}): Promise<AgentKeyResult> {
     return this.#change('remove', key, options)
   }
 
-  /** All keys of all members. Rejects as `install` does. */
+  /** Lists the keys of all members. Rejects like `install`. */
   async list(options: KeyOptions = {}): Promise<AgentKeyResult> {
     assertKnownOptions('keys.list', options, ['signal'])
     return this.#connections.callApart('keys.list', (agent) => agent.listKeys(), options.signal)

@@ -123,9 +123,9 @@ export class Network {
   }
 
   /**
-   * Asks whether a member lives, for a program that could not reach it. The member is checked at
-   * once. If its process has ended, all members soon know it. Resolves with `unknown` after two
-   * seconds, or if too many members are asked about.
+   * Checks a member immediately, for an application that could not reach it. If its process has
+   * exited, all members soon detect that. Resolves with `unknown` after two seconds, or if too many
+   * members are being checked.
    */
   async probe(name: string): Promise<MemberLife> {
     checkName('probe', name)

@@ -1,6 +1,6 @@
 /**
- * `folkmoot/dashboard`: the page, the HTTP interface and the health of a cluster, as handlers for
- * `node:http`, Express and Fastify.
+ * `folkmoot/dashboard`: the dashboard, its HTTP API and health checks, as handlers for `node:http`,
+ * Express and Fastify.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -29,9 +29,9 @@ export interface PrometheusMetric {
 }
 
 /**
- * Registers the metrics of a cluster. A metric that appears later is registered by the next scrape,
- * and shown by the one after it. Each cluster needs a registry of its own, since their metrics have
- * the same names. Returns a function that removes the metrics, to call after `shutdown()`.
+ * Registers a cluster's metrics. A metric that appears later is registered by the next scrape, and
+ * shown by the one after it. Each cluster needs a separate registry, since their metrics have the
+ * same names. Returns a function that removes the metrics; call it after `shutdown()`.
  */
 export async function registerMetrics(cluster: Pulled, registry: PrometheusRegistry): Promise<() => void> {
   const registered = new Map<string, PrometheusMetric>()

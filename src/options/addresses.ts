@@ -135,13 +135,13 @@ export interface RejoinOptions {
   /** First wait between two tries while alone; it doubles with every try. Default 1,000. */
   minInterval?: number
   /**
-   * Longest wait while alone, and about the time between two tries of lost seeds while
-   * joined. Default 30,000.
+   * The maximum backoff in ms while this member is alone, and roughly the retry interval for lost
+   * seeds while it is joined. Default 30,000.
    */
   maxInterval?: number
   /**
-   * Whether seeds are tried again once a cluster was joined. Default true. With false, as in Serf,
-   * only failed members and those of a snapshot are tried.
+   * Whether seeds are retried after a cluster was joined. Default true. With false, as in Serf,
+   * only failed members and those of a snapshot are retried.
    */
   keepSeeds?: boolean
 }

@@ -5,7 +5,7 @@
 import { InvalidOption } from '../errors/errors.ts'
 import { decodeTags, hasTagValue } from '../wire/tags.ts'
 
-/** Members with these tags are forgotten this long after they failed or left. */
+/** Members with these tags are reaped this long after they failed or left. */
 export interface ReapRule {
   /**
    * Tags that a member must have, as in a `MemberFilter`. An empty object matches every member.

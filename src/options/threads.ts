@@ -43,7 +43,7 @@ function checkLocation(name: ThreadName, value: unknown): string {
 
 /** A transport as a module that can be loaded in the threads of the actors. */
 export interface TransportModule {
-  /** URL of the module, as `import.meta.resolve('../cluster/transport.js')` gives it. */
+  /** The URL of the module, such as `import.meta.resolve('../cluster/transport.js')`. */
   module: string
   /** The export that is a Transport. Default `default`. */
   export?: string

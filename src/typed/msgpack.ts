@@ -22,19 +22,19 @@ const packr = Object.assign(new Packr(options), { int64AsType: 'auto' })
 
 /** A MessagePack codec for objects, arrays, strings, numbers, booleans, null, bytes and dates. */
 export const msgpack: Codec = {
-  // A copy, since msgpackr uses its buffer again.
+  // A copy, since msgpackr reuses its buffer.
   encode: (value) => Uint8Array.from(packr.pack(plain(value))),
   decode: (payload) => {
     // Any member can send these bytes. msgpackr allocates memory for any length in them, and
-    // compiles code for some of its extensions. This check refuses both.
+    // compiles code for some of its extensions. This check prevents both.
     new Reader().reset(payload).skip('timestamps')
     return packr.unpack(payload)
   },
 }
 
 /**
- * The value in types that every library has. As in JSON, undefined properties are left out,
- * and `toJSON` is called.
+ * Converts the value to types that every library supports. As in JSON, undefined properties are
+ * omitted, and `toJSON` is called.
  */
 function plain(value: unknown): unknown {
   if (typeof value === 'number') return isLong(value) ? BigInt(value) : value

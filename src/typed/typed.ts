@@ -1,10 +1,13 @@
 /**
- * `typed()`: tags, user events, queries and topics with a schema each. Values that the application
- * sends are checked first. Values of other members are checked when they arrive, and those that do not
- * fit become `invalid` events.
+ * `typed()`: schemas for tags, user events, queries and topics. Outgoing values are validated
+ * before they are sent. Incoming values are validated on arrival, and invalid ones become `invalid`
+ * events.
  *
- *     send      value -> schema -> codec (by default JSON) -> payload -> codec -> schema -> must be the same value, or the call rejects
+ *     send      value -> schema -> codec (default JSON) -> payload
  *     receive   payload -> codec -> schema -> value, or the event `invalid`
+ *
+ * A sent payload is also decoded and validated again. The call rejects unless that produces the
+ * same value.
  */
 
 import type { Member } from '../actors/member.ts'
@@ -34,8 +37,8 @@ import {
 } from './standard-schema.ts'
 
 /**
- * Schemas for the payloads of a query and of its answers. Without a schema, any value that the
- * codec carries is accepted.
+ * Schemas for the payloads of a query and its responses. Without a schema, any value that the codec
+ * supports is accepted.
  */
 export interface QuerySchemas {
   readonly request?: StandardSchema
@@ -43,11 +46,11 @@ export interface QuerySchemas {
 }
 
 /**
- * One schema for all tags of a member, whose values are texts, and schemas for user events and
- * queries by their names.
+ * One schema for all tags of a member, whose values are strings, and schemas for user events and
+ * queries by name.
  */
 export interface Schemas {
-  /** Must return its result at once, without a promise. */
+  /** Must validate synchronously. */
   readonly tags?: StandardSchema
   readonly events?: Readonly<Record<string, StandardSchema>>
   readonly queries?: Readonly<Record<string, QuerySchemas>>
@@ -57,9 +60,9 @@ export interface Schemas {
 
 /** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
 export interface Codec {
-  /** Throws for a value that it cannot carry. */
+  /** Throws for a value that it cannot encode. */
   encode(value: unknown): Uint8Array | string
-  /** Throws for bytes that it cannot read. */
+  /** Throws for bytes that it cannot decode. */
   decode(payload: Uint8Array): unknown
 }
 
@@ -79,19 +82,19 @@ type TopicResponse<S, Name extends Topic<S>> = ResponseOf<TopicsOf<S>[Name]>
 type Encoded = Uint8Array | string | undefined
 
 /**
- * The arguments after a name: the value, which may be left out if the schema accepts
- * undefined, and options.
+ * The arguments after a name: the value, which is optional if the schema accepts undefined, and
+ * options.
  */
 type Sent<Value, Options> = undefined extends Value
   ? [value?: Value, options?: Options | undefined]
   : [value: Value, options?: Options | undefined]
 
-/** A user event whose payload fits its schema. */
+/** A user event whose payload matches its schema. */
 export interface TypedEvent<Value> extends Omit<UserEvent, keyof Payload> {
   readonly value: Value
 }
 
-/** A query whose payload fits its schema. */
+/** A query whose payload matches its schema. */
 export interface TypedQuery<Value> extends Omit<QueryEvent, keyof Payload | 'respond'> {
   readonly value: Value
 }
@@ -108,25 +111,25 @@ export interface TypedAnswer<Value> {
 
 /** The result of a query. */
 export interface TypedResult<Value> extends Omit<QueryResult, 'answers'> {
-  /** The answers that fit the schema. */
+  /** The responses that match the schema. */
   readonly answers: readonly TypedAnswer<Value>[]
-  /** Names of the members whose answers do not fit. */
+  /** The names of the members whose responses do not match. */
   readonly invalid: readonly string[]
 }
 
 export interface TypedQueryHandle<Value> extends Pick<QueryHandle, 'started' | 'acks' | 'close'> {
-  /** As `finished` of `cluster.query()`, with the answers that fit the schema. */
+  /** Like `finished` of `cluster.query()`, with the responses that match the schema. */
   readonly finished: Promise<TypedResult<Value>>
-  /** Answers that fit the schema, as they arrive. */
+  /** The responses that match the schema, as they arrive. */
   responses(): AsyncGenerator<TypedAnswer<Value>, void>
 }
 
-/** An answer, or a promise of it; undefined for no answer. */
+/** A response, or a promise of one; undefined for no response. */
 export type Answer<Value> = Value | undefined | Promise<Value | undefined>
 
 export interface TypedMember<Tags> {
   readonly member: Member
-  /** Undefined if they do not fit the schema. */
+  /** Undefined if they do not match the schema. */
   readonly tags: Tags | undefined
 }
 
@@ -180,8 +183,8 @@ export class Typed<const S extends Schemas> {
     let isWatching = true
     cluster.on('member-join', onMembers)
     cluster.on('member-update', onMembers)
-    // Present members are checked a moment later, so that the application can add a
-    // listener of `invalid` first.
+    // Existing members are checked a moment later, so that the application can add an `invalid`
+    // listener first.
     Promise.resolve().then(() => {
       if (isWatching) this.#checkPresent()
     })
@@ -193,7 +196,7 @@ export class Typed<const S extends Schemas> {
   }
 
   /**
-   * Stops the checks of received tags. All other methods, and the listeners of `onEvent()` and
+   * Stops validating received tags. All other methods, and the listeners of `onEvent()` and
    * `onQuery()`, still work.
    */
   stop(): void {
@@ -201,8 +204,8 @@ export class Typed<const S extends Schemas> {
   }
 
   /**
-   * Sends a user event. Rejects as `cluster.userEvent()` does, and with InvalidPayload if the value
-   * does not fit or the codec would change it.
+   * Sends a user event. Rejects like `cluster.userEvent()`, and with InvalidPayload if the value
+   * does not match its schema or the codec would change it.
    */
   userEvent<Name extends EventName<S>>(
     name: Name,
@@ -216,8 +219,8 @@ export class Typed<const S extends Schemas> {
   }
 
   /**
-   * Adds a listener for user events of a name whose payloads fit. They come in order, unless the
-   * schema returns promises. Returns a function that removes the listener.
+   * Adds a listener for the valid user events with this name. They arrive in order, unless the
+   * schema is asynchronous. Returns a function that removes the listener.
    */
   onEvent<Name extends EventName<S>>(
     name: Name,
@@ -239,8 +242,8 @@ export class Typed<const S extends Schemas> {
   }
 
   /**
-   * Sends a query as `cluster.query()` does. An answer that does not fit causes an `invalid` event,
-   * and `finished` names its sender.
+   * Sends a query like `cluster.query()`. An invalid response causes an `invalid` event, and
+   * `finished` names its sender.
    */
   async query<Name extends QueryName<S>>(
     name: Name,
@@ -269,9 +272,9 @@ export class Typed<const S extends Schemas> {
   }
 
   /**
-   * Answers queries of a name whose payloads fit with the value that the function returns, unless
-   * that is undefined. An error of the function, or an answer that does not fit (InvalidPayload),
-   * causes a `handler-failed` event. Returns a function that stops it.
+   * Responds to the valid queries with this name with the function's return value, unless that is
+   * undefined. An error in the function, or an invalid response (InvalidPayload), causes a
+   * `handler-failed` event. Returns a function that removes the handler.
    */
   onQuery<Name extends QueryName<S>>(
     name: Name,
@@ -373,20 +376,20 @@ export class Typed<const S extends Schemas> {
     return this.cluster.members(filter).map((member) => ({ member, tags: this.tagsOf(member) }))
   }
 
-  /** The tags of a member, as the schema returns them; undefined if they do not fit. */
+  /** A member's tags as returned by the schema; undefined if they do not match. */
   tagsOf({ tags }: Member): SchemaOutput<TagsOf<S>> | undefined {
     const result = atOnce(check(tagSchema(this.#schemas), { ...tags }))
     return result.issues === undefined ? result.value : undefined
   }
 
   /**
-   * Each name has a listener of its own, and more than ten are no leak. So they do not count for
-   * the warning of the emitter.
+   * Each name has its own listener, and more than ten are not a leak, so they are exempt from the
+   * emitter's warning.
    */
   #listen(add: () => unknown, remove: () => unknown): () => void {
     const allow = (more: number) => {
       const max = this.cluster.getMaxListeners()
-      // 0 stands for any number.
+      // 0 means unlimited.
       if (max > 0) this.cluster.setMaxListeners(max + more)
     }
     allow(1)
@@ -416,7 +419,7 @@ export class Typed<const S extends Schemas> {
     return reported === JSON.stringify(tags)
   }
 
-  /** Whether the tags of a member fit. Reports them if they do not. */
+  /** Whether a member's tags are valid. Reports them if they are not. */
   #checkTags({ name, tags }: Member): boolean {
     const { issues } = atOnce(check(this.#schemas.tags, { ...tags }))
     if (issues === undefined) return true
@@ -449,8 +452,8 @@ export class Typed<const S extends Schemas> {
         if (received.issues !== undefined) throw refusal(`${what}, as the codec carries it,`, received.issues)
         const change = codecChange(sent.value, received.value)
         if (change === undefined) return payload
-        // A schema with random defaults returns another value each time. That is no change by
-        // the codec.
+        // A schema with random defaults returns a different value each time, which is not the
+        // codec's doing.
         return then(check(schema, value), (again) => {
           if (again.issues === undefined && codecChange(sent.value, again.value) !== undefined) return payload
           throw refusal(what, [change])
@@ -533,7 +536,7 @@ function refusal(what: string, issues: readonly SchemaIssue[]): InvalidPayload {
   return new InvalidPayload(what, issues, issuesText(issues))
 }
 
-/** The tags as texts. Undefined tags are left out. */
+/** The tags as strings. Undefined tags are omitted. */
 function textsOf(tags: unknown): Record<string, string> {
   const texts: Record<string, string> = {}
   for (const [tag, text] of Object.entries(Object(tags))) {

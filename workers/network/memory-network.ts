@@ -15,7 +15,7 @@ import { parseIp } from '../../src/wire/address.ts'
 import { setImmediate, setTimeout } from '../runtime/timers.ts'
 
 export interface MemoryNetworkOptions {
-  /** Called for everything that is sent. Default: it arrives at once. */
+  /** Called for everything that is sent. By default it arrives immediately. */
   fate?: (crossing: Crossing) => Fate
 }
 

@@ -1,6 +1,5 @@
 /**
- * `folkmoot/agent`: lets the command line, and all clients of agents, control the member
- * of a program.
+ * `folkmoot/agent`: lets the command line, and any agent client, control an application's member.
  */
 import { lookup } from 'node:dns/promises'
 import { resolve } from 'node:path'
@@ -37,16 +36,16 @@ export interface ServeOptions {
 export interface ServedAgent extends AsyncDisposable {
   /** Where clients connect, with the port that was picked. */
   readonly address: string
-  /** Ends the service and all connections. The member stays in the cluster. */
+  /** Stops the server and closes all connections. The member stays in the cluster. */
   close(): Promise<void>
 }
 
 const DEFAULT_ADDRESS = '127.0.0.1:7373'
-/** A longer one would not fit into the first request of a client. */
+/** A longer token would not fit into a client's first request. */
 const MAX_TOKEN_BYTES = 256
 /**
- * The longest path of a socket on all systems, without the zero at its end. Longer ones
- * would be cut off.
+ * The socket path limit on all systems, without the terminating zero. Longer paths would be
+ * truncated.
  */
 const MAX_PATH_BYTES = 103
 const IDENTIFY_TIMEOUT_MS = 2_000
@@ -128,7 +127,7 @@ async function isLocal(address: RpcAddress): Promise<boolean> {
   return 'path' in address || isLoopback((await lookup(address.host)).address)
 }
 
-/** Resolves when the cluster was shut down, by the program or after crashes. */
+/** Resolves when the cluster was shut down, by the application or after crashes. */
 async function untilClosed(cluster: Cluster): Promise<void> {
   for await (const _ of cluster.events({ types: ['lagged'] }));
 }

@@ -1,5 +1,6 @@
 /**
- * One process of a simulation: a real `Cluster` on simulated actors, and the program that uses it.
+ * One process of a simulation: a real `Cluster` on simulated actors, and the application that uses
+ * it.
  */
 
 import type { Cluster, ClusterOptions } from 'folkmoot'
@@ -16,18 +17,18 @@ import type { VirtualTimers } from '../node/virtual-timers.ts'
 import type { World } from '../world.ts'
 import { simulatedHandlers } from './handlers.ts'
 
-/** One process from its start to its end. Code runs as a part of one. */
+/** One run of a process, from start to exit. Code always runs as part of one. */
 export interface Life {
   readonly thread: SimulatedMainThread
-  /** Milliseconds that the wall clock is ahead. */
+  /** How far the wall clock is ahead, in milliseconds. */
   readonly clockError: number
   /** The virtual time of the start in milliseconds. */
   readonly startedAt: number
 }
 
 /**
- * The program of each process, called when its cluster is ready. If it throws or rejects,
- * the simulation fails.
+ * The application of each process, called when its cluster is ready. If it throws or rejects, the
+ * simulation fails.
  */
 export type Program = (cluster: Cluster, process: SimulatedProcess) => unknown
 
@@ -43,24 +44,26 @@ export interface ProcessParts {
   /** Runs a function as a part of a process. */
   as<Value>(life: Life, run: () => Value): Value
   date(): number
-  /** Lets time pass until a promise is settled. */
+  /** Advances time until a promise settles. */
   settled<Value>(promise: Promise<Value>): Promise<Value>
   /** Joins the running processes, if the simulation does so. */
   enrol(process: SimulatedProcess): Promise<unknown>
   failed(error: unknown): void
   /** Adds a line to the timeline, which is shown when a condition is not met in time. */
   note(text: string): void
-  /** Stops virtual time until a promise of the real world is settled. */
+  /** Pauses virtual time until a real-world promise settles. */
   hold<Value>(promise: Promise<Value>): Promise<Value>
 }
 
 /** A disk with faults: see `SimulatedProcess.disk`. */
 export interface FaultyDisk {
-  /** Bytes for all files together. A write beyond it is cut off, and fails. Default: no limit. */
+  /**
+   * The total bytes for all files. A write beyond it is truncated, and fails. Default: no limit.
+   */
   capacity: number
   /** Whether files can be written, and new ones created. */
   mode: 'writable' | 'no-new-files' | 'read-only'
-  /** Milliseconds that are added to each operation. */
+  /** Extra latency of each operation, in milliseconds. */
   delay: number
   read(path: string): Uint8Array | undefined
   write(path: string, bytes: Uint8Array): void
@@ -83,7 +86,7 @@ export class SimulatedProcess {
   readonly name: string
   /** The address as `ip:port`, for `join()`. */
   readonly address: string
-  /** The disk for snapshots, keyrings and tags. It outlives the process. */
+  /** The disk for snapshots, keyrings and tags. It survives a restart. */
   readonly disk: FaultyDisk
   readonly #node: SimulatedNode
   readonly #parts: ProcessParts
@@ -98,20 +101,20 @@ export class SimulatedProcess {
     this.disk = node.disk
   }
 
-  /** The cluster of the running process. Throws InvalidArgument if the process does not run. */
+  /** The cluster of the running process. Throws InvalidArgument if the process is not running. */
   get cluster(): Cluster {
     if (this.#cluster === undefined) throw new InvalidArgument(`cluster: ${this.name} does not run`)
     return this.#cluster
   }
 
-  /** Whether the member runs. False after `kill()`, and after `shutdown()` of its cluster. */
+  /** Whether the member is running. False after `kill()`, and after its cluster's `shutdown()`. */
   get isUp(): boolean {
     return this.#node.isUp
   }
 
   /**
-   * Ends the process at once, like SIGKILL. Timers, promises and listeners are gone, and a write to
-   * disk can be incomplete.
+   * Kills the process, like SIGKILL. Its timers, promises and listeners are discarded, and a disk
+   * write can be incomplete.
    */
   kill(): void {
     if (this.#life !== undefined) this.#parts.note(`${this.name} is killed`)
@@ -122,9 +125,9 @@ export class SimulatedProcess {
   }
 
   /**
-   * Starts the process again after `kill()`, runs its program, and lets time pass until it is a
-   * member again. `options` are added to those of the simulation. Rejects like `Cluster.create()`,
-   * and with InvalidArgument if the process runs.
+   * Restarts the process after `kill()`, runs its program, and advances time until it is a member
+   * again. `options` are added to those of the simulation. Rejects like `Cluster.create()`, and
+   * with InvalidArgument if the process is running.
    */
   async restart(options: ClusterOptions = {}): Promise<Cluster> {
     if (this.#life !== undefined) throw new InvalidArgument(`restart: ${this.name} runs`)
@@ -133,7 +136,7 @@ export class SimulatedProcess {
     return cluster
   }
 
-  /** Starts the process. The caller must let time pass: see `Simulation.start`. */
+  /** Starts the process. The caller must advance time: see `Simulation.start`. */
   boot(options: ClusterOptions = {}): Promise<Cluster> {
     const { program, failed } = this.#parts
     const node = this.#node
@@ -160,7 +163,7 @@ export class SimulatedProcess {
     })
   }
 
-  /** Stops the whole process, like SIGSTOP. Packets wait, and nothing runs. */
+  /** Suspends the whole process, like SIGSTOP. Packets are queued, and nothing runs. */
   pause(): void {
     this.#parts.note(`${this.name} is paused`)
     this.#node.freeze()
@@ -174,8 +177,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Blocks the main thread, like an endless loop. The threads of the member continue, but
-   * its program does not.
+   * Blocks the main thread, like an endless loop. The member's threads keep running, but the
+   * application does not.
    */
   block(): void {
     this.#parts.note(`the main thread of ${this.name} is blocked`)
@@ -189,7 +192,7 @@ export class SimulatedProcess {
     this.#life?.thread.release('blocked')
   }
 
-  /** Sets the time that each turn of its actors takes, in milliseconds. 0 for no time. */
+  /** Sets the duration of each turn of its actors, in milliseconds. 0 makes turns instantaneous. */
   slow(milliseconds: number): void {
     this.#parts.note(`${this.name} takes ${milliseconds} ms for each turn`)
     this.#node.slow(milliseconds)

@@ -1,7 +1,7 @@
 /**
- * A simulation for the tests of an application: real clusters in virtual time, on a network that
- * can be cut. Time passes only in `advance`, `until` and `settled`. After each task, all promises
- * that can continue do so.
+ * A simulation for application tests: real clusters in virtual time, on a network with injectable
+ * faults. Time passes only in `advance`, `until` and `settled`. Microtasks are drained after each
+ * task.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterOptions } from 'folkmoot'
@@ -18,13 +18,11 @@ import { type Life, nodeOf, type Program, processOn, type SimulatedProcess } fro
 import { namesOf, Timeline } from './timeline.ts'
 import { install } from './virtual-globals.ts'
 
-/** A time in milliseconds, or as text: `'250ms'`, `'10s'`, `'1m30s'`. */
+/** A time in milliseconds, or as a string: `'250ms'`, `'10s'`, `'1m30s'`. */
 export type Duration = number | string
 
 export interface SimulationOptions {
-  /**
-   * The seed of all random numbers. The same seed and the same test give the same run. Default 1.
-   */
+  /** The seed of all random numbers. The same seed and test produce the same run. Default 1. */
   seed?: number
   /** The number of processes at the start. Default 3. */
   nodes?: number
@@ -32,7 +30,7 @@ export interface SimulationOptions {
    * Options of all clusters. The simulation sets names and addresses. Files are on simulated disks.
    */
   options?: ClusterOptions
-  /** The program of each process. Default: nothing. */
+  /** The application of each process. Default: none. */
   program?: Program
   /**
    * `joined`: new processes join the running ones. `formed`: the first processes receive the member
@@ -40,7 +38,7 @@ export interface SimulationOptions {
    * @default 'joined'
    */
   pool?: 'joined' | 'formed' | 'apart'
-  /** Faults of the network. Default: no loss, and delays of 0.1 to 1 ms. */
+  /** Network faults. Default: no loss, and delays of 0.1 to 1 ms. */
   weather?: Partial<Weather>
   /** The time that `Date` shows at the start. Default: the first of January 2026, UTC. */
   startAt?: Date | number
@@ -49,8 +47,7 @@ export interface SimulationOptions {
 const DEFAULT_START = Date.UTC(2026, 0, 1)
 const DEFAULT_LIMIT_MS = 300_000
 /**
- * Tasks after which the real event loop gets a turn, for example for the heartbeat of a
- * test runner.
+ * Yields to the real event loop after this many tasks, for example for a test runner's heartbeat.
  */
 const TASKS_PER_YIELD = 10_000
 /** The real function, also while virtual time is installed. */
@@ -98,14 +95,14 @@ export class Simulation {
   readonly #random: SeededRandom
   readonly #processes: SimulatedProcess[] = []
   readonly #where = new AsyncLocalStorage<Life>()
-  /** The process that stands for the code of the test. */
+  /** The process that represents the test's own code. */
   readonly #outside: Life
   readonly #startAt: number
   readonly #timeline = new Timeline()
   readonly #takeOut: () => void
   #isPassing = false
   #hasRun = false
-  /** Operations of the real world that are running. */
+  /** Real-world operations in progress. */
   #holds = 0
   #failure: { error: unknown } | undefined
 
@@ -148,8 +145,8 @@ export class Simulation {
   }
 
   /**
-   * A hash of all changes that members have seen, with their times. Two runs with the
-   * same hash are equal.
+   * A hash of all changes that members have seen, with their times. Runs with the same hash are
+   * identical.
    */
   get hash(): number {
     return this.#world.hash
@@ -165,7 +162,7 @@ export class Simulation {
     return this.#world.names
   }
 
-  /** Starts further processes, and lets time pass until they run and have joined. */
+  /** Starts more processes, and advances time until they have joined. */
   async start(count: number, options: ClusterOptions = {}): Promise<readonly SimulatedProcess[]> {
     const started = Array.from({ length: count }, () => this.#add())
     await this.settled(Promise.all(started.map((process) => process.boot(options))))
@@ -175,7 +172,7 @@ export class Simulation {
   }
 
   /**
-   * Lets time pass. Rejects with an error of the application in that time, or with
+   * Advances time. Rejects with an error that the application throws in that time, or with
    * SimulationBroken.
    */
   async advance(time: Duration): Promise<void> {
@@ -183,10 +180,10 @@ export class Simulation {
   }
 
   /**
-   * Lets time pass until a condition is true, and resolves with the time that it took. The
-   * condition is checked each time after code of the application has run. Rejects like
-   * `advance()`, and with SimulationTimeout, whose message shows the last virtual minute. The
-   * default limit is five minutes.
+   * Advances time until a condition is true, and resolves with the elapsed time. The condition is
+   * checked whenever application code has run. Rejects like `advance()`, and with
+   * SimulationTimeout, whose message shows the last virtual minute. The default limit is five
+   * minutes.
    */
   async until(condition: () => boolean, limit: Duration = DEFAULT_LIMIT_MS): Promise<number> {
     const from = this.now
@@ -199,9 +196,7 @@ export class Simulation {
     throw this.#timeout('until', limit, `: ${condition}`)
   }
 
-  /**
-   * Lets time pass until a promise is settled, and settles in the same way. Rejects like `until()`.
-   */
+  /** Advances time until a promise settles, and settles the same way. Rejects like `until()`. */
   async settled<Value>(promise: PromiseLike<Value>, limit: Duration = DEFAULT_LIMIT_MS): Promise<Value> {
     let isSettled = false
     const noted = () => {
@@ -213,7 +208,7 @@ export class Simulation {
     throw this.#timeout('settled', limit)
   }
 
-  /** Cuts all connections between groups of processes. Processes in no group form another one. */
+  /** Partitions the network into groups of processes. Processes in no group form another one. */
   partition(...groups: (readonly SimulatedProcess[])[]): void {
     const named = new Set(groups.flat())
     const all = [...groups, this.#processes.filter((process) => !named.has(process))]
@@ -225,7 +220,7 @@ export class Simulation {
   }
 
   /**
-   * Stops messages from one process to another: datagrams, or streams too, which need both
+   * Blocks traffic from one process to another: only datagrams, or also streams, which need both
    * directions. Default: both.
    */
   cut(from: SimulatedProcess, to: SimulatedProcess, what: Cut = 'all'): void {
@@ -234,8 +229,8 @@ export class Simulation {
   }
 
   /**
-   * A firewall rejects new TCP connections from one process to another. If `from` or `to` is left
-   * out, every process is meant. Datagrams and open connections pass.
+   * Adds a firewall that rejects new TCP connections from one process to another. An omitted `from`
+   * or `to` means every process. Datagrams and open connections are unaffected.
    */
   reject({ from, to }: { from?: SimulatedProcess; to?: SimulatedProcess }): void {
     this.#note(`a firewall rejects TCP from ${from?.name ?? 'all'} to ${to?.name ?? 'all'}`)
@@ -243,15 +238,15 @@ export class Simulation {
   }
 
   /**
-   * Puts a proxy before a process. It resets TCP connections to the process, now and after a few
-   * seconds, and accepts them when the process is dead.
+   * Puts a proxy in front of a process. It resets TCP connections to the process, now and after a
+   * few seconds, and accepts them even when the process is dead.
    */
   proxy(process: SimulatedProcess): void {
     this.#note(`a proxy stands before ${process.name}`)
     this.#world.network.proxy(nodeOf(process))
   }
 
-  /** Loses all datagrams of a process, or of all, for a moment. TCP sends again afterwards. */
+  /** Briefly drops all datagrams of a process, or of all processes. TCP retransmits afterwards. */
   blackout(time: Duration, process?: SimulatedProcess): void {
     this.#note(`a blackout of ${process?.name ?? 'all'} for ${time}`)
     this.#world.network.blackout(process && nodeOf(process), millisecondsOf(time))
@@ -263,7 +258,7 @@ export class Simulation {
     this.#world.network.heal()
   }
 
-  /** Sets the faults of the network. Faults that are left out stop. */
+  /** Sets the network faults. Omitted faults are turned off. */
   set weather(weather: Partial<Weather>) {
     this.#note(`weather: ${JSON.stringify(weather)}`)
     this.#world.network.weather = { ...CALM, ...weather }
@@ -273,14 +268,14 @@ export class Simulation {
     return this.#world.network.weather
   }
 
-  /** Ends all processes, and removes virtual time. Can be called again. */
+  /** Stops all processes, and uninstalls virtual time. Safe to call more than once. */
   async end(): Promise<void> {
     if (running !== this) return
     for (const process of this.#processes) process.kill()
     this.#outside.thread.end()
     this.#takeOut()
-    // Without this, every later promise of the program would still carry the storage, and each
-    // simulation would be slower than the last.
+    // Otherwise every later promise would still carry the storage, and each simulation would be
+    // slower than the last.
     this.#where.disable()
     running = undefined
   }
@@ -392,7 +387,7 @@ export class Simulation {
     }
   }
 
-  /** Lets all promises continue that can. */
+  /** Drains the microtask queue. */
   async #settle(): Promise<void> {
     this.#hasRun = false
     do await new Promise<void>((resolve) => nextRealTurn(resolve))

@@ -8,7 +8,7 @@ import { listAt, textAt, valueAt } from '../lead/requests.ts'
 
 /** A service that this process offers. */
 export interface ConsulService {
-  /** The name that others look for. */
+  /** The name by which others discover the service. */
   name: string
   /** Unique on the node. Default the name. */
   id?: string
@@ -21,7 +21,7 @@ export interface ConsulService {
 
 export type ServiceStatus = 'passing' | 'warning' | 'critical'
 
-/** The health of a service, beside that of its node. */
+/** The health of a service, in addition to that of its node. */
 export interface ServiceHealth {
   readonly status: ServiceStatus
   readonly note: string

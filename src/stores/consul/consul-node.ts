@@ -132,10 +132,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
     )
   }
 
-  /**
-   * Sets the health of a service, by its id. A service is passing while its node is, unless
-   * this says otherwise.
-   */
+  /** Sets the health of a service by its ID. By default, a service is passing while its node is. */
   setHealth(service: string, status: ServiceStatus, note = ''): Promise<void> {
     const registration = this.#registrationFor('setHealth')
     if (!registration.services.some(({ ID }) => ID === service))
@@ -165,10 +162,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
     return this.#call('lead', aborted ? Promise.reject(reason) : this.#leads.lead(name, work, options))
   }
 
-  /**
-   * Takes the services out of the catalog and gives up leading. The node stays until the
-   * cluster leaves.
-   */
+  /** Deregisters the services and gives up leadership. The node stays until the member leaves. */
   async [Symbol.asyncDispose](): Promise<void> {
     const registration = this.#registration
     const withdrawn = this.#cluster.state === 'alive' ? registration?.setServices([]) : undefined
@@ -179,7 +173,7 @@ export class ConsulNode implements Leading, AsyncDisposable {
     this.#close()
   }
 
-  /** Compares the catalog again whenever it may have changed, and ends with the cluster. */
+  /** Reconciles the catalog whenever it may have changed, until the cluster is closed. */
   #follow(registration: Registration): void {
     const compare = () => registration.compare()
     const hearLeader = ({ name }: { name: string }) => {

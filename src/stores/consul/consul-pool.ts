@@ -14,8 +14,8 @@ export interface ConsulPoolOptions {
    */
   nodeName: string
   /**
-   * After so many milliseconds Consul 1.10 and newer forget the node if it failed. Default 72
-   * hours, as for all nodes.
+   * The time in ms after which Consul 1.10 and newer reap the node if it failed. Default 72 hours,
+   * as for all nodes.
    */
   forgetAfter?: number
   /** Further tags. `setTags()` changes these and no others. Default none. */

@@ -51,9 +51,9 @@ export interface ConsulOptions {
    */
   token?: ConsulToken
   /**
-   * Certificates, as for `tls.createSecureContext`. A function that gives them is called for each
-   * connection. Default: those of the files CONSUL_CACERT, CONSUL_CLIENT_CERT and
-   * CONSUL_CLIENT_KEY, which are read for each connection too.
+   * Options for `tls.createSecureContext()`, or a function that returns them for each connection.
+   * Default: the files CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY, which are also read
+   * for each connection.
    */
   tls?: Certificates
   /** Services that this process offers. Default none. */
@@ -118,7 +118,7 @@ function credentialsOf(token: unknown, access: ConsulAccess): Credentials {
     (access.tokenFile === ''
       ? access.token
       : renewing(() => fileOf('CONSUL_HTTP_TOKEN_FILE', access.tokenFile).toString()))
-  // What is wrong with it is said at once.
+  // Validate it now, to fail early.
   if (!isFunction(given)) authorizationOf(given)
   const current = async () => authorizationOf(isFunction(given) ? await given() : given)
   return {
@@ -132,7 +132,7 @@ function credentialsOf(token: unknown, access: ConsulAccess): Credentials {
 
 const TOKEN_HEADER = 'x-consul-token'
 
-/** Tokens come from files and secrets, often with a line end. */
+/** Tokens come from files and secrets, often with a trailing line break. */
 function authorizationOf(token: string): Authorization {
   const trimmed = typeof token === 'string' ? token.trim() : '\n'
   if (!/^[!-~]*$/.test(trimmed)) throw refusedToken()

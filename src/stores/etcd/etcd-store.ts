@@ -84,7 +84,7 @@ export class Etcd implements Leading, AsyncDisposable {
   }
 
   /**
-   * Gives up leading, and takes the addresses of members out of etcd. Clusters stay as they are.
+   * Gives up leadership, and removes the members' addresses from etcd. Clusters are not affected.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     const reason = new InvalidArgument('etcd: it has been disposed')

@@ -38,7 +38,7 @@ export interface EtcdOptions {
 
 const DEFAULT_URL = 'http://127.0.0.1:2379'
 
-/** Connects this process with etcd, over HTTP. Throws InvalidArgument and InvalidOption. */
+/** Connects this process to etcd over HTTP. Throws InvalidArgument and InvalidOption. */
 export function etcd(options: EtcdOptions = {}): Etcd {
   assertKnownOptions('etcd', options, ['url', 'user', 'tls', 'logger'])
   const { url = DEFAULT_URL, user, tls, logger } = options

@@ -18,8 +18,8 @@ import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
 import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
 
 /**
- * Certificates as for `tls.createSecureContext`, or a function that gives them, for those
- * that are renewed.
+ * Options for `tls.createSecureContext()`, or a function that returns them, for certificates that
+ * are renewed.
  */
 export type Certificates = SecureContextOptions | (() => SecureContextOptions)
 

@@ -24,8 +24,7 @@ export interface LeadOptions {
    */
   ttl?: number
   /**
-   * Gives the lead up. The signal of the term aborts, and the lock is free when the work
-   * has returned.
+   * Gives up leadership. The term's signal aborts, and the lock is released when the work returns.
    */
   signal?: AbortSignal
 }

@@ -3,7 +3,7 @@
  * counts from when it sent the last renewal, so its own term ends earlier:
  *
  *     renewal sent ----------------------- 9/10 ttl: `signal` aborts
- *              '--> received by the store ------------------------------ ttl: another member can lead
+ *              '--> received by the store -------------------------- ttl: another member can lead
  *
  * The remaining tenth allows for clock drift. A process that is suspended, or whose main thread is
  * blocked, cannot notice that its term has ended. Its writes are therefore fenced: each one names
@@ -29,7 +29,7 @@ export interface Term {
   write(changes: Record<string, string | null>): Promise<void>
 }
 
-/** The share of the time to live after which a term ends by itself. */
+/** The fraction of the TTL after which a term ends by itself. */
 const TERM_TTL_FRACTION = 0.9
 const RENEWALS_PER_TTL = 3
 /** Pause before a request is repeated, as a share of the time to live. */

@@ -30,9 +30,9 @@ const TYPES = new Map(Object.entries(MESSAGE_NAMES).map(([type, name]) => [name,
 const SERF_TYPES = new Map([...SERF_NAMES].map(([type, name]) => [name, type]))
 
 /**
- * Encodes a packet or a stream. A decoded message of Serf gives the same bytes again. Compression,
- * checksum and padding are computed anew, and a `malformed` layer gives its bytes. Fields that a
- * record does not have are left out; readers take them for zero.
+ * Encodes a packet or a stream. A decoded Serf message round-trips to the same bytes. Compression,
+ * checksum and padding are recomputed, and a `malformed` layer is written as its bytes. Missing
+ * fields are omitted, and readers treat them as zero.
  */
 export function encodeTree(tree: Tree, { keys = [], label = '' }: EncodeOptions = {}): Uint8Array {
   return new Encoding(keys, textBytes('label', label)).encode(tree)

@@ -4,10 +4,7 @@
  */
 import { type Body, isBody, type Text } from '../messages/table-codec.ts'
 
-/**
- * A layer or a message, with what is inside. `rest` holds surplus bytes behind a message,
- * if there are any.
- */
+/** A layer or a message, with its content. `rest` holds any surplus bytes after a message. */
 export type Tree =
   | { type: 'label'; label: Text; inner: Tree }
   /** Decrypted with the key at `keyIndex` of `keys`. */
@@ -51,7 +48,7 @@ export interface Stopped<Whole> {
 
 export type Carrier = 'packet' | 'stream'
 
-/** A place where decoding stopped. */
+/** A position at which decoding stopped. */
 export interface Stop {
   /** The layers from the outside in, such as `compress`, `compound[2]`, `alive`. */
   layers: string[]
@@ -63,7 +60,7 @@ export interface Stop {
 /** A hostile packet can have tens of thousands. */
 const MAX_STOPS = 100
 
-/** The first 100 places where decoding stopped; none if every byte was decoded. */
+/** The first 100 positions at which decoding stopped; none if every byte was decoded. */
 export function stopsIn(tree: Tree | SerfTree): Stop[] {
   const stops: Stop[] = []
   walk(tree, [], stops)
@@ -92,8 +89,8 @@ function isTree(payload: Uint8Array | SerfTree): payload is SerfTree {
 }
 
 /**
- * Converts an object for printing and JSON: bytes to `{ hex }`, bigints to texts, tables to objects
- * without a prototype.
+ * Converts an object for printing and JSON: bytes to `{ hex }`, bigints to strings, tables to
+ * objects without a prototype.
  */
 export function toJson(value: unknown): unknown {
   if (value instanceof Uint8Array) return { hex: hex(value) }
