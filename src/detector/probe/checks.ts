@@ -24,7 +24,7 @@ const MAX_QUEUED_CHECKS = 1_024
 
 /** In larger clusters, only the ports of watched members are tested. */
 export const MAX_PORT_TEST_MEMBERS = 64
-/** A port may not answer in time while a cluster forms, so it is tested again with later probes. */
+/** A port may not respond in time while a cluster forms, so it is retested with later probes. */
 const MAX_PORT_TESTS = 5
 /** Ports that are tested for the first time after each probe, besides that of the probed member. */
 const EXTRA_PORTS_PER_PROBE = 3
@@ -66,7 +66,7 @@ interface Check {
   tcpNumber: number
   dialledAt: number
   isRefused: boolean
-  /** The result is sent, and only the answer over TCP is awaited. */
+  /** The result was sent, and only the TCP response is pending. */
   isAlive: boolean
   /** Pings after the first one. */
   rounds: number
@@ -88,7 +88,7 @@ export class Checks implements TimedPart {
   readonly #queued = new Map<number, number>()
   /** Members whose port has accepted a connection of this node, by row. */
   readonly #accepting = new Map<number, { readonly instance: number; readonly isWatched: boolean }>()
-  /** When a check was last answered. */
+  /** When a check last succeeded. */
   #lastAckAt = Number.NEGATIVE_INFINITY
   /** How often the ports of members were tested, by row. */
   readonly #portTests = new Map<number, { readonly instance: number; readonly times: number }>()
@@ -128,7 +128,7 @@ export class Checks implements TimedPart {
     }
   }
 
-  /** All bytes so far of the answer to the TCP ping of this number. */
+  /** Handles the response so far to the TCP ping with this sequence number. */
   onStreamData(seqNo: number, bytes: Uint8Array): void {
     const check = this.#find(seqNo)
     if (check?.tcpPing === undefined) return
@@ -153,7 +153,7 @@ export class Checks implements TimedPart {
     this.#ping(check)
   }
 
-  /** The port of this peer has accepted a connection, and the peer has answered on it. */
+  /** This peer's port has accepted a connection, and the peer has responded on it. */
   onAccepted({ row, instance }: Peer, { isWatched }: TcpPing): void {
     this.#accepting.set(row, { instance, isWatched })
   }
@@ -260,7 +260,7 @@ export class Checks implements TimedPart {
   #onAck(check: Check): void {
     if (check.isAlive || this.#running.get(check.peer.row) !== check) return
     this.#conclude(check, 'alive')
-    // The answer over TCP shows that its port accepts connections.
+    // The TCP response shows that its port accepts connections.
     if (check.tcpPing === undefined) this.#end(check.peer.row)
   }
 

@@ -36,9 +36,9 @@ const MAX_TOKENS = 10
  * arrives and its messages are forwarded.
  */
 const ROUND_GAP_MS = 5
-/** Milliseconds without a round after which there is no gap. */
+/** After this long without a round, there is no gap. */
 const IDLE_MS = 100
-/** Full packets come in bursts: those of so many milliseconds may leave at once. */
+/** Full packets come in bursts: the allowance of this period may be sent together. */
 const BURST_MS = 50
 
 export class ExtraRounds {

@@ -1,21 +1,21 @@
 /**
- * Decides when a round of gossip is a fan-out: one packet to every member. In a small and quiet
- * cluster a member fans out its own broadcasts.
+ * Decides when a gossip round is a fan-out: one packet to every member. In a small, quiet cluster,
+ * a member fans out its own broadcasts.
  *
- *                    at once                                at the ticks
+ *                    immediately                            at the ticks
  *     gossip         every member: 6 packets                every member: 2 packets
  *     fan-out        the first member: 1 packet to each     every member: 7 packets
  *
- * So a broadcast takes one hop, and no member handles duplicates meanwhile. The packet has a mark,
- * and counts as the first send of each receiver. The number of packets stays the same.
+ * A broadcast then takes one hop, and no member handles duplicates in the meantime. The packet is
+ * marked, and counts as each receiver's first send, so the number of packets stays the same.
  *
- * No more members are missed. If a share p of the packets is lost, a send of every member misses a
- * given one with a chance of about e^(p - 1), and the fan-out with p, which is never more.
- * But a member that it misses would wait for a tick. So receivers whose probes have met loss ignore
- * the mark, and forward the broadcast immediately.
+ * It misses no more members than gossip does. With a loss rate p, one send by every member misses a
+ * given member with a probability of about e^(p - 1), and the fan-out with p, which is never
+ * higher. But a missed member would wait for a tick, so receivers whose probes have seen loss
+ * ignore the mark and forward the broadcast immediately.
  */
 
-/** Members that get a packet of their own, beside the sender. */
+/** The members that get their own packet, besides the sender. */
 export const MAX_FAN_OUT = 32
 /**
  * The share of a packet that older messages may fill. With more of them, rounds of gossip carry
@@ -29,7 +29,7 @@ export interface Backlog {
   readonly older: number
 }
 
-/** `others`: the members beside this one. `receivers`: those that a round of gossip reaches. */
+/** `others`: the members besides this one. `receivers`: those that a gossip round reaches. */
 export function isWorthFanOut(others: number, receivers: number, { unsent, older }: Backlog): boolean {
   return others > receivers && others <= MAX_FAN_OUT && unsent > 0 && unsent <= 1 && older <= MAX_BACKLOG_FILL
 }

@@ -1,8 +1,8 @@
 /**
- * Broadcasts of equal length that were sent equally often, ordered by age.
+ * Broadcasts of equal length and send count, ordered by age.
  *
- * Most are added and taken at the newest end. But a broadcast that is replaced can be anywhere.
- * So this is a treap (Seidel and Aragon, "Randomized search trees", 1996): a search tree by number,
+ * Most are added and taken at the newest end, but a replaced broadcast can be anywhere. This is
+ * therefore a treap (Seidel and Aragon, "Randomized search trees", 1996): a search tree by number,
  * and a heap by a hash of the number. Every operation takes logarithmic time.
  */
 

@@ -1,14 +1,14 @@
 /**
- * When each send of a message happens. memberlist sends a message to a few members at each tick,
- * until its sends are used. Here most of them happen at once, and the rest stays at the tick where
- * memberlist would send it. So a network that loses everything for half a second loses no more
- * messages than with memberlist.
+ * Schedules each send of a message. memberlist sends a message to a few members per tick, until its
+ * retransmit limit is reached. Here most sends happen immediately, and the rest stay at the tick
+ * where memberlist would make them. A half-second network outage therefore loses no more messages
+ * than with memberlist.
  *
- *     8 sends       1 2 3     4 5 6        7 8
- *     memberlist    tick 1    tick 2       tick 3
- *     here          at once   within 5 ms  tick 3
+ *     8 sends       1 2 3         4 5 6         7 8
+ *     memberlist    tick 1        tick 2        tick 3
+ *     here          immediately   within 5 ms   tick 3
  *
- * Clusters of a hundred and more have further early rounds, since six sends miss one member in 400.
+ * Clusters of 100 or more have further early rounds, since six sends miss one member in 400.
  *
  * A message is young while it has a round that needs no tick.
  */
@@ -16,8 +16,8 @@ import type { Clock } from '../../actors/actor.ts'
 import type { Numbers } from '../../options/defaults.ts'
 
 /**
- * A round of gossip at a tick, one for young messages beside the ticks, or one that brings new
- * messages to every member (`fan-out.ts`).
+ * A gossip round at a tick, an extra one for young messages, or one that sends new messages to
+ * every member (`fan-out.ts`).
  */
 export type Round = 'tick' | 'extra' | 'fan-out'
 
@@ -56,7 +56,7 @@ const NONE: Early = { receivers: 0, youngUntil: 0 }
 export const ANY: Choice = { round: 'tick', addedBy: () => ALWAYS, receivers: 1 }
 const UNSENT: Choice['addedBy'] = (sends) => (sends === 0 ? ALWAYS : NEVER)
 
-/** One send in so many waits for a tick. */
+/** One send in this many waits for a tick. */
 const LATE_SEND_DIVISOR = 4
 /**
  * Early sends beyond the natural logarithm of the number of members. With two, all are reached
@@ -70,8 +70,8 @@ export class SendTimes {
   readonly #settings: SendSettings
   readonly #clock: Clock
   /**
-   * By the number of sends, for a cluster with `#others` beside this member. Each turn of gossip
-   * asks for them several times.
+   * Cached by the number of sends, for a cluster with `#others` other members. Each gossip turn
+   * reads them several times.
    */
   readonly #plans = new Map<number, Plan>()
   #others = -1
@@ -82,14 +82,14 @@ export class SendTimes {
   }
 
   /**
-   * The early sends of a message with `limit` sends in all, in a cluster with `others`
-   * beside this member.
+   * The early sends of a message with `limit` sends in total, in a cluster with `others` other
+   * members.
    */
   early(limit: number, others: number): Early {
     return this.#planOf(limit, others).early
   }
 
-  /** What a packet for so many receivers has of the messages with `limit` sends. */
+  /** Which messages with `limit` sends go into a packet for this many receivers. */
   choice(round: Round, receivers: number, limit: number, others: number): Choice {
     const { early, atTick, inExtraRound } = this.#planOf(limit, others)
     if (round === 'fan-out') return { round, addedBy: UNSENT, receivers: early.youngUntil }

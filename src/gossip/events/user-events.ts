@@ -179,7 +179,9 @@ export class UserEvents implements TimedPart {
     this.#context.counters.add('drop.event-repair')
   }
 
-  /** Merges the streams and events of a peer's state. The events are delivered, but not broadcast. */
+  /**
+   * Merges the streams and events of a peer's state. The events are delivered, but not broadcast.
+   */
   merge(state: PeerEvents): void {
     const { old, starts } = this
     // A snapshot's process may have delivered events just before it exited.

@@ -11,7 +11,7 @@ import type { Announcer } from '../membership/announcer.ts'
 import type { SuspicionTimers } from '../membership/suspicion.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 
-/** Further requests are skipped and counted: so many suspects have another cause than lost messages. */
+/** Further requests are skipped and counted: this many suspects are not caused by lost messages. */
 const MAX_REQUESTS_PER_SECOND = 64
 const MAX_CONCURRENT_PUSH_PULLS = 4
 

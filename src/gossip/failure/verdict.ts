@@ -2,11 +2,11 @@
  * The rules of fast failure detection: when a member that fails its checks is suspected, and when
  * it is declared dead before its suspicion times out. `suspects.ts` collects the observations.
  *
- *     watch connection   port      who agrees                    dead after
- *     closed             any       another watcher               the first failed check
- *     closed             refuses   any other member              2 s; 0.75 s in a cluster of two
- *     none               refuses   any other member              3 s; 2 s for a Folkmoot member in a mass failure
- *     open               any       any                           its suspicion
+ *     watch connection  port     who agrees        dead after
+ *     closed            any      another watcher   the first failed check
+ *     closed            refuses  any other member  2 s; 0.75 s in a cluster of two
+ *     none              refuses  any other member  3 s; 2 s for Folkmoot in a mass failure
+ *     open              any      any               its suspicion
  *
  * No other member has to agree in a cluster of two or three, or if all other members refuse. A
  * firewall on this host looks the same, so such a verdict stays local: see `declareEarly`.

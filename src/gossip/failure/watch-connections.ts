@@ -1,15 +1,14 @@
 /**
- * The connections by which other members watch this process. Nothing is said on them after a
- * ping and its ack. The main thread holds them, so the system closes them when the process
- * ends, and not when a thread of this package crashes. Their end tells the watchers at once to
- * look what has happened.
+ * The connections through which other members watch this process. They stay idle after a ping and
+ * its ack. The main thread holds them, so the kernel closes them when the process exits, and not
+ * when one of this package's threads crashes. A close makes the watchers check this member
+ * immediately.
  *
- *     gossip: these may watch, best first --> dial --> ping --> ack --> stays open for `MIN_OPEN_MS`: a watcher
- *                                                           '-------> closed twice: asked again much later
+ *     gossip's candidates --> dial --> ping --> ack --> stays open for `MIN_OPEN_MS`: a watcher
+ *                                                '----> closed twice: retried much later
  *
- * Three are held. A better watcher replaces another one only when its own connection stays
- * open. The other one is told so by a single byte: otherwise it would take the end for
- * that of the process.
+ * Three are held. A better watcher replaces another only once its own connection has stayed open.
+ * The replaced one is notified with a single byte, or it would mistake the close for an exit.
  */
 import type { Actor } from '../../actors/actor.ts'
 import type { Watcher, WatcherList } from '../../actors/mail.ts'
@@ -17,16 +16,19 @@ import type { Streams } from '../../actors/transport.ts'
 import { CLOSE_REASON } from '../streams/watched-streams.ts'
 import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
-/** Milliseconds for which a connection must stay open. Serf agents answer the ping and close it. */
+/** How long a connection must stay open to count. Serf agents respond to the ping and close it. */
 const MIN_OPEN_MS = 1_000
-/** The pause before a member that could not be reached is dialled again. It doubles with each failure. */
+/** The delay before an unreachable member is redialled. It doubles with each failure. */
 const FIRST_RETRY_MS = 300
-/** The longest pause for the three best members, and so the time without watchers after a TCP outage. */
+/**
+ * The maximum delay for the three best members, and so the time without watchers after a TCP
+ * outage.
+ */
 const MAX_RETRY_MS = 5_000
 const MAX_SPARE_RETRY_MS = 60_000
-/** Milliseconds until a member that has twice answered and closed the connection is dialled again. */
+/** The delay before redialling a member that has twice responded and then closed the connection. */
 const UNSUPPORTED_RETRY_MS = 600_000
-/** Milliseconds for the connection and the answer. */
+/** Covers the connection and the response. */
 const CONNECT_TIMEOUT_MS = 10_000
 
 export type ToWatchConnections =
@@ -52,7 +54,7 @@ interface Pause {
   until: number
   /** Failures in a row; 0 if the member does not hold such connections. */
   failures: number
-  /** Whether the member has answered and closed a connection since it last held one. */
+  /** Whether the member has responded and closed a connection since it last held one. */
   hasClosed: boolean
 }
 

@@ -52,7 +52,7 @@ export class Watchers implements TimedPart {
     context.members.onChange = (row) => this.#neighbors.onChange(row)
   }
 
-  /** Plans a new choice if members have changed. To be called at the end of every turn. */
+  /** Schedules a new choice if members have changed. Call this at the end of every turn. */
   check(): void {
     const { members, self, clock } = this.#context
     if (self.row < 0) return
