@@ -175,8 +175,8 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     this.#drop(connection)
     const key = keyOf(connection.watcher)
     const { failures = 0, hasClosed = false } = this.#pauses.get(key) ?? {}
-    const longest = this.#isSpare(key) ? MAX_SPARE_RETRY_MS : MAX_RETRY_MS
-    const wait = Math.min(longest, FIRST_RETRY_MS * 2 ** failures)
+    const maxDelay = this.#isSpare(key) ? MAX_SPARE_RETRY_MS : MAX_RETRY_MS
+    const wait = Math.min(maxDelay, FIRST_RETRY_MS * 2 ** failures)
     this.#pauses.set(key, { until: now + wait, failures: failures + 1, hasClosed: hasClosed || isCleanClose })
   }
 
@@ -186,8 +186,8 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     return willing.indexOf(key) >= WATCHERS_PER_MEMBER
   }
 
-  #release(connection: Connection, farewell: number = CLOSE_REASON.released): void {
-    if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(farewell))
+  #release(connection: Connection, closeReason: number = CLOSE_REASON.released): void {
+    if (connection.state !== 'dialled') this.#streams.write(connection.stream, Uint8Array.of(closeReason))
     this.#drop(connection)
   }
 
