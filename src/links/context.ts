@@ -5,7 +5,10 @@ import type { Member } from '../actors/member.ts'
 import type { StreamEvents, Streams } from '../actors/transport.ts'
 import type { Counters } from '../util/counters.ts'
 
-export type LinkStreams = Pick<Streams, 'dial' | 'write' | 'destroy' | 'close'>
+export interface LinkStreams extends Pick<Streams, 'dial' | 'write' | 'destroy' | 'close'> {
+  /** Writes several pieces without joining them first. They are shared, and must not be changed. */
+  writev?(stream: number, pieces: readonly Uint8Array[]): void
+}
 
 /** The main thread, real or simulated, and the member that runs on it. */
 export interface LinkEnvironment {

@@ -12,6 +12,8 @@ import { EMPTY } from './protocol.ts'
  * responsive, and stays below the connections that a member accepts from one address at once.
  */
 const MAX_CONCURRENT_DIALS = 32
+/** Pieces that are smaller on average are faster to join than to write one by one. */
+const MIN_PIECE_BYTES = 4_096
 
 export interface Dial {
   readonly link: Link
@@ -105,7 +107,11 @@ export class Dialer {
     if (link.isClosed) return
     const id = --this.#lastStream
     const wire: Wire = {
-      write: (bytes) => streams.write(id, bytes),
+      write: (pieces, length) => {
+        if (streams.writev !== undefined && length > pieces.length * MIN_PIECE_BYTES)
+          streams.writev(id, pieces)
+        else streams.write(id, Buffer.concat(pieces, length))
+      },
       destroy: () => {
         this.#open.delete(id)
         streams.destroy(id)
@@ -121,7 +127,7 @@ export class Dialer {
       accepted: () => undefined,
       connected: (id) => {
         const stream = this.#open.get(id)
-        stream?.wire.write(stream.opener.bytes)
+        stream?.wire.write([stream.opener.bytes], stream.opener.bytes.length)
       },
       data: (id, bytes) => {
         const stream = this.#open.get(id)

@@ -17,7 +17,7 @@ const BATCH_BYTES = 256 * 1024
 
 /** The byte stream under a link. */
 export interface Wire {
-  write(bytes: Uint8Array): void
+  write(pieces: readonly Uint8Array[], length: number): void
   destroy(): void
 }
 
@@ -162,15 +162,16 @@ export abstract class Link implements FrameSink {
     this.#isCreditDue = false
     if (batch.pieces.length === 0) return false
     if (this.#session === undefined) this.#write(batch.pieces)
-    else this.#session.write(Buffer.concat(batch.pieces))
+    else this.#session.write(batch.pieces)
     return batch.isFull
   }
 
   #write(pieces: Uint8Array[]): void {
-    const bytes = Buffer.concat(pieces)
-    this.sentBytes += bytes.length
-    this.context.counters.add('links.sent.bytes', bytes.length)
-    this.wire?.write(bytes)
+    let bytes = 0
+    for (const { length } of pieces) bytes += length
+    this.sentBytes += bytes
+    this.context.counters.add('links.sent.bytes', bytes)
+    this.wire?.write(pieces, bytes)
   }
 
   #decrypt(session: Session, chunk: Uint8Array): Uint8Array[] {

@@ -83,11 +83,11 @@ export class Receiver implements InboundEvents {
   acceptLocal(outbound: Link): void {
     const inbound = this.#newLink(this.#context.environment.nodeName, 0)
     outbound.wire = {
-      write: (bytes) => inbound.read(bytes),
+      write: (pieces) => inbound.read(Buffer.concat(pieces)),
       destroy: () => inbound.close('the link was closed'),
     }
     inbound.wire = {
-      write: (bytes) => outbound.read(bytes),
+      write: (pieces) => outbound.read(Buffer.concat(pieces)),
       destroy: () => outbound.close('the link was closed'),
     }
     outbound.start('initiator')
@@ -221,7 +221,8 @@ export class Receiver implements InboundEvents {
     const link = this.#newLink(source, sender)
     this.#relayed.set(stream, link)
     link.wire = {
-      write: (bytes) => relay({ type: 'link-write', stream, bytes, read: link.receivedBytes }),
+      write: (pieces, length) =>
+        relay({ type: 'link-write', stream, bytes: Buffer.concat(pieces, length), read: link.receivedBytes }),
       destroy: () => {
         this.#relayed.delete(stream)
         relay({ type: 'link-close', stream })

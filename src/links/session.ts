@@ -7,7 +7,17 @@
  */
 import { type Cipher, Handshake, type Role, TAG_BYTES } from './noise.ts'
 
-const MAX_PLAINTEXT_BYTES = 0xffff - TAG_BYTES
+const MAX_RECORD_BYTES = 0xffff
+const MAX_PLAINTEXT_BYTES = MAX_RECORD_BYTES - TAG_BYTES
+
+/** A buffer for one record that no session uses now. Allocating one per record keeps the collector busy. */
+let spareBuffer: Uint8Array | undefined
+
+function takeBuffer(): Uint8Array {
+  const buffer = spareBuffer ?? new Uint8Array(MAX_RECORD_BYTES)
+  spareBuffer = undefined
+  return buffer
+}
 
 /** What both ends must agree on. The greeting is not encrypted, so it is authenticated here. */
 export interface SessionTerms {
@@ -25,7 +35,7 @@ export class Session {
   #length = 0
   #lengthBytes = 0
   /** A record that spans several chunks. */
-  #record: Buffer | undefined
+  #record: Uint8Array | undefined
   #filled = 0
 
   constructor(role: Role, terms: SessionTerms, seed: Uint8Array, write: (pieces: Uint8Array[]) => void) {
@@ -39,14 +49,29 @@ export class Session {
     return this.#ciphers !== undefined
   }
 
-  write(plain: Uint8Array): void {
-    if (this.#ciphers === undefined) throw new Error('the handshake is not complete')
-    const pieces: Uint8Array[] = []
-    for (let at = 0; at < plain.length; at += MAX_PLAINTEXT_BYTES) {
-      const part = plain.subarray(at, at + MAX_PLAINTEXT_BYTES)
-      pieces.push(lengthPrefix(part.length + TAG_BYTES), ...this.#ciphers.sending.seal(part))
+  write(pieces: readonly Uint8Array[]): void {
+    const cipher = this.#ciphers?.sending
+    if (cipher === undefined) throw new Error('the handshake is not complete')
+    const plain = takeBuffer()
+    const records: Uint8Array[] = []
+    let filled = 0
+    const seal = (): void => {
+      records.push(lengthPrefix(filled + TAG_BYTES), ...cipher.seal(plain.subarray(0, filled)))
+      filled = 0
     }
-    this.#write(pieces)
+    for (let piece of pieces) {
+      while (filled + piece.length > MAX_PLAINTEXT_BYTES) {
+        plain.set(piece.subarray(0, MAX_PLAINTEXT_BYTES - filled), filled)
+        piece = piece.subarray(MAX_PLAINTEXT_BYTES - filled)
+        filled = MAX_PLAINTEXT_BYTES
+        seal()
+      }
+      plain.set(piece, filled)
+      filled += piece.length
+    }
+    seal()
+    spareBuffer = plain
+    this.#write(records)
   }
 
   /** Returns the plaintext of the records that the chunk completes. Throws if one is not authentic. */
@@ -61,11 +86,12 @@ export class Session {
       let record = chunk.subarray(at, at + this.#length - this.#filled)
       at += record.length
       if (record.length < this.#length) {
-        this.#record ??= Buffer.allocUnsafe(this.#length)
+        this.#record ??= takeBuffer()
         this.#record.set(record, this.#filled)
         this.#filled += record.length
         if (this.#filled < this.#length) break
-        record = this.#record
+        record = this.#record.subarray(0, this.#length)
+        spareBuffer = this.#record
       }
       this.#record = undefined
       this.#length = this.#lengthBytes = this.#filled = 0

@@ -20,6 +20,7 @@ export async function linkStreams(
   return {
     dial: (stream, ip, port) => void connections.dial(stream, ip, port, options),
     write: (stream, bytes) => connections.write(stream, bytes),
+    writev: (stream, pieces) => connections.writev(stream, pieces),
     destroy: (stream) => connections.destroy(stream),
     close: () => connections.close(),
   }

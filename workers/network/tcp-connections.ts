@@ -52,6 +52,14 @@ export class TcpConnections implements Streams {
     else socket.write(bytes)
   }
 
+  /** Writes the pieces with one system call. */
+  writev(stream: number, pieces: readonly Uint8Array[]): void {
+    const socket = this.#sockets.get(stream)
+    socket?.cork()
+    for (const piece of pieces) this.write(stream, piece)
+    socket?.uncork()
+  }
+
   /**
    * Half-closes once everything is written. The connection closes when the peer has done so too.
    */
