@@ -29,6 +29,7 @@ export function createLinks(context: MessagingContext): Links {
     defer: mainThread.defer,
     timer: mainThread.timer,
     randomKey: mainThread.randomKey,
+    free: (buffers) => mainThread.free?.(buffers),
     streams: (events) => mainThread.linkStreams(settings, transport, events),
     member: (name) => mirror.member(name),
     opener: (name, offer) => actorClient.ask('link', { type: 'link-opener', name, offer }),

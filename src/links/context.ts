@@ -6,8 +6,8 @@ import type { StreamEvents, Streams } from '../actors/transport.ts'
 import type { Counters } from '../util/counters.ts'
 
 export interface LinkStreams extends Pick<Streams, 'dial' | 'write' | 'destroy' | 'close'> {
-  /** Writes several pieces without joining them first. They are shared, and must not be changed. */
-  writev?(stream: number, pieces: readonly Uint8Array[]): void
+  /** Writes shared pieces without joining them. Returns true if it keeps no reference to them. */
+  writev?(stream: number, pieces: readonly Uint8Array[]): boolean
 }
 
 /** The main thread, real or simulated, and the member that runs on it. */
@@ -20,6 +20,8 @@ export interface LinkEnvironment {
   defer(run: () => void): void
   /** Starts a timer, and returns a function that cancels it. */
   timer(milliseconds: number, run: () => void): () => void
+  /** Frees large buffers now instead of at the next garbage collection. Nothing may use them afterwards. */
+  free?(buffers: readonly Uint8Array[]): void
   /** Returns 32 unpredictable bytes. */
   randomKey(): Uint8Array
   /** Called before the first link is dialled. */

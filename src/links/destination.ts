@@ -7,17 +7,20 @@ import type { Dialer } from './dialer.ts'
 import type { Outgoing } from './outbox.ts'
 import { Peer, type PeerGroup } from './peer.ts'
 import { supportsLinks } from './protocol.ts'
-import type { Request } from './request.ts'
+import { Request } from './request.ts'
 
 /** A member can have joined before this one lists it. Frames for its name wait this long. */
 const HOLD_MS = 1_000
 /** Links that were not used for 5 minutes are closed. */
 const IDLE_TICKS = 600
+/** A blocked process delays the first frames to a shared member for up to a second. */
+const STAGING_TICKS = 2
 /** Processes that are gone are remembered, so that one that returns is told of its gap. */
 const MAX_GONE_PEERS = 64
 
 export class Destination implements PeerGroup {
   readonly name: string
+  readonly isLocal: boolean
   member: Member | undefined
   peers: Peer[]
   readonly #context: LinkContext
@@ -25,6 +28,8 @@ export class Destination implements PeerGroup {
   /** The member in any status. */
   #listed: Member | undefined
   #holdEndsAt: number | undefined
+  /** At the first contact with a shared member, frames wait until the topics of its processes are known. */
+  #staging: { peer: Peer; ticks: number } | undefined
   #idleTicks = 0
   #hasPublished = false
   #turn = 0
@@ -33,6 +38,7 @@ export class Destination implements PeerGroup {
     this.#context = context
     this.#dialer = dialer
     this.name = name
+    this.isLocal = name === context.environment.nodeName && !context.environment.isShared
     this.peers = [new Peer(context, dialer, this, SOLE_PROCESS)]
     this.update()
   }
@@ -43,7 +49,7 @@ export class Destination implements PeerGroup {
 
   /** Whether nothing is lost by forgetting it. */
   get isDisposable(): boolean {
-    if (this.isHolding) return false
+    if (this.isHolding || this.#staging !== undefined) return false
     const isOver = this.member === undefined && this.#listed?.status !== 'failed'
     if (isOver && !this.peers.some((peer) => peer.hasLink)) return true
     const isDone = (peer: Peer) =>
@@ -61,8 +67,12 @@ export class Destination implements PeerGroup {
       return
     }
     if (this.member === undefined) this.#hold()
-    for (const peer of this.peers) {
-      const room = peer.publish(message)
+    const { peers } = this
+    // A named message spares the processes of a share that lack its topic, if another one has it.
+    const isFiltered =
+      message.isBroadcast || (peers.length > 1 && peers.some((peer) => subscribes(peer, message)))
+    for (const peer of this.#staging === undefined ? peers : [this.#staging.peer]) {
+      const room = peer.publish(message, isFiltered)
       if (room !== undefined) waits.push(room)
     }
   }
@@ -70,19 +80,8 @@ export class Destination implements PeerGroup {
   request(request: Request): void {
     this.#idleTicks = 0
     if (this.member === undefined) this.#hold()
-    if (this.peers.length === 1) return this.peers[0].request(request)
-    const listed = this.peers.filter(({ presence }) => presence === 'listed')
-    const peer = this.#choose(request, listed) ?? listed[0] ?? this.peers[0]
+    const peer = this.peers.length === 1 ? this.peers[0] : (this.#staging?.peer ?? this.#choose(request))
     peer.request(request)
-  }
-
-  reroute(request: Request, from: Peer): boolean {
-    const others = this.peers.filter((peer) => peer !== from && peer.presence === 'listed')
-    const healthy = others.filter(({ error }) => error === undefined)
-    // Only a listed process can report that nobody subscribes.
-    const peer = this.#choose(request, healthy) ?? (from.presence === 'listed' ? undefined : healthy[0])
-    peer?.request(request)
-    return peer !== undefined
   }
 
   /** Reads the member again. A member that has left still responds, so its links stay open. */
@@ -103,26 +102,29 @@ export class Destination implements PeerGroup {
   /** Lists can be outdated, so each only adds processes, and only `from` can be found missing. */
   onProcesses(from: Peer, ids: readonly number[]): void {
     if (ids.length === 0) return
+    const isMissing = !ids.includes(from.processId)
+    if (isMissing && from.processId === SOLE_PROCESS) this.#staging = { peer: from, ticks: 0 }
+    if (isMissing) from.presence = from === this.#staging?.peer ? 'staging' : 'unlisted'
     const known = new Map(this.peers.map((peer) => [peer.processId, peer]))
     for (const id of ids) {
-      if (known.get(id)?.presence === 'listed' || known.size >= 2 * MAX_PROCESSES) continue
-      const peer = known.get(id) ?? new Peer(this.#context, this.#dialer, this, id)
-      peer.presence = 'listed'
-      peer.hasSkipped ||= this.#hasPublished
-      if (!known.has(id)) {
+      let peer = known.get(id)
+      if (peer === undefined && this.peers.length < 2 * MAX_PROCESSES) {
+        peer = new Peer(this.#context, this.#dialer, this, id)
+        peer.hasSkipped = this.#hasPublished
         known.set(id, peer)
         this.peers.push(peer)
-        peer.inherit(from)
+        if (this.#staging === undefined) peer.inherit(from)
       }
-      peer.advance(true)
+      if (peer === undefined || peer.presence === 'staging') continue
+      peer.presence = 'listed'
+      peer.advance()
     }
-    if (ids.includes(from.processId)) return
-    from.presence = from.processId === SOLE_PROCESS ? 'gone' : 'unlisted'
-    from.rerouteRequests()
-    if (from.processId !== SOLE_PROCESS) return
-    // The member is shared, and its processes have inherited the messages.
-    from.outbox.remove(() => true)
-    this.peers = this.peers.filter((peer) => peer !== from)
+  }
+
+  onOutcome(): void {
+    const isKnown = ({ presence, topics, error }: Peer) =>
+      presence !== 'listed' || topics !== undefined || error !== undefined
+    if (this.#staging !== undefined && this.peers.every(isKnown)) this.#distribute()
   }
 
   disconnect(reason: string): void {
@@ -132,6 +134,7 @@ export class Destination implements PeerGroup {
   /** Closes the links and drops what is queued. */
   close(reason: string): void {
     this.member = undefined
+    this.#distribute()
     this.#holdEndsAt = undefined
     this.disconnect(reason)
     for (const peer of this.peers) peer.advance()
@@ -145,6 +148,7 @@ export class Destination implements PeerGroup {
 
   tick(): void {
     this.#idleTicks += 1
+    if (this.#staging !== undefined && ++this.#staging.ticks >= STAGING_TICKS) this.#distribute()
     for (const peer of this.peers) peer.tick()
     if (this.peers.length <= MAX_GONE_PEERS) return
     const gone = this.peers.filter((peer) => peer.presence === 'gone' && !peer.hasLink)
@@ -156,15 +160,36 @@ export class Destination implements PeerGroup {
     this.#context.wakeAt(this.#holdEndsAt)
   }
 
-  /** One of the processes that subscribe or might: by rendezvous hashing of the key, or round-robin. */
-  #choose({ topic, call: { key } }: Request, peers: readonly Peer[]): Peer | undefined {
-    const possible = peers.filter(({ topics }) => topics?.has(topic) ?? true)
-    const healthy = possible.filter(({ error }) => error === undefined)
-    const candidates = healthy.length > 0 ? healthy : possible
-    if (candidates.length === 0) return undefined
-    if (key === undefined) return candidates[this.#turn++ % candidates.length]
-    const bytes = Buffer.from(key)
-    const scores = candidates.map(({ processId }) => hashOf(processId, bytes, 0, bytes.length))
+  /** Passes the staged frames to the processes of a shared member, in their order. */
+  #distribute(): void {
+    const staged = this.#staging?.peer
+    if (staged === undefined) return
+    this.#staging = undefined
+    this.peers = this.peers.filter((peer) => peer !== staged)
+    for (const peer of this.peers) peer.hasGap ||= staged.hasGap
+    for (const item of staged.outbox.remove(() => true)) {
+      if (item instanceof Request) this.request(item)
+      else this.publish(item, [])
+    }
+  }
+
+  /** One of the most promising processes: by rendezvous hashing of the key, or round-robin. */
+  #choose(request: Request): Peer {
+    const preferences = [
+      (peer: Peer) => peer.presence === 'listed',
+      (peer: Peer) => peer.topics?.has(request.topic) ?? true,
+      (peer: Peer) => peer.error === undefined,
+      (peer: Peer) => subscribes(peer, request),
+    ]
+    let candidates = this.peers
+    for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
+    if (request.call.key === undefined) return candidates[this.#turn++ % candidates.length]
+    const key = Buffer.from(request.call.key)
+    const scores = candidates.map(({ processId }) => hashOf(processId, key, 0, key.length))
     return candidates[scores.indexOf(Math.max(...scores))]
   }
+}
+
+function subscribes({ presence, topics }: Peer, { topic }: Outgoing): boolean {
+  return presence === 'listed' && topics?.has(topic) === true
 }

@@ -108,9 +108,11 @@ export class Dialer {
     const id = --this.#lastStream
     const wire: Wire = {
       write: (pieces, length) => {
-        if (streams.writev !== undefined && length > pieces.length * MIN_PIECE_BYTES)
-          streams.writev(id, pieces)
-        else streams.write(id, Buffer.concat(pieces, length))
+        const isLarge = length > pieces.length * MIN_PIECE_BYTES
+        if (streams.writev !== undefined)
+          return streams.writev(id, isLarge ? pieces : [Buffer.concat(pieces, length)])
+        streams.write(id, Buffer.concat(pieces, length))
+        return true
       },
       destroy: () => {
         this.#open.delete(id)

@@ -17,7 +17,8 @@ const BATCH_BYTES = 256 * 1024
 
 /** The byte stream under a link. */
 export interface Wire {
-  write(pieces: readonly Uint8Array[], length: number): void
+  /** Returns true if neither these pieces nor earlier ones are still in use. */
+  write(pieces: readonly Uint8Array[], length: number): boolean
   destroy(): void
 }
 
@@ -70,7 +71,9 @@ export abstract class Link implements FrameSink {
     this.#isStarted = true
     if (terms === undefined) return
     const seed = this.context.environment.randomKey()
-    this.#session = new Session(role, terms, seed, (pieces) => this.#write(pieces))
+    this.#session = new Session(role, terms, seed, (records) => {
+      if (this.#write(records)) this.context.environment.free?.(records)
+    })
   }
 
   read(chunk: Uint8Array): void {
@@ -78,7 +81,7 @@ export abstract class Link implements FrameSink {
     this.receivedBytes += chunk.length
     this.context.counters.add('links.received.bytes', chunk.length)
     if (this.#session === undefined) this.#reader.read(chunk)
-    else for (const plain of this.#decrypt(this.#session, chunk)) this.#reader.read(plain)
+    else this.#readRecords(this.#session, chunk)
     if (this.#reader.cost >= WINDOW_BYTES / 4) this.sendCredit()
   }
 
@@ -161,27 +164,33 @@ export abstract class Link implements FrameSink {
     }
     this.#isCreditDue = false
     if (batch.pieces.length === 0) return false
-    if (this.#session === undefined) this.#write(batch.pieces)
-    else this.#session.write(batch.pieces)
+    this.#session?.write(batch.pieces)
+    const isCopied = this.#session !== undefined || this.#write(batch.pieces)
+    for (const item of batch.finishedLarge) {
+      item.isPinned ||= !isCopied
+      if (item.outboxes === 0 && !item.isPinned) this.context.environment.free?.([item.frame])
+    }
     return batch.isFull
   }
 
-  #write(pieces: Uint8Array[]): void {
+  #write(pieces: Uint8Array[]): boolean {
     let bytes = 0
     for (const { length } of pieces) bytes += length
     this.sentBytes += bytes
     this.context.counters.add('links.sent.bytes', bytes)
-    this.wire?.write(pieces, bytes)
+    return this.wire?.write(pieces, bytes) ?? false
   }
 
-  #decrypt(session: Session, chunk: Uint8Array): Uint8Array[] {
+  #readRecords(session: Session, chunk: Uint8Array): void {
     if (!session.isEstablished) this.flushSoon()
+    let records: Uint8Array[]
     try {
-      return session.read(chunk)
+      records = session.read(chunk)
     } catch {
-      this.close('a record is not authentic')
-      return []
+      return this.close('a record is not authentic')
     }
+    for (const plain of records) this.#reader.read(plain)
+    this.context.environment.free?.(records)
   }
 
   #countControl(bytes: number): void {

@@ -10,7 +10,7 @@ import type { LinkContext } from './context.ts'
 import { Link } from './link.ts'
 import type { Batch, Outbox, Outgoing } from './outbox.ts'
 import { encodeFrame, FRAME, FRAME_COST_BYTES, type Frame, MAX_TOPICS } from './protocol.ts'
-import { type Carrier, Request } from './request.ts'
+import { type Carrier, Request, removeRequests } from './request.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
 const MAX_SESSION_BYTES = 2 ** 36
@@ -86,8 +86,7 @@ export class OutboundLink extends Link implements Carrier {
         outbox.resume(topic)
         return this.flushSoon()
       case FRAME.saturated:
-        for (const item of outbox.remove((one) => one instanceof Request && one.topic === topic))
-          if (item instanceof Request) item.fail('full')
+        for (const request of removeRequests(outbox, topic)) request.fail('full')
         return
       case FRAME.retire:
         return this.retire()

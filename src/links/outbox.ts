@@ -26,6 +26,8 @@ export class Outgoing {
   /** Whether it is only for peers that are known to subscribe. */
   readonly isBroadcast: boolean
   outboxes = 0
+  /** A socket may still read from the frame, so only the garbage collector may free it. */
+  isPinned = false
   /** A cancelled frame is skipped when its turn comes. */
   isCancelled = false
 
@@ -40,6 +42,8 @@ export class Outgoing {
 /** The bytes of one write. */
 export class Batch {
   readonly pieces: Uint8Array[] = []
+  /** The large frames whose last part is in it. */
+  readonly finishedLarge: Outgoing[] = []
   readonly #limit: number
   cost = 0
 
@@ -166,6 +170,8 @@ export class Outbox {
 
   /** Prepares for a new link. A frame that was sent in part starts again, and no topic is throttled. */
   rewind(): void {
+    const begun = this.#large?.queue.first
+    if (begun !== undefined) begun.isPinned = true
     this.#large = undefined
     for (const { topic } of this.#throttled) this.resume(topic)
   }
@@ -230,7 +236,9 @@ export class Outbox {
       const item = lane.queue.first
       if (item === undefined) break
       if (lane === this.#large) {
-        if (this.#addPart(item, batch)) this.#finish(lane, item, onSent)
+        if (!this.#addPart(item, batch)) return true
+        batch.finishedLarge.push(item)
+        this.#finish(lane, item, onSent)
         return true
       }
       if (item.isCancelled) this.#finish(lane, item, onSent)

@@ -10,7 +10,7 @@ import type { Dialer } from './dialer.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
 import { Outbox, type Outgoing } from './outbox.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
-import { Request } from './request.ts'
+import { Request, removeRequests } from './request.ts'
 import type { LinkInfo } from './types.ts'
 
 const MIN_RETRY_MS = 50
@@ -24,12 +24,14 @@ export interface PeerGroup {
   readonly name: string
   /** Undefined unless the member is alive and supports links. */
   readonly member: Member | undefined
+  /** Whether it is this process. Its messages need no filter, since its topics are never outdated. */
+  readonly isLocal: boolean
   /** Whether frames may wait for a member that is not alive. */
   readonly isHolding: boolean
   /** `from` has learned which processes the member has. */
   onProcesses(from: Peer, ids: readonly number[]): void
-  /** Passes a request to another process than `from`. Returns false if none qualifies. */
-  reroute(request: Request, from: Peer): boolean
+  /** A link of a peer has opened or failed. */
+  onOutcome(): void
 }
 
 export class Peer implements LinkOwner {
@@ -38,8 +40,11 @@ export class Peer implements LinkOwner {
   hasGap = false
   /** A message was withheld because of the topics, so a late subscription may have missed it. */
   hasSkipped = false
-  /** `unlisted`: the shared member lacks this process, which may return. `gone`: it has not. */
-  presence: 'listed' | 'unlisted' | 'gone' = 'listed'
+  /**
+   * `unlisted`: the shared member lacks this process, which may return. `gone`: it has not returned.
+   * `staging`: the member has turned out to be shared, and the queue waits for its processes.
+   */
+  presence: 'listed' | 'unlisted' | 'gone' | 'staging' = 'listed'
   /** Why the last link has failed. Undefined once a link is open. */
   error: string | undefined
   /** As the last open link has reported them. */
@@ -72,8 +77,8 @@ export class Peer implements LinkOwner {
   }
 
   /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
-  publish(message: Outgoing): Promise<void> | undefined {
-    if (this.#link?.state === 'open' && this.#skips(message)) return undefined
+  publish(message: Outgoing, isFiltered = message.isBroadcast): Promise<void> | undefined {
+    if (isFiltered && this.#link?.state === 'open' && this.#skips(message)) return undefined
     if (this.presence === 'gone') this.hasGap = true
     else if (this.outbox.hasRoomFor(message.topic)) this.outbox.push(message)
     else {
@@ -93,16 +98,18 @@ export class Peer implements LinkOwner {
   }
 
   /** Sends what is queued, and dials if that needs a link. */
-  advance(needsLink = false): void {
+  advance(): void {
     if (this.#link !== undefined) {
       if (this.#link.state === 'open' && (this.outbox.bytes > 0 || this.hasGap)) this.#link.flushSoon()
       return
     }
+    if (this.presence === 'staging') return
     const { member, isHolding } = this.#group
     if (this.presence === 'gone' || (member === undefined && !isHolding)) return this.#discard()
-    // A publisher stays linked, since it must learn of new subscriptions.
-    if (member === undefined || !(needsLink || this.outbox.bytes > 0 || this.hasGap || this.hasSkipped))
-      return
+    // A publisher stays linked to learn of new topics, and so does any sender to a shared member.
+    const needsLink =
+      this.outbox.bytes > 0 || this.hasGap || this.hasSkipped || this.processId !== SOLE_PROCESS
+    if (member === undefined || !needsLink) return
     if (this.#context.environment.now() >= this.#retryAt) this.#dial(member)
     else this.#context.wakeAt(this.#retryAt)
   }
@@ -135,12 +142,6 @@ export class Peer implements LinkOwner {
     else link?.sync()
   }
 
-  /** Offers the queued requests to the other processes of the member. */
-  rerouteRequests(matches: (request: Request) => boolean = () => true): void {
-    for (const request of this.#takeRequests(matches))
-      if (!this.#group.reroute(request, this)) this.outbox.push(request)
-  }
-
   /** Queues the messages of another process of the member, since this one was not known in time. */
   inherit(from: Peer): void {
     this.hasGap ||= from.hasGap
@@ -154,8 +155,8 @@ export class Peer implements LinkOwner {
     this.error = undefined
     this.#graceEndsAt = this.#retries = 0
     if (this.#link !== undefined) this.#dialer.finished(this.#link)
-    this.outbox.remove((item) => this.#skips(item))
-    if (this.processId !== SOLE_PROCESS) this.rerouteRequests(({ topic }) => !topics.has(topic))
+    this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
+    this.#group.onOutcome()
   }
 
   onOverdue(): void {
@@ -166,8 +167,9 @@ export class Peer implements LinkOwner {
   onProcesses(ids: readonly number[]): void {
     this.#group.onProcesses(this, ids)
     if (this.presence !== 'unlisted') return
-    // The process reports that it has left the member.
+    // The process reports that it has left the member. It still responds to what is sent now.
     this.presence = 'gone'
+    this.flush()
     this.retire()
   }
 
@@ -183,7 +185,7 @@ export class Peer implements LinkOwner {
     const now = environment.now()
     const isInGrace = now < this.#graceEndsAt
     this.#unlink()
-    if (this.#group.member === undefined) return this.advance()
+    if (this.#group.member === undefined || this.presence === 'staging') return this.advance()
     this.#retryAt =
       now + backoffDelay(this.#retries++, MIN_RETRY_MS, isInGrace ? MAX_GRACE_RETRY_MS : MAX_RETRY_MS)
     this.#context.wakeAt(this.#retryAt)
@@ -192,8 +194,8 @@ export class Peer implements LinkOwner {
     if (this.error === undefined) environment.probe(this.#group.name)
     this.error = reason
     if (this.presence === 'unlisted') this.presence = 'gone'
-    for (const request of this.#takeRequests(() => true))
-      if (!this.#group.reroute(request, this)) request.fail('unreachable', reason)
+    for (const request of removeRequests(this.outbox)) request.fail('unreachable', reason)
+    this.#group.onOutcome()
   }
 
   describe(): LinkInfo[] {
@@ -220,8 +222,8 @@ export class Peer implements LinkOwner {
     return infos
   }
 
-  #skips({ topic, isBroadcast }: Outgoing): boolean {
-    if (!isBroadcast || this.topics?.has(topic)) return false
+  #skips({ topic }: Outgoing): boolean {
+    if (this.#group.isLocal || this.topics?.has(topic)) return false
     this.hasSkipped = true
     return true
   }
@@ -234,7 +236,7 @@ export class Peer implements LinkOwner {
       member,
       process: this.processId,
       onGreeting: ({ isAccepted, processes }) => {
-        if (!isAccepted && this.#graceEndsAt === 0)
+        if (!isAccepted && this.#graceEndsAt === 0 && this.error === undefined)
           this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
         this.#group.onProcesses(this, processes)
       },
@@ -245,11 +247,6 @@ export class Peer implements LinkOwner {
     if (this.#link !== undefined) this.#dialer.finished(this.#link)
     this.#link = undefined
     this.outbox.rewind()
-  }
-
-  #takeRequests(matches: (request: Request) => boolean): Request[] {
-    const taken = this.outbox.remove((item) => item instanceof Request && (item.isCancelled || matches(item)))
-    return taken.filter((item) => item instanceof Request).filter(({ isCancelled }) => !isCancelled)
   }
 
   #discard(): void {

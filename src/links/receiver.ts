@@ -6,7 +6,7 @@ import { writeProcesses } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox, Origin } from './inbox.ts'
-import type { Link } from './link.ts'
+import type { Link, Wire } from './link.ts'
 import { checkTopic, FRAME, HANDSHAKE_TIMEOUT_TICKS, MAX_TOPICS } from './protocol.ts'
 import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
 
@@ -82,14 +82,8 @@ export class Receiver implements InboundEvents {
   /** Connects a link of this process to itself, without a socket. */
   acceptLocal(outbound: Link): void {
     const inbound = this.#newLink(this.#context.environment.nodeName, 0)
-    outbound.wire = {
-      write: (pieces) => inbound.read(Buffer.concat(pieces)),
-      destroy: () => inbound.close('the link was closed'),
-    }
-    inbound.wire = {
-      write: (pieces) => outbound.read(Buffer.concat(pieces)),
-      destroy: () => outbound.close('the link was closed'),
-    }
+    outbound.wire = wireTo(inbound)
+    inbound.wire = wireTo(outbound)
     outbound.start('initiator')
     inbound.start('responder')
   }
@@ -221,8 +215,10 @@ export class Receiver implements InboundEvents {
     const link = this.#newLink(source, sender)
     this.#relayed.set(stream, link)
     link.wire = {
-      write: (pieces, length) =>
-        relay({ type: 'link-write', stream, bytes: Buffer.concat(pieces, length), read: link.receivedBytes }),
+      write: (pieces, length) => {
+        relay({ type: 'link-write', stream, bytes: Buffer.concat(pieces, length), read: link.receivedBytes })
+        return true
+      },
       destroy: () => {
         this.#relayed.delete(stream)
         relay({ type: 'link-close', stream })
@@ -260,6 +256,16 @@ export class Receiver implements InboundEvents {
     const status = this.#context.environment.member(link.origin.name)?.status ?? 'failed'
     if (status === 'alive') link.wasAlive = true
     else if (status === 'failed' && link.wasAlive) link.close('the caller has failed')
+  }
+}
+
+function wireTo(link: Link): Wire {
+  return {
+    write: (pieces, length) => {
+      link.read(Buffer.concat(pieces, length))
+      return true
+    },
+    destroy: () => link.close('the link was closed'),
   }
 }
 

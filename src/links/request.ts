@@ -2,7 +2,7 @@
 import { Received } from '../actors/payload.ts'
 import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
 import type { LinkContext } from './context.ts'
-import { Outgoing } from './outbox.ts'
+import { type Outbox, Outgoing } from './outbox.ts'
 import type { Reply } from './types.ts'
 
 class ReceivedReply extends Received implements Reply {
@@ -102,4 +102,10 @@ export class Request extends Outgoing {
     this.carrier?.onSettled(this.id, isAbandoned)
     return true
   }
+}
+
+/** Removes and returns the requests in a queue, or those of one topic. */
+export function removeRequests(outbox: Outbox, topic?: string): Request[] {
+  const removed = outbox.remove((item) => item instanceof Request && item.topic === (topic ?? item.topic))
+  return removed.filter((item) => item instanceof Request)
 }

@@ -58,9 +58,7 @@ export class Sender {
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.#destination(to)]) {
-      if (destination.name !== environment.nodeName || environment.isShared)
-        destination.publish(message, waits)
-      else if (this.#isSubscribed(topic)) destination.publish(new Outgoing(frame, topic), waits)
+      if (!destination.isLocal || this.#isSubscribed(topic)) destination.publish(message, waits)
     }
     if (waits.length > 0) return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
     this.#bytes += frame.length

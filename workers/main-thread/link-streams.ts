@@ -6,6 +6,7 @@ import { loadTransport } from '../network/custom-transport.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
 import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
+import { free } from './free.ts'
 
 export async function linkStreams(
   settings: Settings,
@@ -14,7 +15,13 @@ export async function linkStreams(
 ): Promise<LinkStreams> {
   const transport = given ?? (await loadTransport(settings.transport))
   if (transport !== undefined) return guardTransport(transport, () => undefined).streams(events)
-  const connections = new TcpConnections(events)
+  const connections = new TcpConnections({
+    ...events,
+    data: (stream, bytes) => {
+      events.data(stream, bytes)
+      free([bytes])
+    },
+  })
   connections.zones.bind(settings.bindIp)
   const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
   return {

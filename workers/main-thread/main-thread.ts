@@ -9,6 +9,7 @@ import { SharedActors } from '../share/shared-actors.ts'
 import { isTraced, trace } from './diagnostics-channels.ts'
 import { LocalDiscovery } from './discovery.ts'
 import { defer, showWarning, warn } from './event-loop.ts'
+import { free } from './free.ts'
 import { startHandlerThreads } from './handler-pool.ts'
 import { linkStreams } from './link-streams.ts'
 import { watchingStalls } from './stall-watch.ts'
@@ -39,6 +40,7 @@ export const mainThread: MainThread = {
   date,
   defer,
   linkStreams,
+  free,
   timer: (milliseconds, run) => {
     const timer = setTimeout(run, milliseconds)
     return () => clearTimeout(timer)

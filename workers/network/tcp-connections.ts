@@ -52,12 +52,13 @@ export class TcpConnections implements Streams {
     else socket.write(bytes)
   }
 
-  /** Writes the pieces with one system call. */
-  writev(stream: number, pieces: readonly Uint8Array[]): void {
+  /** Writes the pieces with one system call. Returns whether the kernel has taken all bytes so far. */
+  writev(stream: number, pieces: readonly Uint8Array[]): boolean {
     const socket = this.#sockets.get(stream)
     socket?.cork()
     for (const piece of pieces) this.write(stream, piece)
     socket?.uncork()
+    return socket?.writableLength === 0 && !socket.destroyed
   }
 
   /**

@@ -197,6 +197,51 @@ test('sends a key to the same process from all callers, and moves only the keys 
   assert.ok(after.every((owner, i) => (before[i] === '1' ? /^[023]$/.test(owner) : owner === before[i])))
 })
 
+test('keeps the order of requests and messages at each process, at the first contact and when one ends', async () => {
+  const { world, caller, processes } = shared(3)
+  for (const [i, text] of numbers(200).entries()) {
+    world.schedule.at(i / 2, () => {
+      if (i === 100) processes[0].kill()
+      if (i % 2 === 0) void caller.publish('news', text)
+      else caller.request('web', 'news', text).catch(() => undefined)
+    })
+  }
+  await world.run(5_000)
+  for (const { log } of processes.slice(1)) {
+    assert.deepEqual(
+      log,
+      log.toSorted((one, other) => Number(one) - Number(other)),
+    )
+    assert.ok(log.length > 130)
+  }
+})
+
+test('asks a process again after its link has broken', async () => {
+  const { world, who } = shared(2)
+  await tally(world, [who()])
+  world.openConnections[0].reset()
+  await world.run(1_000)
+  assert.deepEqual(await tally(world, [who(), who()]), { 0: 1, 1: 1 })
+})
+
+test('does not let a blocked process hold up the first contact for more than a second', async () => {
+  const { world, processes, who } = shared(2)
+  processes[0].block()
+  assert.deepEqual([await tally(world, [who(), who()]), world.now < 1_100], [{ 1: 2 }, true])
+})
+
+test('sends a named message only to the processes that subscribe, if one is known to', async () => {
+  const { world, caller, processes } = shared(2)
+  processes[0].record('rare')
+  void caller.publish('rare', 'x'.repeat(1_000), 'web')
+  await world.run(100)
+  assert.deepEqual([processes[0].log.length, processes[1].stats['links.received.bytes'] < 1_000], [1, true])
+  processes[1].record('new')
+  void caller.publish('new', 'not ready', 'web')
+  await world.run(100)
+  assert.deepEqual(processes[1].log, ['not ready'])
+})
+
 test('resolves ready in a new process when the publishers of the member have reached it', async () => {
   const { world, caller, host, processes } = shared(1)
   void caller.publish('news', 'before')
