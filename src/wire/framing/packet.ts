@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib'
 import type { Counters } from '../../util/counters.ts'
 import { MESSAGE } from '../message-types.ts'
-import { COMPRESS, keysOf, recordReader } from '../messages/fields.ts'
+import { COMPRESS, indexesOf, keysOf, recordReader } from '../messages/fields.ts'
 import { type Reader, readMessage } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
 import {
@@ -27,6 +27,7 @@ const { Algo, Buf } = keysOf(COMPRESS)
 /** The only algorithm. */
 const LZW = 0
 const COMPRESSED = recordReader(COMPRESS)
+const COMPRESSED_FIELD = indexesOf(COMPRESS)
 
 /**
  * Builds the packet for one message. Each layer is written in place, without intermediate copies.
@@ -262,7 +263,7 @@ export function readCompressed(bytes: Uint8Array, start: number, end: number): U
 function compressedFields(message: { algorithm: number; data: Uint8Array }, reader: Reader): void {
   COMPRESSED.begin(reader)
   for (let field = COMPRESSED.next(reader); field >= 0; field = COMPRESSED.next(reader)) {
-    if (field === 0) message.algorithm = reader.uint(255)
+    if (field === COMPRESSED_FIELD.Algo) message.algorithm = reader.uint(255)
     else {
       reader.raw()
       message.data = reader.rawBytes.subarray(reader.rawStart, reader.rawEnd)

@@ -7,7 +7,7 @@
  * Only the side that opened the stream sends the label. Encryption authenticates it on both sides.
  */
 import { MESSAGE } from '../message-types.ts'
-import { PUSH_PULL_HEADER, recordReader, USER_HEADER } from '../messages/fields.ts'
+import { indexesOf, PUSH_PULL_HEADER, recordReader, USER_HEADER } from '../messages/fields.ts'
 import { Malformed, Reader, UNFINISHED } from '../msgpack/reader.ts'
 import { DECODE_LIMITS, type Framing, incomingEncryption } from './framing.ts'
 import { type Keyring, SEAL_OVERHEAD } from './keyring.ts'
@@ -70,6 +70,7 @@ const ESTIMATE_MARGIN = 1.02
 const MAX_SMALL_BODY_BYTES = 65_536
 
 const PUSH_PULL = recordReader(PUSH_PULL_HEADER)
+const PUSH_PULL_FIELD = indexesOf(PUSH_PULL_HEADER)
 const USER = recordReader(USER_HEADER)
 
 const MORE: StreamStep = { kind: 'more' }
@@ -309,8 +310,8 @@ export class StreamReader {
     let userStateLength = 0
     PUSH_PULL.begin(reader)
     for (let field = PUSH_PULL.next(reader); field >= 0; field = PUSH_PULL.next(reader)) {
-      if (field === 0) join = reader.bool()
-      else if (field === 1) nodes = Number(reader.int64())
+      if (field === PUSH_PULL_FIELD.Join) join = reader.bool()
+      else if (field === PUSH_PULL_FIELD.Nodes) nodes = Number(reader.int64())
       else userStateLength = Number(reader.int64())
     }
     if (nodes < 0 || nodes > MAX_NODES) return refused('node-count')

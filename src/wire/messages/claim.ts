@@ -6,7 +6,7 @@ import type { RecordOffsets } from '../../util/member-slab.ts'
 import { MESSAGE } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
+import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
 
 const U8 = 0xff
 const U16 = 0xffff
@@ -65,8 +65,11 @@ export class Claim {
 }
 
 const ALIVE = recordReader(MEMBERLIST.alive)
+const ALIVE_FIELD = indexesOf(MEMBERLIST.alive)
 const SUSPECT = recordReader(MEMBERLIST.suspect)
+const SUSPECT_FIELD = indexesOf(MEMBERLIST.suspect)
 const NODE = recordReader(PUSH_PULL_NODE)
+const NODE_FIELD = indexesOf(PUSH_PULL_NODE)
 
 /** Reads the body of an alive message; false if it is malformed. */
 export function readAlive(claim: Claim, bytes: Uint8Array, start: number, end: number): boolean {
@@ -95,11 +98,11 @@ export function readPushPullNode(claim: Claim, reader: Reader): boolean {
 function aliveFields(claim: Claim, reader: Reader): void {
   ALIVE.begin(reader)
   for (let field = ALIVE.next(reader); field >= 0; field = ALIVE.next(reader)) {
-    if (field === 0) address(claim, reader)
-    else if (field === 1) claim.incarnation = reader.uint(U32)
-    else if (field === 2) meta(claim, reader)
-    else if (field === 3) node(claim, reader)
-    else if (field === 4) claim.port = reader.uint(U16)
+    if (field === ALIVE_FIELD.Addr) address(claim, reader)
+    else if (field === ALIVE_FIELD.Incarnation) claim.incarnation = reader.uint(U32)
+    else if (field === ALIVE_FIELD.Meta) meta(claim, reader)
+    else if (field === ALIVE_FIELD.Node) node(claim, reader)
+    else if (field === ALIVE_FIELD.Port) claim.port = reader.uint(U16)
     else versions(claim, reader)
   }
 }
@@ -107,10 +110,10 @@ function aliveFields(claim: Claim, reader: Reader): void {
 function suspectFields(claim: Claim, reader: Reader): void {
   SUSPECT.begin(reader)
   for (let field = SUSPECT.next(reader); field >= 0; field = SUSPECT.next(reader)) {
-    if (field === 0) from(claim, reader)
-    else if (field === 1) claim.incarnation = reader.uint(U32)
-    else if (field === 2) node(claim, reader)
-    else if (field === 3) claim.evidenceKind = reader.uint(U8)
+    if (field === SUSPECT_FIELD.From) from(claim, reader)
+    else if (field === SUSPECT_FIELD.Incarnation) claim.incarnation = reader.uint(U32)
+    else if (field === SUSPECT_FIELD.Node) node(claim, reader)
+    else if (field === SUSPECT_FIELD.Sign) claim.evidenceKind = reader.uint(U8)
     else witness(claim, reader)
   }
 }
@@ -118,12 +121,12 @@ function suspectFields(claim: Claim, reader: Reader): void {
 function nodeFields(claim: Claim, reader: Reader): void {
   NODE.begin(reader)
   for (let field = NODE.next(reader); field >= 0; field = NODE.next(reader)) {
-    if (field === 0) address(claim, reader)
-    else if (field === 1) claim.incarnation = reader.uint(U32)
-    else if (field === 2) meta(claim, reader)
-    else if (field === 3) node(claim, reader)
-    else if (field === 4) claim.port = reader.uint(U16)
-    else if (field === 5) claim.state = Number(reader.int64())
+    if (field === NODE_FIELD.Addr) address(claim, reader)
+    else if (field === NODE_FIELD.Incarnation) claim.incarnation = reader.uint(U32)
+    else if (field === NODE_FIELD.Meta) meta(claim, reader)
+    else if (field === NODE_FIELD.Name) node(claim, reader)
+    else if (field === NODE_FIELD.Port) claim.port = reader.uint(U16)
+    else if (field === NODE_FIELD.State) claim.state = Number(reader.int64())
     else versions(claim, reader)
   }
 }

@@ -4,7 +4,7 @@
  */
 import { Malformed, Reader } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
-import { COORDINATE, keysOf, recordReader } from './fields.ts'
+import { COORDINATE, indexesOf, keysOf, recordReader } from './fields.ts'
 
 const VERSION = 1
 
@@ -25,6 +25,7 @@ export interface WireCoordinate {
 }
 
 const FIELDS = recordReader(COORDINATE)
+const COORDINATE_FIELD = indexesOf(COORDINATE)
 const { Adjustment, Error: ErrorKey, Height, Vec } = keysOf(COORDINATE)
 const WRONG_DIMENSIONS = new Malformed('a coordinate of another dimension')
 const READER = new Reader()
@@ -55,9 +56,9 @@ export function readCoordinate(payload: Uint8Array, dimensions: number): WireCoo
     const reader = READER.reset(payload, 1, payload.length)
     FIELDS.begin(reader)
     for (let field = FIELDS.next(reader); field >= 0; field = FIELDS.next(reader)) {
-      if (field === 0) coordinate.adjustment = reader.float()
-      else if (field === 1) coordinate.error = reader.float()
-      else if (field === 2) coordinate.height = reader.float()
+      if (field === COORDINATE_FIELD.Adjustment) coordinate.adjustment = reader.float()
+      else if (field === COORDINATE_FIELD.Error) coordinate.error = reader.float()
+      else if (field === COORDINATE_FIELD.Height) coordinate.height = reader.float()
       else coordinate.vector = readVector(reader, dimensions)
     }
   } catch (error) {

@@ -6,7 +6,7 @@
 import { MESSAGE, SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
-import { keysOf, NEWEST, recordReader, SERF_MESSAGES, STREAM } from './fields.ts'
+import { indexesOf, keysOf, NEWEST, recordReader, SERF_MESSAGES, STREAM } from './fields.ts'
 
 const U32 = 0xffff_ffff
 const EMPTY = new Uint8Array(0)
@@ -76,10 +76,15 @@ export interface NewestEvents {
 }
 
 const REQUEST = recordReader(SERF_MESSAGES.eventQuestion)
+const REQUEST_FIELD = indexesOf(SERF_MESSAGES.eventQuestion)
 const RESPONSE = recordReader(SERF_MESSAGES.eventAnswer)
+const RESPONSE_FIELD = indexesOf(SERF_MESSAGES.eventAnswer)
 const NEWEST_EVENTS = recordReader(SERF_MESSAGES.newestEvents)
+const NEWEST_EVENTS_FIELD = indexesOf(SERF_MESSAGES.newestEvents)
 const ONE = recordReader(NEWEST)
+const NEWEST_FIELD = indexesOf(NEWEST)
 const SUMMARY = recordReader(STREAM)
+const SUMMARY_FIELD = indexesOf(STREAM)
 const requestKeys = keysOf(SERF_MESSAGES.eventQuestion)
 const response = keysOf(SERF_MESSAGES.eventAnswer)
 const newest = keysOf(SERF_MESSAGES.newestEvents)
@@ -118,12 +123,12 @@ export function readRepairRequest(bytes: Uint8Array, start: number, end: number)
 function requestFields(request: RepairRequest, reader: Reader): void {
   REQUEST.begin(reader)
   for (let field = REQUEST.next(reader); field >= 0; field = REQUEST.next(reader)) {
-    if (field === 0) request.from = view(reader)
-    else if (field === 1) request.ranges = rangesIn(reader)
-    else if (field === 2) request.processNumber = reader.uint(U32)
-    else if (field === 3) request.isRelayed = reader.bool()
-    else if (field === 4) request.since = reader.lamport()
-    else if (field === 6) request.probe = reader.lamport()
+    if (field === REQUEST_FIELD.From) request.from = view(reader)
+    else if (field === REQUEST_FIELD.Numbers) request.ranges = rangesIn(reader)
+    else if (field === REQUEST_FIELD.Process) request.processNumber = reader.uint(U32)
+    else if (field === REQUEST_FIELD.Relayed) request.isRelayed = reader.bool()
+    else if (field === REQUEST_FIELD.Since) request.since = reader.lamport()
+    else if (field === REQUEST_FIELD.Probe) request.probe = reader.lamport()
     else request.source = view(reader)
   }
   if (request.ranges.length === 0 || request.ranges.length % 2 !== 0) throw WRONG_NUMBERS
@@ -185,12 +190,13 @@ export function readRepairResponse(
 function responseFields(given: RepairResponse, reader: Reader): void {
   RESPONSE.begin(reader)
   for (let field = RESPONSE.next(reader); field >= 0; field = RESPONSE.next(reader)) {
-    if (field === 0) given.hasEnded = reader.bool()
-    else if (field === 1) for (let left = reader.array(); left > 0; left--) given.events.push(view(reader))
-    else if (field === 2) given.first = reader.lamport()
-    else if (field === 3) given.processNumber = reader.uint(U32)
-    else if (field === 5) given.probe = reader.lamport()
-    else if (field === 6) given.marks = marksIn(reader)
+    if (field === RESPONSE_FIELD.Ended) given.hasEnded = reader.bool()
+    else if (field === RESPONSE_FIELD.Events)
+      for (let left = reader.array(); left > 0; left--) given.events.push(view(reader))
+    else if (field === RESPONSE_FIELD.First) given.first = reader.lamport()
+    else if (field === RESPONSE_FIELD.Process) given.processNumber = reader.uint(U32)
+    else if (field === RESPONSE_FIELD.Probe) given.probe = reader.lamport()
+    else if (field === RESPONSE_FIELD.Marks) given.marks = marksIn(reader)
     else given.source = view(reader)
   }
 }
@@ -231,7 +237,7 @@ export function readNewestEvents(bytes: Uint8Array, start: number, end: number):
 function newestFields(response: NewestEvents, reader: Reader): void {
   NEWEST_EVENTS.begin(reader)
   for (let field = NEWEST_EVENTS.next(reader); field >= 0; field = NEWEST_EVENTS.next(reader)) {
-    if (field === 0) response.from = view(reader)
+    if (field === NEWEST_EVENTS_FIELD.From) response.from = view(reader)
     else response.newest = readNewest(reader)
   }
 }
@@ -247,8 +253,8 @@ function newestEventIn(reader: Reader): NewestEvent {
   const one: NewestEvent = { source: EMPTY, processNumber: 0, seq: 0 }
   ONE.begin(reader)
   for (let field = ONE.next(reader); field >= 0; field = ONE.next(reader)) {
-    if (field === 0) one.source = view(reader)
-    else if (field === 1) one.processNumber = reader.uint(U32)
+    if (field === NEWEST_FIELD.S) one.source = view(reader)
+    else if (field === NEWEST_FIELD.T) one.processNumber = reader.uint(U32)
     else one.seq = reader.lamport()
   }
   return one
@@ -284,8 +290,8 @@ function summaryIn(reader: Reader): StreamSummary {
   const stream: StreamSummary = { source: EMPTY, processNumber: 0, marks: [] }
   SUMMARY.begin(reader)
   for (let field = SUMMARY.next(reader); field >= 0; field = SUMMARY.next(reader)) {
-    if (field === 0) stream.source = view(reader)
-    else if (field === 1) stream.processNumber = reader.uint(U32)
+    if (field === SUMMARY_FIELD.S) stream.source = view(reader)
+    else if (field === SUMMARY_FIELD.T) stream.processNumber = reader.uint(U32)
     else stream.marks = marksIn(reader)
   }
   return stream

@@ -7,7 +7,7 @@ import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { readStreams, type StreamSummary, view, writeStreams } from './event-repair.ts'
-import { keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
+import { indexesOf, keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
 import { type Origin, type UserEventCursor, writeOrigin } from './user-events.ts'
 
 /**
@@ -29,6 +29,7 @@ export interface StateIndex {
 }
 
 const STATE = recordReader(SERF_MESSAGES.pushPull)
+const STATE_FIELD = indexesOf(SERF_MESSAGES.pushPull)
 
 /**
  * Finds the parts of a state whose body begins at `start`, reading little more than lengths;
@@ -58,16 +59,16 @@ function stateFields(index: StateIndex, reader: Reader): void {
 }
 
 function stateField(index: StateIndex, field: number, reader: Reader): void {
-  if (field === 0) index.eventTime = reader.lamportOrEndless()
-  else if (field === 2) index.lamportTime = reader.lamportOrEndless()
-  else if (field === 4) index.queryTime = reader.lamportOrEndless()
-  else if (field === 6) index.streams = readStreams(reader)
-  else if (field === 7) index.from = view(reader)
-  else if (field === 1) {
+  if (field === STATE_FIELD.EventLTime) index.eventTime = reader.lamportOrEndless()
+  else if (field === STATE_FIELD.LTime) index.lamportTime = reader.lamportOrEndless()
+  else if (field === STATE_FIELD.QueryLTime) index.queryTime = reader.lamportOrEndless()
+  else if (field === STATE_FIELD.Streams) index.streams = readStreams(reader)
+  else if (field === STATE_FIELD.Writer) index.from = view(reader)
+  else if (field === STATE_FIELD.Events) {
     index.eventsCount = reader.array()
     index.eventsAt = reader.at
     skipMany(reader, index.eventsCount)
-  } else if (field === 3) {
+  } else if (field === STATE_FIELD.LeftMembers) {
     index.leftCount = reader.array()
     index.leftAt = reader.at
     skipMany(reader, index.leftCount)
@@ -83,7 +84,9 @@ function skipMany(reader: Reader, count: number): void {
 }
 
 const SLOT_READER = recordReader(SLOT)
+const SLOT_FIELD = indexesOf(SLOT)
 const EVENT_READER = recordReader(SLOT_EVENT)
+const EVENT_FIELD = indexesOf(SLOT_EVENT)
 const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /**
@@ -99,7 +102,7 @@ export function eachSlotEvent(reader: Reader, visit: (event: SlotEvent) => void)
   let count = 0
   SLOT_READER.begin(reader)
   for (let field = SLOT_READER.next(reader); field >= 0; field = SLOT_READER.next(reader)) {
-    if (field === 1) lamportTime = reader.lamportOrEndless()
+    if (field === SLOT_FIELD.LTime) lamportTime = reader.lamportOrEndless()
     else {
       count = reader.array()
       eventsAt = reader.at
@@ -122,8 +125,8 @@ function slotEvent(reader: Reader, lamportTime: number): SlotEvent {
   }
   EVENT_READER.begin(reader)
   for (let field = EVENT_READER.next(reader); field >= 0; field = EVENT_READER.next(reader)) {
-    if (field === 3) event.processNumber = reader.uint(0xffff_ffff)
-    else if (field === 4) event.seq = reader.lamport()
+    if (field === EVENT_FIELD.T) event.processNumber = reader.uint(0xffff_ffff)
+    else if (field === EVENT_FIELD.U) event.seq = reader.lamport()
     else slotText(event, field, reader)
   }
   return event
@@ -133,10 +136,10 @@ function slotText(event: SlotEvent, field: number, reader: Reader): void {
   reader.raw()
   if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
   const { rawStart, rawEnd } = reader
-  if (field === 0) {
+  if (field === EVENT_FIELD.Name) {
     event.nameStart = rawStart
     event.nameEnd = rawEnd
-  } else if (field === 1) {
+  } else if (field === EVENT_FIELD.Payload) {
     event.payloadStart = rawStart
     event.payloadEnd = rawEnd
     event.payloadNil = reader.rawNil

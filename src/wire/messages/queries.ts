@@ -5,7 +5,7 @@
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { DESTINATION, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
+import { DESTINATION, indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 
 const EMPTY = new Uint8Array(0)
 const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
@@ -40,6 +40,7 @@ export class QueryCursor {
 }
 
 const QUERY = recordReader(SERF_MESSAGES.query)
+const QUERY_FIELD = indexesOf(SERF_MESSAGES.query)
 
 /** Reads the body of a query; false if it is malformed. */
 export function readQuery(cursor: QueryCursor, bytes: Uint8Array, start: number, end: number): boolean {
@@ -59,12 +60,12 @@ function queryFields(cursor: QueryCursor, reader: Reader): void {
 
 function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
   switch (field) {
-    case 0:
+    case QUERY_FIELD.Addr:
       raw(reader)
       cursor.addressStart = reader.rawStart
       cursor.addressEnd = reader.rawEnd
       return
-    case 1:
+    case QUERY_FIELD.Filters:
       cursor.filtersStart = reader.at
       // Only the list is checked here. Its patterns are compiled in dispatch, which can afford the
       // time.
@@ -73,17 +74,17 @@ function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
       reader.skip()
       cursor.filtersEnd = reader.at
       return
-    case 5:
+    case QUERY_FIELD.Name:
       raw(reader)
       cursor.nameStart = reader.rawStart
       cursor.nameEnd = reader.rawEnd
       return
-    case 6:
+    case QUERY_FIELD.Payload:
       raw(reader)
       cursor.payloadStart = reader.rawStart
       cursor.payloadEnd = reader.rawEnd
       return
-    case 9:
+    case QUERY_FIELD.SourceNode:
       raw(reader)
       cursor.sourceStart = reader.rawStart
       cursor.sourceEnd = reader.rawEnd
@@ -94,11 +95,11 @@ function queryField(cursor: QueryCursor, field: number, reader: Reader): void {
 }
 
 function queryNumber(cursor: QueryCursor, field: number, reader: Reader): void {
-  if (field === 2) cursor.flags = reader.uint(U32)
-  else if (field === 3) cursor.id = reader.uint(U32)
-  else if (field === 4) cursor.lamportTime = reader.lamport()
-  else if (field === 7) cursor.port = reader.uint(U16)
-  else if (field === 8) cursor.relayFactor = reader.uint(U8)
+  if (field === QUERY_FIELD.Flags) cursor.flags = reader.uint(U32)
+  else if (field === QUERY_FIELD.ID) cursor.id = reader.uint(U32)
+  else if (field === QUERY_FIELD.LTime) cursor.lamportTime = reader.lamport()
+  else if (field === QUERY_FIELD.Port) cursor.port = reader.uint(U16)
+  else if (field === QUERY_FIELD.RelayFactor) cursor.relayFactor = reader.uint(U8)
   else cursor.timeout = Number(reader.int64()) / NS_PER_MS
 }
 
@@ -115,6 +116,7 @@ export class ResponseCursor {
 }
 
 const RESPONSE = recordReader(SERF_MESSAGES.queryResponse)
+const RESPONSE_FIELD = indexesOf(SERF_MESSAGES.queryResponse)
 
 /** Reads the body of a query response; false if it is malformed. */
 export function readResponse(cursor: ResponseCursor, bytes: Uint8Array, start: number, end: number): boolean {
@@ -131,12 +133,12 @@ function responseFields(cursor: ResponseCursor, reader: Reader): void {
 }
 
 function responseField(cursor: ResponseCursor, field: number, reader: Reader): void {
-  if (field === 0) cursor.flags = reader.uint(U32)
-  else if (field === 2) cursor.id = reader.uint(U32)
-  else if (field === 3) cursor.lamportTime = reader.lamport()
+  if (field === RESPONSE_FIELD.Flags) cursor.flags = reader.uint(U32)
+  else if (field === RESPONSE_FIELD.ID) cursor.id = reader.uint(U32)
+  else if (field === RESPONSE_FIELD.LTime) cursor.lamportTime = reader.lamport()
   else {
     raw(reader)
-    if (field === 1) {
+    if (field === RESPONSE_FIELD.From) {
       cursor.fromStart = reader.rawStart
       cursor.fromEnd = reader.rawEnd
     } else {
@@ -159,7 +161,9 @@ export class RelayCursor {
 }
 
 const RELAY = recordReader(SERF_MESSAGES.relay)
+const RELAY_FIELD = indexesOf(SERF_MESSAGES.relay)
 const DESTINATION_READER = recordReader(DESTINATION)
+const DESTINATION_FIELD = indexesOf(DESTINATION)
 
 /** Reads the header of a relay; false if it is malformed. */
 export function readRelay(cursor: RelayCursor, bytes: Uint8Array, start: number, end: number): boolean {
@@ -172,7 +176,7 @@ export function readRelay(cursor: RelayCursor, bytes: Uint8Array, start: number,
 function relayFields(cursor: RelayCursor, reader: Reader): void {
   RELAY.begin(reader)
   for (let field = RELAY.next(reader); field >= 0; field = RELAY.next(reader)) {
-    if (field === 0) destinationFields(cursor, reader)
+    if (field === RELAY_FIELD.DestAddr) destinationFields(cursor, reader)
     else {
       raw(reader)
       cursor.nameStart = reader.rawStart
@@ -186,10 +190,10 @@ function destinationFields(cursor: RelayCursor, reader: Reader): void {
   const fields = DESTINATION_READER
   fields.begin(reader)
   for (let field = fields.next(reader); field >= 0; field = fields.next(reader)) {
-    if (field === 1) cursor.port = reader.uint(U16)
+    if (field === DESTINATION_FIELD.Port) cursor.port = reader.uint(U16)
     else {
       raw(reader)
-      if (field !== 0) continue
+      if (field !== DESTINATION_FIELD.IP) continue
       cursor.addressStart = reader.rawStart
       cursor.addressEnd = reader.rawEnd
     }

@@ -2,7 +2,7 @@
 
 import { Malformed, Reader } from '../msgpack/reader.ts'
 import { Writer } from '../msgpack/writer.ts'
-import { keysOf, recordReader, TAG_FILTER } from './fields.ts'
+import { indexesOf, keysOf, recordReader, TAG_FILTER } from './fields.ts'
 
 const KIND = { names: 0, tag: 1 } as const
 /**
@@ -15,6 +15,7 @@ const UTF8 = new TextDecoder()
 const READER = new Reader()
 const { Expr, Tag } = keysOf(TAG_FILTER)
 const TAG_FIELDS = recordReader(TAG_FILTER)
+const TAG_FIELD = indexesOf(TAG_FILTER)
 const TOO_MANY = new Malformed('more filters or names than are read')
 
 export type Filter =
@@ -84,7 +85,7 @@ function readTagFilter(reader: Reader): Filter {
   let pattern = ''
   TAG_FIELDS.begin(reader)
   for (let field = TAG_FIELDS.next(reader); field >= 0; field = TAG_FIELDS.next(reader)) {
-    if (field === 0) pattern = text(reader)
+    if (field === TAG_FIELD.Expr) pattern = text(reader)
     else tag = text(reader)
   }
   return { kind: 'tag', tag, pattern }

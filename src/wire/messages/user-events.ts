@@ -5,7 +5,7 @@
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
+import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 
 const EMPTY = new Uint8Array(0)
 const U32 = 0xffff_ffff
@@ -21,6 +21,7 @@ export class IntentCursor {
 }
 
 const INTENT = recordReader(SERF_MESSAGES.leave)
+const INTENT_FIELD = indexesOf(SERF_MESSAGES.leave)
 
 /** Reads the body of a join or leave intent; false if it is malformed. */
 export function readIntent(intent: IntentCursor, bytes: Uint8Array, start: number, end: number): boolean {
@@ -34,8 +35,8 @@ export function readIntent(intent: IntentCursor, bytes: Uint8Array, start: numbe
 function intentFields(intent: IntentCursor, reader: Reader): void {
   INTENT.begin(reader)
   for (let field = INTENT.next(reader); field >= 0; field = INTENT.next(reader)) {
-    if (field === 0) intent.lamportTime = reader.lamport()
-    else if (field === 2) intent.prune = reader.bool()
+    if (field === INTENT_FIELD.LTime) intent.lamportTime = reader.lamport()
+    else if (field === INTENT_FIELD.Prune) intent.prune = reader.bool()
     else {
       reader.raw()
       intent.bytes = reader.rawBytes
@@ -65,6 +66,7 @@ export class UserEventCursor {
 }
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
+const EVENT_FIELD = indexesOf(SERF_MESSAGES.userEvent)
 const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
 
 /** Reads the body of a user event; false if it is malformed. */
@@ -88,10 +90,10 @@ export function readUserEvent(
 function eventFields(cursor: UserEventCursor, reader: Reader): void {
   EVENT.begin(reader)
   for (let field = EVENT.next(reader); field >= 0; field = EVENT.next(reader)) {
-    if (field === 0) cursor.coalesce = reader.bool()
-    else if (field === 1) cursor.lamportTime = reader.lamport()
-    else if (field === 5) cursor.processNumber = reader.uint(U32)
-    else if (field === 6) cursor.seq = reader.lamport()
+    if (field === EVENT_FIELD.CC) cursor.coalesce = reader.bool()
+    else if (field === EVENT_FIELD.LTime) cursor.lamportTime = reader.lamport()
+    else if (field === EVENT_FIELD.T) cursor.processNumber = reader.uint(U32)
+    else if (field === EVENT_FIELD.U) cursor.seq = reader.lamport()
     else eventText(cursor, field, reader)
   }
 }
@@ -101,10 +103,10 @@ function eventText(cursor: UserEventCursor, field: number, reader: Reader): void
   // Go also accepts a list of numbers. No known peer writes one, and offsets into the message
   // could not describe it.
   if (reader.rawBytes !== reader.bytes) throw BYTES_AS_LIST
-  if (field === 2) {
+  if (field === EVENT_FIELD.Name) {
     cursor.nameStart = reader.rawStart
     cursor.nameEnd = reader.rawEnd
-  } else if (field === 4) {
+  } else if (field === EVENT_FIELD.S) {
     cursor.sourceStart = reader.rawStart
     cursor.sourceEnd = reader.rawEnd
   } else {
