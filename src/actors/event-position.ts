@@ -17,11 +17,11 @@ export interface EventPosition {
   next: number
   /** The age of the process. For a stream that is not in `series`, all events since then count. */
   ageMs?: number
-  series: readonly SeriesPosition[]
+  series: readonly StreamPosition[]
 }
 
 /** The position in the stream of one sender process. */
-export interface SeriesPosition {
+export interface StreamPosition {
   /** The sender's name, one character per byte. */
   source: string
   processNumber: number
@@ -34,9 +34,9 @@ export interface SeriesPosition {
 export class EventPositionTracker {
   readonly #first: number
   #next: number
-  readonly #streams = new BoundedMap<string, SeriesPosition>(MAX_STREAMS)
+  readonly #streams = new BoundedMap<string, StreamPosition>(MAX_STREAMS)
   /** A cache: most events belong to the same stream as the previous one. */
-  #last: SeriesPosition | undefined
+  #last: StreamPosition | undefined
 
   constructor({ first, next, series }: EventPosition) {
     this.#first = first

@@ -5,7 +5,7 @@
 import type { ActorName, Refusal, SeedOutcome } from '../errors/errors.ts'
 
 /** An address on the network. */
-export interface NoticePlace {
+export interface NoticeAddress {
   readonly ip: string
   readonly port: number
 }
@@ -17,9 +17,9 @@ export interface NameConflict {
   readonly about: 'self' | 'member'
   readonly name: string
   /** The address in the member list. */
-  readonly existing: NoticePlace
+  readonly existing: NoticeAddress
   /** The address of the other member. */
-  readonly other: NoticePlace
+  readonly other: NoticeAddress
 }
 
 /**
@@ -34,7 +34,7 @@ export interface MemberRestart {
   readonly port: number
   readonly incarnation: number
   /** Address and incarnation before the restart. */
-  readonly previous: NoticePlace & { readonly incarnation: number }
+  readonly previous: NoticeAddress & { readonly incarnation: number }
 }
 
 /** An admission rule rejected a member, which is therefore not listed. */

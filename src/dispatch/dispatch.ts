@@ -7,7 +7,7 @@ import { type Actor, firstWake, type TimedPart } from '../actors/actor.ts'
 import type { Answer, CommandType, DispatchCommand } from '../actors/commands.ts'
 import type { DeliveredStates } from '../actors/event-folding.ts'
 import type { ToDispatch } from '../actors/mail.ts'
-import type { NameConflict, NoticePlace } from '../actors/notices.ts'
+import type { NameConflict, NoticeAddress } from '../actors/notices.ts'
 import { serializeError } from '../errors/serialize.ts'
 import type { Settings } from '../options/options.ts'
 import type { Report } from '../util/counters.ts'
@@ -159,7 +159,7 @@ export class Dispatch implements Actor<ToDispatch> {
    * Another member has this node's name and started a vote on it. This node's own vote query
    * arrives here too.
    */
-  #onRival(other: NoticePlace): void {
+  #onRival(other: NoticeAddress): void {
     const { members, ownName, settings } = this.#context
     const own = members.find(ownName)
     if (this.#nameConflictVote.isRunning || own === undefined) return

@@ -4,7 +4,7 @@
  * handler may respond asynchronously.
  */
 
-import type { NoticePlace } from '../../actors/notices.ts'
+import type { NoticeAddress } from '../../actors/notices.ts'
 import { isEqual } from '../../util/bytes.ts'
 import type { Counters } from '../../util/counters.ts'
 import { writeConflictResponse } from '../../wire/messages/internal-queries.ts'
@@ -21,7 +21,7 @@ export interface InternalQuery {
   /** The name of the querying member. */
   readonly source: string
   /** The claimed address of the querying member. */
-  readonly from: NoticePlace
+  readonly from: NoticeAddress
   /** Whether a response with this payload is within the limit. */
   fits(payload: Uint8Array): boolean
   /**
@@ -62,7 +62,7 @@ export class InternalQueries {
 export function answerFromView(
   internalQueries: InternalQueries,
   { ownName, members }: DispatchContext,
-  onRival: (rival: NoticePlace) => void,
+  onRival: (rival: NoticeAddress) => void,
 ): void {
   // The ack is the whole response, and has already been sent.
   internalQueries.handle(PING_QUERY, () => undefined)

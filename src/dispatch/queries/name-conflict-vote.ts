@@ -7,7 +7,7 @@
  * is partitioned, or alone with its rival, would shut down.
  */
 import type { QueryAnswer } from '../../actors/commands.ts'
-import type { NoticePlace } from '../../actors/notices.ts'
+import type { NoticeAddress } from '../../actors/notices.ts'
 import { formatIp } from '../../wire/address.ts'
 import { readConflictResponse } from '../../wire/messages/internal-queries.ts'
 import type { Facades } from '../delivery/facades.ts'
@@ -33,7 +33,7 @@ export class NameConflictVote {
   }
 
   /** Starts a vote between this node's address and another one, unless a vote is running. */
-  start(own: NoticePlace, other: NoticePlace): void {
+  start(own: NoticeAddress, other: NoticeAddress): void {
     if (this.isRunning) return
     this.isRunning = true
     const votes: Vote[] = []
@@ -57,7 +57,7 @@ export class NameConflictVote {
     })
   }
 
-  #decide({ ip: address, port }: NoticePlace, votes: readonly Vote[]): void {
+  #decide({ ip: address, port }: NoticeAddress, votes: readonly Vote[]): void {
     this.isRunning = false
     const name = this.#name
     const ours = votes.filter((vote) => vote === 'own').length
@@ -73,7 +73,7 @@ export class NameConflictVote {
  * The vote in a response; none if it is malformed. A member that does not know the name votes
  * against this node.
  */
-function voteOf({ payload }: QueryAnswer, own: NoticePlace): Vote[] {
+function voteOf({ payload }: QueryAnswer, own: NoticeAddress): Vote[] {
   const seen = readConflictResponse(payload)
   if (seen === undefined) return []
   const isOwn = seen !== null && formatIp(seen.address) === own.ip && seen.port === own.port
