@@ -6,17 +6,17 @@ import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { hasNamespaces, inNamespace, NetworkNamespace } from '../../harness/processes/namespaces.ts'
+import { inNamespace, NetworkNamespace } from '../../harness/processes/namespaces.ts'
 import { modulePath } from '../helpers/checkout.ts'
 import { folderOf } from '../helpers/local.ts'
-import { IS_CI } from '../helpers/scale.ts'
+import { withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { run } from '../packaging/workshop.ts'
 
 const MACOS_TMPDIR_BYTES = 48
 const TIMEOUT_MS = 1_800_000
 
 test('`npm test` passes with only 127.0.0.1 and without privileges', {
-  skip: !IS_CI && !hasNamespaces() && 'network namespaces need Linux and root',
+  skip: withoutNamespaces,
 }, async (t) => {
   const machine = new NetworkNamespace(t)
   machine.configure('addr del 127.0.0.1/8 dev lo; addr add 127.0.0.1/32 dev lo')

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { blocksOf, patternOf } from '../docs/pages.ts'
 import { checkout } from '../helpers/checkout.ts'
+import { withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { suiteScope } from '../helpers/suite-scope.ts'
 import { withoutProgram } from '../helpers/tools.ts'
 import { run } from '../packaging/workshop.ts'
@@ -34,7 +35,7 @@ console.log(reply.from + ': ' + reply.text())
 await Promise.all([client.shutdown(), server.shutdown()])
 `
 
-describe('Node.js for Windows', { skip: withoutProgram('wine') }, () => {
+describe('Node.js for Windows', { skip: withoutProgram('wine') || withoutNamespaces }, () => {
   const scope = suiteScope()
   let directory: string
   let clone: string

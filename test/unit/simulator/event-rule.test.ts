@@ -121,6 +121,6 @@ test('throws if two events have the same ID', () => {
 
 test('imports nothing', () => {
   const extension = import.meta.url.slice(-2)
-  const file = new URL(`../../../src/simulator/checks/event-rule.${extension}`, import.meta.url)
+  const file = new URL(`../../../harness/simulated/event-rule.${extension}`, import.meta.url)
   assert.doesNotMatch(readFileSync(file, 'utf8'), /^import /m)
 })
