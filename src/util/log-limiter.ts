@@ -92,14 +92,14 @@ export class FramingWarnings {
     if (!this.#keyWarnings.allows('keys', now)) return
     this.#log(
       'warn',
-      `a ${what} from ${peer} was refused: it is not encrypted, or under none of our keys. ${this.#keyringFile === '' ? 'Do all members have the same keys?' : staleKeyring(this.#keyringFile)}`,
+      `a ${what} from ${peer} was refused: it is not encrypted, or encrypted with an unknown key. ${this.#keyringFile === '' ? 'Do all members have the same keys?' : staleKeyring(this.#keyringFile)}`,
     )
   }
 }
 
 /** A hint for a member that was down during a key rotation. */
 export function staleKeyring(keyringFile: string): string {
-  return `Our keys are those of ${keyringFile}: if this member missed a rotation, write the new key there`
+  return `The local keys are from ${keyringFile}: if this member missed a rotation, write the new key there`
 }
 
 function labelText(label: Uint8Array): string {

@@ -40,11 +40,11 @@ test('warns once about a stale keyring, and rejects join() with the reason', asy
   const warn = (message: string) => said.push(message)
   const logger = { debug: () => undefined, info: () => undefined, warn, error: warn }
   const back = await start(t, { ...options, logger, rejoin: { minInterval: 50, maxInterval: 200 } })
-  const aboutKeys = () => said.filter((message) => /under none of our keys/.test(message))
+  const aboutKeys = () => said.filter((message) => /encrypted with an unknown key/.test(message))
   await until('it says so', () => aboutKeys().length > 0)
   await new Promise((resolve) => setTimeout(resolve, 600))
   assert.equal(aboutKeys().length, 1, 'once, however often it is tried')
-  const cure = `Our keys are those of ${keyringFile}: if this member missed a rotation, write the new key there`
+  const cure = `The local keys are from ${keyringFile}: if this member missed a rotation, write the new key there`
   assert.ok(aboutKeys()[0].endsWith(cure), aboutKeys()[0])
   assert.equal(back.memberCount, 1)
   assert.equal(back.connection, 'joining', 'it is still to come into its cluster')

@@ -17,7 +17,7 @@ test('rejects create() if the folder of a file is missing', async () => {
   for (const option of ['snapshotPath', 'tagsFile'] as const) {
     await assert.rejects(Cluster.create({ ...start, [option]: nowhere }), (error) => {
       assert.ok(error instanceof FileUnreadable)
-      assert.match(error.message, /the folder .*none is not there/)
+      assert.match(error.message, /the directory .*none does not exist/)
       return true
     })
     const cluster = await Cluster.create({ ...start, [option]: join(folder, option) })

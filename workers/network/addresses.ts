@@ -83,8 +83,8 @@ export async function addressToBind(
   const [ip] = inOrder(found.filter((one) => own.has(one)))
   if (ip !== undefined) return { ip, reason: `an address of the host name ${bindIp}` }
   const bound =
-    'an IP address, an interface of this host, or a host name that stands for an address of this host'
-  const but = found.length === 0 ? '' : `; it stands for ${found.join(', ')}`
+    'an IP address, an interface of this host, or a host name that resolves to an address of this host'
+  const but = found.length === 0 ? '' : `; it resolves to ${found.join(', ')}`
   throw new InvalidOption('bind', bindIp, bound + but)
 }
 
@@ -172,12 +172,12 @@ async function addressByName(
     infos?.map(({ address }) => machine.stable?.(address) ?? address) ?? (await addressesOf(name, machine))
   if (ips === 'unanswered') {
     const { ip } = chooseAddress(wanted, machine)
-    return { ip, reason: `no name server says yet what ${name} stands for`, isProvisional: true }
+    return { ip, reason: `${name} does not resolve yet`, isProvisional: true }
   }
   // Configured name servers ignore the hosts file, so their answer is intended.
   if (infos === undefined && dnsServers.length === 0 && isUselessName(name, ips)) {
     const { ip } = isUnspecified(bindIp) ? chooseAddress(wanted, machine) : { ip: unzoned(bindIp) }
-    return { ip, reason: `other hosts cannot reach ${ips.join(' or ')}, which ${name} stands for` }
+    return { ip, reason: `other hosts cannot reach ${ips.join(' or ')}, which ${name} resolves to` }
   }
   const kind = infos === undefined ? 'host name' : 'interface'
   for (const family of families) {
@@ -186,7 +186,7 @@ async function addressByName(
     const ip = fit.includes(current) ? current : inOrder(fit)[0]
     if (ip !== undefined) return { ip: unzoned(ip), reason: `an address of the ${kind} ${name}` }
   }
-  const bound = `an address, an interface or a host name that stands for an ${families.join(' or ')} address`
+  const bound = `an address, an interface or a host name that resolves to an ${families.join(' or ')} address`
   throw new InvalidOption('advertise', name, bound)
 }
 

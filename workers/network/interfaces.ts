@@ -39,7 +39,7 @@ export function whyUnlisted(): string | undefined {
 }
 
 const UNLISTED_MESSAGE =
-  'the system does not let this process list its interfaces. In a unit of systemd, RestrictAddressFamilies needs AF_NETLINK for that'
+  'the system does not let this process list its interfaces. In a systemd unit, RestrictAddressFamilies needs AF_NETLINK for that'
 
 /**
  * Whether an interface of this name exists, also without an address. Systems other than Linux list

@@ -122,7 +122,7 @@ async function openToRead(path: string): Promise<FileHandle> {
   } catch (error) {
     const directory = dirname(path)
     if (await isThere(directory)) throw error
-    throw Object.assign(new Error(`the folder ${directory} is not there`), { code: 'ENOTDIR' })
+    throw Object.assign(new Error(`the directory ${directory} does not exist`), { code: 'ENOTDIR' })
   }
 }
 

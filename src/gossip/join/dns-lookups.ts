@@ -62,7 +62,7 @@ export class DnsLookups {
         this.onResolved(
           id,
           [],
-          `the resolver gave no answer within ${settings.tcpTimeout} ms. A program that fills libuv's thread pool can delay it too`,
+          `the resolver did not respond within ${settings.tcpTimeout} ms. An application that fills libuv's thread pool can delay it too`,
         )
     }
   }

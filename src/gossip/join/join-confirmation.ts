@@ -144,7 +144,7 @@ export class JoinConfirmation {
   cancel(ticket: number): void {
     for (const join of this.#joins)
       if (join.ticket === ticket && ticket !== 0 && join.onResult !== undefined)
-        this.#conclude(join, { kind: 'unconfirmed', reason: 'silent', detail: 'the join was given up' })
+        this.#conclude(join, { kind: 'unconfirmed', reason: 'silent', detail: 'the join was cancelled' })
   }
 
   /** A packet has arrived. `own`: it has this member's newest alive message, or a ping with its name. */

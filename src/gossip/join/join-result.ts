@@ -85,7 +85,7 @@ export function resultAfterTimeout(
   if (rival !== undefined) return nameTaken(self, rival.entry.address)
   const addresses = peers.map(addressOf).join(', ')
   if (peers.some(listsThisMember)) {
-    const detail = `no packet comes back from ${addresses}, although TCP works: is UDP blocked on the way, or our advertised address wrong?`
+    const detail = `no packet comes back from ${addresses}, although TCP works: is UDP blocked, or is the advertised address wrong?`
     return { kind: 'unconfirmed', reason: 'firewall', detail }
   }
   const rejecting = peers.find(({ entry, states }) => states > 0 && entry.state === 'absent')

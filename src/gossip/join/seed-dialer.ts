@@ -170,7 +170,7 @@ export class SeedDialer {
       if (join.ticket !== ticket || ticket === 0) continue
       for (const dial of join.dials.values()) {
         if (dial.state === 'open') this.#pushPull.cancel(dial.pushPullId)
-        if (dial.state === 'open' || dial.state === 'queued') this.#fail(join, dial, 'the join was given up')
+        if (dial.state === 'open' || dial.state === 'queued') this.#fail(join, dial, 'the join was cancelled')
       }
       this.#report(join)
       this.#remove(join)
@@ -289,7 +289,7 @@ export class SeedDialer {
     else if (dial !== undefined) {
       dial.outcomes.push(outcome)
       if (dial.state === 'reached') outcome.reached = true
-    } else if (join.dials.size >= MAX_ADDRESSES) addError(join, outcome, `${text}: one address too many`)
+    } else if (join.dials.size >= MAX_ADDRESSES) addError(join, outcome, `${text}: too many addresses`)
     else join.dials.set(text, this.#newDial(address, outcome))
   }
 

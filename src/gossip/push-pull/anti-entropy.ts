@@ -159,7 +159,7 @@ export class AntiEntropy {
       }
       failure.reportAt = Number.POSITIVE_INFINITY
       if (this.#reports.allows('tcp', clock.now))
-        log('warn', `no exchange of states with ${address}, though it is alive: ${error}. ${hintFor(error)}`)
+        log('warn', `cannot exchange state with ${address}, though it is alive: ${error}. ${hintFor(error)}`)
     }
     this.#countFailures()
   }

@@ -48,7 +48,7 @@ export class StateSize {
       this.#hasWarned = true
       this.#log(
         'warn',
-        `the state that members exchange has ${Math.round(share * 100)}% of the size that peers take: beyond 100% it is sent in parts; shorter tags make room`,
+        `the exchanged state has ${Math.round(share * 100)}% of the size that peers accept: beyond 100% it is sent in parts; shorter tags reduce it`,
       )
     }
     return sealed <= limit

@@ -29,7 +29,7 @@ test('reports members that are alive and cannot be reached over TCP', {
   await eventually('doctor reports it', tcpProblem, { within: 60_000, every: 500 })
   assert.ok(
     member.log.some(({ text }) =>
-      text.includes(`no exchange of states with ${two.ip}:7946, though it is alive`),
+      text.includes(`cannot exchange state with ${two.ip}:7946, though it is alive`),
     ),
   )
   assert.deepEqual(await member.failures(), [])

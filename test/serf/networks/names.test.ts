@@ -72,8 +72,8 @@ describe('host names', { concurrency: 2, skip: withoutNamespaces || withoutSerf 
     for (const member of [w1, w2, w3])
       await listsExactly(member, `w1 ${one.ip} alive`, `w2 ${two.ip} alive`, `w3 ${three.ip} alive`)
     assert.ok(
-      w1.log.some(({ text }) => /other hosts cannot reach 127\.0\.1\.1, which w1 stands for/.test(text)),
+      w1.log.some(({ text }) => /other hosts cannot reach 127\.0\.1\.1, which w1 resolves to/.test(text)),
     )
-    assert.match(w3.output, /127\.0\.1\.1, which w3 stands for/)
+    assert.match(w3.output, /127\.0\.1\.1, which w3 resolves to/)
   })
 })

@@ -244,7 +244,7 @@ test('stops dialling when the join is cancelled', () => {
   fixture.joins.cancel(8)
   assert.equal(fixture.outcomes, undefined)
   fixture.joins.cancel(7)
-  assert.match(fixture.outcome('10.9.0.1').error, /given up/)
+  assert.match(fixture.outcome('10.9.0.1').error, /cancelled/)
   assert.deepEqual(fixture.cancelled, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
   fixture.run(20_000)
   assert.deepEqual([fixture.dialled.length, fixture.joins.size], [10, 0])

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 
-const WARNING = /no exchange of states with 127\.0\.0\.2:8001, though it is alive: .*TCP/
+const WARNING = /cannot exchange state with 127\.0\.0\.2:8001, though it is alive: .*TCP/
 const FAILING = 'paths.without-tcp'
 
 /** A node whose connections to its only peer are refused. */

@@ -86,6 +86,6 @@ for (const { compression, members } of [
     }
     assert.equal(names.size, members + 1)
     assert.ok(exchanges >= 2 && exchanges <= 4, `${exchanges} exchanges`)
-    assert.equal(lone.logged.filter((line) => /size that peers take/.test(line)).length, 1)
+    assert.equal(lone.logged.filter((line) => /size that peers accept/.test(line)).length, 1)
   })
 }

@@ -34,7 +34,7 @@ test('warns once when a state exceeds 60% of what peers accept', () => {
     assert.deepEqual(logged, [])
     assert.ok(fits(1) && fits(1) && fits(1.1))
     assert.equal(logged.length, 1)
-    assert.match(logged[0], /6\d% of the size that peers take/)
+    assert.match(logged[0], /6\d% of the size that peers accept/)
   }
 })
 

@@ -204,7 +204,14 @@ const CASES: readonly (readonly [
     /loopback/,
   ],
   ['an interface without an address yet', '0.0.0.0', 'wg0', two, '127.0.0.1', /wg0 has no address yet/],
-  ['a name about which no server answers', '0.0.0.0', 'later.example.org', two, '10.1.2.3', /no name server/],
+  [
+    'a name about which no server answers',
+    '0.0.0.0',
+    'later.example.org',
+    two,
+    '10.1.2.3',
+    /does not resolve yet/,
+  ],
 ]
 
 for (const [what, bindIp, advertiseIp, machine, ip, reason] of CASES) {
@@ -264,7 +271,7 @@ test('advertises no loopback address for the name of the host', async () => {
     ],
     ['10.1.2.3', '10.1.2.3', '10.1.2.4', '127.0.0.1'],
   )
-  await assert.rejects(addressToBind({ bindIp: 'w1', dnsServers: [] }, host), /stands for 127\.0\.1\.1/)
+  await assert.rejects(addressToBind({ bindIp: 'w1', dnsServers: [] }, host), /resolves to 127\.0\.1\.1/)
 })
 
 test('refuses names of interfaces if the system does not list them', async () => {
