@@ -1,10 +1,11 @@
 /**
- * Simulated clusters by their size: how fast events spread, when a death is known, the traffic,
- * memory and processor time of a member, and how each grows.
+ * Large member counts: simulated clusters of 10 to 10,000 members, and one real member with a table
+ * of up to 100,000.
  */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { Progress } from '../../harness/report/progress.ts'
 import {
   type Aim,
   aim,
@@ -14,132 +15,186 @@ import {
   type Section,
   type Table,
 } from '../../harness/report/report.ts'
-import { formatNumber, slopeOf } from '../../harness/report/statistics.ts'
-import type { Scale, ScaleOrder } from '../simulated/pool-size.ts'
+import { formatNumber } from '../../harness/report/statistics.ts'
+import { type TableCosts, tableCosts } from '../pools/large-table.ts'
+import type { Outcome, Scale, ScaleOrder, Scenario } from '../simulated/pool-size.ts'
 
 const SEED = 7
 const SCRIPT = fileURLToPath(new URL('../simulated/pool-size.js', import.meta.url))
-const run = promisify(execFile)
+const FULL = { sizes: [10, 30, 100, 300, 1_000, 10_000], tables: [1_000, 10_000, 100_000] }
+const QUICK = { sizes: [10, 30, 100], tables: [1_000] }
+const TABLE_SECONDS = 15
 
-function orderOf(members: number): ScaleOrder {
-  const large = members >= 10_000
-  return {
-    members,
-    seed: SEED,
-    events: large ? 3 : 9,
-    kills: large ? 1 : 5,
-    rest: large ? 5_000 : 30_000,
-  }
+interface Plan extends Pick<ScaleOrder, 'scenarios' | 'timing'> {
+  maxMembers: number
+  /** Expected CPU seconds with 1,000 members. */
+  seconds: number
+  isRepeated?: boolean
 }
 
-const FULL: readonly ScaleOrder[] = [100, 1_000, 10_000].map(orderOf)
-const QUICK: readonly ScaleOrder[] = [
-  { ...orderOf(100), events: 3, kills: 2 },
-  { ...orderOf(1_000), events: 2, kills: 1, rest: 5_000 },
+/** Serf's timing stands for broadcasts only, because the simulator always has fast failure detection. */
+const PLANS: readonly Plan[] = [
+  {
+    scenarios: ['rest', 'event', 'query', 'join', 'kill'],
+    timing: 'Folkmoot',
+    maxMembers: 10_000,
+    seconds: 30,
+    isRepeated: true,
+  },
+  { scenarios: ['event', 'query', 'join'], timing: 'Serf', maxMembers: 1_000, seconds: 25, isRepeated: true },
+  { scenarios: ['rack killed'], timing: 'Folkmoot', maxMembers: 1_000, seconds: 25 },
+  { scenarios: ['rack unreachable'], timing: 'Folkmoot', maxMembers: 1_000, seconds: 40 },
+  { scenarios: ['rolling restart'], timing: 'Folkmoot', maxMembers: 1_000, seconds: 30 },
+  { scenarios: ['partition', 'healing'], timing: 'Folkmoot', maxMembers: 300, seconds: 200 },
 ]
 
-async function measured(order: ScaleOrder): Promise<Scale> {
-  const { stdout } = await run(process.execPath, ['--expose-gc', SCRIPT, JSON.stringify(order)])
-  // JSON has no Infinity, so null stands for what never came.
-  return JSON.parse(stdout, (_key, value) => value ?? Number.POSITIVE_INFINITY)
+type Row = Outcome & Pick<ScaleOrder, 'members' | 'timing'>
+type Run = Scale & ScaleOrder
+
+async function simulate(order: ScaleOrder): Promise<Run> {
+  const flags = ['--expose-gc', '--max-old-space-size=8192']
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, SCRIPT, JSON.stringify(order)])
+  // JSON has no Infinity, so null stands for what never finished.
+  return { ...order, ...JSON.parse(stdout, (_key, value) => value ?? Number.POSITIVE_INFINITY) }
 }
 
-function row(scale: Scale): Table['rows'][number] {
-  return {
-    members: scale.members,
-    'event to half, ms': Math.round(scale.eventHalf),
-    'to 99%, ms': Math.round(scale.eventMost),
-    'to all, ms': Math.round(scale.eventAll),
-    'missed by gossip': scale.missed,
-    'death: first failed, ms': Math.round(scale.firstFailed),
-    'known to all, ms': Math.round(scale.allFailed),
-    'false failures': scale.falsePositives,
-    'datagrams a second and member': scale.datagrams,
-    'bytes a second and member': scale.bytes,
-    'KiB a member': (scale.memory * scale.members) / 1_024,
-    'bytes a member that it knows': scale.memory,
-    'CPU us a virtual second and member': scale.cpu * 1_000,
-  }
-}
-
-/**
- * The growth of each number with ten times the members: added to times, and as a factor for all
- * others, by regression over all sizes.
- */
-function growth(scales: readonly Scale[]): Table {
-  const x = scales.map(({ members }) => Math.log10(members))
-  const added = (of: (scale: Scale) => number) =>
-    `+ ${formatNumber(Math.round(slopeOf(x, scales.map(of)).slope))} ms`
-  const times = (of: (scale: Scale) => number) => {
-    const factor = 10 ** slopeOf(x, scales.map(of).map(Math.log10)).slope
-    return `x ${factor.toFixed(2)}`
-  }
-  const rows: [string, string][] = [
-    ['event to all', added(({ eventAll }) => eventAll)],
-    ['death known to all', added(({ allFailed }) => allFailed)],
-    ['datagrams a second and member', times(({ datagrams }) => datagrams)],
-    ['bytes a second and member', times(({ bytes }) => bytes)],
-    ['bytes that a member keeps', times(({ memory, members }) => memory * members)],
-    ['CPU a virtual second, all members', times(({ cpu, members }) => cpu * members)],
+function tables(rows: readonly Row[], runs: readonly Run[], costs: readonly TableCosts[]): Table[] {
+  const scenarios = [...new Set(rows.map(({ scenario }) => scenario))]
+  const serfOf = ({ scenario, members }: Row) =>
+    rows.find((row) => row.timing === 'Serf' && row.scenario === scenario && row.members === members)
+  const ours = scenarios.flatMap((name) =>
+    rows.filter(({ scenario, timing }) => scenario === name && timing === 'Folkmoot'),
+  )
+  return [
+    {
+      title: 'Simulated scenarios',
+      rows: ours.map((row) => ({
+        scenario: row.scenario,
+        members: row.members,
+        ms: row.scenario === 'rest' ? '' : row.durationMs,
+        'ms with Serf’s timing': serfOf(row)?.durationMs ?? '',
+        'datagrams/s': row.datagrams,
+        'bytes/s': row.bytes,
+        'false positives': row.falsePositives,
+        'CPU s': row.cpuSeconds,
+      })),
+      note: 'Virtual time until every member has the result. Traffic is per member, over the scenario and at least a second. A rack is 10% of the members, and a batch of the rolling restart 2%. CPU is that of the simulation.',
+    },
+    {
+      title: 'Cost of the simulation',
+      rows: runs
+        .filter(({ scenarios }) => scenarios.includes('rest'))
+        .map(({ members, cpuSeconds, peakBytes, bytesPerEntry }) => ({
+          members,
+          'CPU s': cpuSeconds,
+          'peak MiB': peakBytes / 2 ** 20,
+          'bytes for each pair of members': bytesPerEntry,
+        })),
+      note: 'From the start through rest, event, query, join and kill. Simulated members share names and tags.',
+    },
+    {
+      title: 'One real member with a large table, CPU ms',
+      rows: costs.map(({ members, ownerMs, readyAfterJoinMs, joinMs }) => ({
+        members,
+        'owner()': ownerMs,
+        'members({ ready: true }) after a join': readyAfterJoinMs,
+        'a join, all threads': joinMs,
+      })),
+      note: 'Medians of a warm process. The other members are made up. The join includes 1.2 s at rest.',
+    },
   ]
-  return {
-    title: 'Growth with the cluster',
-    rows: rows.map(([figure, grows]) => ({ figure, 'with each ten times of the members': grows })),
-    note: 'Times grow as the logarithm of the cluster, memory and work with it.',
-  }
 }
 
-function plots(scales: readonly Scale[]): Plot[] {
-  const plot = (name: string, title: string, label: string, of: (scale: Scale) => number): Plot => ({
+function plots(rows: readonly Row[]): Plot[] {
+  const plot = (name: string, title: string, scenarios: Scenario[], value: 'durationMs' | 'bytes'): Plot => ({
     name: `sizes-${name}`,
     title,
     x: { label: 'members', scale: 'log' },
-    y: { label, scale: 'linear' },
-    series: [{ name: 'Folkmoot', points: scales.map((one) => ({ x: one.members, y: of(one) })) }],
+    y: { label: value === 'bytes' ? 'bytes a second for each member' : 'milliseconds', scale: 'log' },
+    series: (value === 'bytes' ? ['Folkmoot'] : ['Folkmoot', 'Serf'])
+      .flatMap((timing) =>
+        scenarios.map((scenario) => ({
+          name: timing === 'Serf' ? `${scenario}, Serf` : scenario,
+          points: rows
+            .filter((row) => row.scenario === scenario && row.timing === timing)
+            .map((row) => ({ x: row.members, y: row[value] })),
+        })),
+      )
+      .filter(({ points }) => points.length > 0),
   })
+  const failures: Scenario[] = [
+    'kill',
+    'rack killed',
+    'rack unreachable',
+    'rolling restart',
+    'partition',
+    'healing',
+  ]
   return [
-    plot('event', 'One event to all, by the size of the cluster', 'milliseconds', ({ eventAll }) => eventAll),
     plot(
-      'death',
-      'A death known to all, by the size of the cluster',
-      'milliseconds',
-      ({ allFailed }) => allFailed,
+      'broadcasts',
+      'Time until a broadcast reaches every member',
+      ['event', 'query', 'join'],
+      'durationMs',
     ),
-    plot('memory', 'What a member keeps of one that it knows', 'bytes', ({ memory }) => memory),
+    plot('failures', 'Time until the member lists have converged', failures, 'durationMs'),
+    plot(
+      'broadcast-traffic',
+      'Traffic at rest and for one broadcast',
+      ['rest', 'event', 'query', 'join'],
+      'bytes',
+    ),
+    plot('failure-traffic', 'Traffic during failures and restarts', failures, 'bytes'),
   ]
 }
 
-function aims(scales: readonly Scale[]): Aim[] {
-  const { members, eventAll, memory } = scales[scales.length - 1]
-  const gib = (memory * members * members) / 2 ** 30
-  const count = formatNumber(members)
-  return [
-    aim(`an event reaches ${count} members within 2.6 s`, `${Math.round(eventAll)} ms`, eventAll <= 2_600),
-    aim(`a simulation of ${count} members needs less than 4 GiB`, `${formatNumber(gib)} GiB`, gib < 4),
-  ]
+function aims(rows: readonly Row[], runs: readonly Run[], costs: readonly TableCosts[]): Aim[] {
+  const found: Aim[] = []
+  const atMost = (what: string, value: number | undefined, limit: number) => {
+    if (value !== undefined) found.push(aim(`${what}: ${limit}`, formatNumber(value), value <= limit))
+  }
+  const rack = rows.find(({ scenario, members }) => scenario === 'rack unreachable' && members === 1_000)
+  const table = costs.find(({ members }) => members === 10_000)
+  atMost('10% of 1,000 unreachable, ms', rack?.durationMs, 30_000)
+  atMost('10% of 1,000 unreachable, datagrams a second', rack?.datagrams, 30)
+  atMost('simulating 10,000, CPU s', runs.find(({ members }) => members === 10_000)?.cpuSeconds, 240)
+  atMost('owner() among 10,000, ms', table?.ownerMs, 0.2)
+  atMost('members({ ready: true }) after a join among 10,000, ms', table?.readyAfterJoinMs, 3)
+  return found
 }
 
-const METHOD = `Folkmoot’s actors in virtual time with the LAN profile, delays of 0.1 to 1 ms, no loss, and seed ${SEED}. Every member has all three actors and its table of all others. Pools of a thousand and more are made with full tables instead of joins.`
-
-async function runAll(context: Context): Promise<Result> {
-  const found: Scale[] = []
-  for (const order of context.size === 'quick' ? QUICK : FULL) {
-    context.log(`sizes: ${formatNumber(order.members)} members`)
-    found.push(await measured(order))
+async function run({ size, log }: Context): Promise<Result> {
+  const scope = size === 'quick' ? QUICK : FULL
+  const steps = scope.sizes.flatMap((members) =>
+    PLANS.filter(({ maxMembers }) => members <= maxMembers).map(
+      ({ scenarios, timing, seconds, isRepeated }) => ({
+        order: { members, scenarios, timing, seed: SEED, tries: isRepeated && members <= 1_000 ? 3 : 1 },
+        cost: 1 + (seconds * members) / 1_000,
+      }),
+    ),
+  )
+  const progress = new Progress([...steps.map(({ cost }) => cost), TABLE_SECONDS * scope.tables.length], log)
+  const runs: Run[] = []
+  for (const { order, cost } of steps) {
+    const name = `${formatNumber(order.members)} members, ${order.timing}: ${order.scenarios.join(', ')}`
+    runs.push(await progress.step(name, cost, () => simulate(order)))
   }
-  const table: Table = {
-    title: 'Simulated clusters by their size',
-    rows: found.map(row),
-    note: 'Medians, in virtual time. Memory is what the simulation grows by, after garbage collection. Members of one simulation share names, so a real member keeps more. CPU is that of the simulation.',
+  const costs: TableCosts[] = []
+  for (const members of scope.tables) {
+    const name = `one real member among ${formatNumber(members)}`
+    costs.push(await progress.step(name, TABLE_SECONDS, () => tableCosts(members)))
   }
+  const rows = runs.flatMap(({ outcomes, members, timing }) =>
+    outcomes.map((outcome) => ({ ...outcome, members, timing })),
+  )
   return {
     name: 'sizes',
-    title: 'Simulated clusters by their size',
-    method: METHOD,
-    tables: [table, growth(found)],
-    plots: plots(found),
-    aims: aims(found),
+    title: 'Large member counts',
+    method: `Folkmoot’s actors in virtual time with the LAN profile, delays of 0.1 to 1 ms, no loss, and seed ${SEED}. Every member has all three actors and a full table. Work takes no virtual time.`,
+    tables: tables(rows, runs, costs),
+    plots: plots(rows),
+    aims: aims(rows, runs, costs),
   }
 }
 
-export const poolSize: Section = { name: 'sizes', run: runAll }
+export const poolSize: Section = { name: 'sizes', run }

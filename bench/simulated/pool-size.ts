@@ -1,120 +1,223 @@
 /**
- * A simulated cluster of one size: how events spread, when a death is known, and the traffic,
- * memory and processor time of a member. Each size has its own process, so that its memory can be
- * measured: `node --expose-gc pool-size.js ORDER`.
+ * Plays scenarios in a simulated cluster of one size: `node --expose-gc pool-size.js ORDER` prints
+ * their outcomes. Each cluster has its own process, so that its memory and CPU time can be measured.
  */
 import { heldBytes } from '../../harness/processes/process-cost.ts'
-import { quantile } from '../../harness/report/statistics.ts'
-import { isFailure, Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
+import { median } from '../../harness/report/statistics.ts'
+import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
+import type { SimulatedNode, Transition } from '../../harness/simulated/simulator.ts'
 
 export interface ScaleOrder {
   members: number
+  /** `Serf`: broadcasts wait for gossip intervals. */
+  timing: 'Folkmoot' | 'Serf'
+  /** Played in this order, in one cluster. */
+  scenarios: readonly Scenario[]
+  tries: number
   seed: number
-  events: number
-  kills: number
-  /** The virtual milliseconds of the measured rest. */
-  rest: number
+}
+
+export interface Outcome {
+  scenario: Scenario
+  /** Virtual milliseconds until every member has the result; the median of all tries. */
+  durationMs: number
+  /** For each member and virtual second of the scenario. */
+  datagrams: number
+  bytes: number
+  falsePositives: number
+  /** Of the simulation. */
+  cpuSeconds: number
 }
 
 export interface Scale {
-  members: number
-  /**
-   * Medians in virtual milliseconds: until half, 99% and all members have received an event, and
-   * until the first and all have declared a dead one failed.
-   */
-  eventHalf: number
-  eventMost: number
-  eventAll: number
-  missed: number
-  firstFailed: number
-  allFailed: number
-  /** The number of live members that were declared dead. */
-  falsePositives: number
-  /** Per member and second at rest. */
-  datagrams: number
-  bytes: number
-  /** The bytes that a member keeps for each other member. */
-  memory: number
-  /** The processor time in milliseconds for a virtual second of one member at rest. */
-  cpu: number
+  outcomes: Outcome[]
+  /** What one simulated member keeps for each other member. */
+  bytesPerEntry: number
+  /** Of the whole process, including the start. */
+  cpuSeconds: number
+  peakBytes: number
 }
 
-/**
- * The longest time for the gossip of an event, and until a death is known, and the time
- * between two checks.
- */
-const EVENT_ENDS = 15_000
-const DEATH_KNOWN = 180_000
-const CHECK_EVERY = 250
-const PAYLOAD = 32
+const TIMEOUT_MS = 600_000
+const REST_MS = 5_000
+/** Traffic is counted for at least this time, so that it includes the late sends of a broadcast. */
+const MIN_WINDOW_MS = 1_000
+const RACK_SHARE = 0.1
+const ROLLING = { batches: 3, share: 0.02 }
 
-const used = () => heldBytes(() => globalThis.gc?.())
+class Trial {
+  readonly pool: Pool
+  falsePositives = 0
+  /** Whether it is right that one member declares another failed. */
+  isUnreachable: (observer: string, name: string) => boolean = () => false
+  #wanted: (transition: Transition) => boolean = () => false
+  #seen = 0
+  #lastAt = 0
 
-function formed({ members, seed }: ScaleOrder): { pool: Pool; memory: number } {
+  constructor({ members, seed, timing }: ScaleOrder) {
+    const options = timing === 'Serf' ? { extraGossipRounds: 0 } : {}
+    this.pool = restingPool(members, { seed, options, keep: (transition) => this.#note(transition) })
+  }
+
+  get running(): SimulatedNode[] {
+    return this.pool.world.nodes.filter(({ isUp }) => isUp)
+  }
+
+  anyMember(): SimulatedNode {
+    const { running } = this
+    return running[this.pool.world.faults.below(running.length)]
+  }
+
+  /** The time until so many matching transitions have happened. */
+  timeOf(count: number, wanted: (transition: Transition) => boolean): number {
+    const { world } = this.pool
+    const startedAt = world.now
+    this.#wanted = wanted
+    this.#seen = 0
+    const took = world.runUntilEvery(50, () => this.#seen >= count, TIMEOUT_MS)
+    return Number.isFinite(took) ? this.#lastAt - startedAt : took
+  }
+
+  /** The time until each running member lists exactly the running members as alive. */
+  convergence(): number {
+    const { running } = this
+    const agrees = ({ inside }: SimulatedNode) => inside?.gossip.context.members.aliveCount === running.length
+    return this.pool.world.runUntilEvery(50, () => running.every(agrees), TIMEOUT_MS)
+  }
+
+  /** Kills members, and returns the time until all others have declared them failed. */
+  kill(victims: readonly SimulatedNode[]): number {
+    const names = new Set(victims.map(({ name }) => name))
+    const before = this.isUnreachable
+    this.isUnreachable = (observer, name) => names.has(name) || before(observer, name)
+    for (const victim of victims) victim.kill()
+    const count = victims.length * this.running.length
+    return this.timeOf(count, ({ kind, name }) => kind === 'failed' && names.has(name))
+  }
+
+  #note(transition: Transition): false {
+    const { kind, observer, name, at } = transition
+    if (kind === 'failed' && !this.isUnreachable(observer, name)) this.falsePositives += 1
+    if (this.#wanted(transition)) {
+      this.#seen += 1
+      this.#lastAt = at
+    }
+    return false
+  }
+}
+
+const rackOf = ({ running }: Trial) => running.slice(0, Math.ceil(running.length * RACK_SHARE))
+
+/** Each returns its duration. */
+const SCENARIOS = {
+  rest({ pool }: Trial) {
+    pool.world.run(REST_MS)
+    return REST_MS
+  },
+
+  event(trial: Trial) {
+    const name = `deploy-${trial.pool.world.now}`
+    trial.pool.world.event(trial.anyMember(), name, 'x'.repeat(32))
+    return trial.timeOf(trial.running.length, (seen) => seen.kind === 'user' && seen.name === name)
+  },
+
+  query(trial: Trial) {
+    const { running, pool } = trial
+    for (const node of running) node.queries.answer = () => Uint8Array.of(1)
+    const { answers } = trial.anyMember().queries.ask({ name: 'load' })
+    return pool.world.runUntilEvery(1, () => answers.length >= running.length, 60_000)
+  },
+
+  join(trial: Trial) {
+    const { world } = trial.pool
+    const [seed, others] = [trial.anyMember(), trial.running.length]
+    const newcomer = world.startOne()
+    world.join(newcomer, seed)
+    return trial.timeOf(
+      others,
+      ({ kind, name, observer }) => kind === 'join' && name === newcomer.name && observer !== name,
+    )
+  },
+
+  kill: (trial: Trial) => trial.kill([trial.anyMember()]),
+
+  'rack killed': (trial: Trial) => trial.kill(rackOf(trial)),
+
+  'rack unreachable'(trial: Trial) {
+    const rack = rackOf(trial)
+    trial.pool.world.split(rack, trial.running.slice(rack.length))
+    return trial.kill(rack)
+  },
+
+  /** The median time for a batch to leave, restart and be listed by all. */
+  'rolling restart'(trial: Trial) {
+    const { world, nodes } = trial.pool
+    const size = Math.ceil(nodes.length * ROLLING.share)
+    const times = Array.from({ length: ROLLING.batches }, (_, i) => {
+      const startedAt = world.now
+      const batch = nodes.slice(i * size, (i + 1) * size)
+      const leaves = batch.map((node) => node.command({ type: 'leave' }))
+      world.runUntilEvery(50, () => leaves.every(({ envelope }) => envelope !== undefined), TIMEOUT_MS)
+      for (const node of batch) node.kill()
+      for (const node of batch) {
+        world.boot(node)
+        world.join(node, nodes[nodes.length - 1 - world.faults.below(nodes.length >> 1)])
+      }
+      return world.now - startedAt + trial.convergence()
+    })
+    return median(times)
+  },
+
+  partition(trial: Trial) {
+    const { running, pool } = trial
+    const [left, right] = [running.slice(0, running.length >> 1), running.slice(running.length >> 1)]
+    const names = new Set(left.map(({ name }) => name))
+    const isAcross = (observer: string, name: string) => names.has(observer) !== names.has(name)
+    trial.isUnreachable = isAcross
+    pool.world.split(left, right)
+    const count = 2 * left.length * right.length
+    return trial.timeOf(count, ({ kind, observer, name }) => kind === 'failed' && isAcross(observer, name))
+  },
+
+  healing(trial: Trial) {
+    trial.pool.world.network.heal()
+    return trial.convergence()
+  },
+} satisfies Record<string, (trial: Trial) => number>
+
+export type Scenario = keyof typeof SCENARIOS
+
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6
+}
+
+function play(trial: Trial, scenario: Scenario, tries: number): Outcome {
+  const { world } = trial.pool
+  const [cpuBefore, meter] = [cpuSeconds(), new Meter(trial.pool)]
+  trial.falsePositives = 0
+  const times = Array.from({ length: scenario === 'rest' ? 1 : tries }, () => {
+    const startedAt = world.now
+    const duration = SCENARIOS[scenario](trial)
+    world.run(Math.max(0, startedAt + MIN_WINDOW_MS - world.now))
+    return duration
+  })
+  const { falsePositives } = trial
+  const cost = { ...meter.read(), cpuSeconds: cpuSeconds() - cpuBefore }
+  return { scenario, durationMs: median(times), falsePositives, ...cost }
+}
+
+function scale(order: ScaleOrder): Scale {
+  const used = () => heldBytes(() => globalThis.gc?.())
   const before = used()
-  const keep = ({ kind }: { kind: string }) => kind === 'user' || kind === 'failed'
-  const pool = restingPool(members, { seed, keep })
-  return { pool, memory: (used() - before) / members ** 2 }
-}
-
-function rest(pool: Pool, milliseconds: number) {
-  const { world, nodes } = pool
-  // Two seconds first, so that every member probes.
-  world.run(2_000)
-  const meter = new Meter(pool)
-  const before = process.cpuUsage()
-  world.run(milliseconds)
-  const { user, system } = process.cpuUsage(before)
-  const cpu = (user + system) / 1_000 / ((nodes.length * milliseconds) / 1_000)
-  return { cpu, ...meter.read() }
-}
-
-/** The milliseconds until each member received an event. */
-function event({ world, nodes }: Pool, name: string): number[] {
-  world.run(world.faults.next() * nodes[0].settings.gossipInterval)
-  world.transitions.length = 0
-  const from = world.now
-  world.event(nodes[world.faults.below(nodes.length)], name, 'x'.repeat(PAYLOAD))
-  world.runUntilEvery(CHECK_EVERY, () => world.transitions.length >= nodes.length, EVENT_ENDS)
-  return world.transitions.map(({ at }) => at - from)
-}
-
-/**
- * The milliseconds until each member declared a killed one failed, and the number of live members
- * that were declared dead.
- */
-function death({ world, nodes }: Pool): { times: number[]; wrong: number } {
-  world.run(world.faults.next() * nodes[0].settings.probeInterval)
-  world.transitions.length = 0
-  const from = world.now
-  const alive = nodes.filter(({ isUp }) => isUp)
-  const killed = alive[world.faults.below(alive.length)]
-  killed.kill()
-  const known = () => world.transitions.filter((seen) => isFailure(seen) && seen.name === killed.name)
-  world.runUntilEvery(CHECK_EVERY, () => known().length >= alive.length - 1, DEATH_KNOWN)
-  const wrong = world.transitions.filter((seen) => isFailure(seen) && seen.name !== killed.name).length
-  return { times: known().map(({ at }) => at - from), wrong }
-}
-
-export function scale(order: ScaleOrder): Scale {
-  const { members, events, kills } = order
-  const { pool, memory } = formed(order)
-  const rested = rest(pool, order.rest)
-  const received = Array.from({ length: events }, (_, i) => event(pool, `event-${i}`))
-  const deaths = Array.from({ length: kills }, () => death(pool))
-  const middle = (values: number[]) => quantile(values, 0.5)
-  const at = (times: number[], place: number) => times[place] ?? Number.POSITIVE_INFINITY
+  const trial = new Trial(order)
+  const bytesPerEntry = (used() - before) / order.members ** 2
+  const outcomes = order.scenarios.map((scenario) => play(trial, scenario, order.tries))
   return {
-    members,
-    eventHalf: middle(received.map((times) => at(times, Math.ceil(members / 2) - 1))),
-    eventMost: middle(received.map((times) => at(times, Math.ceil(members * 0.99) - 1))),
-    eventAll: middle(received.map((times) => times.at(-1) ?? Number.POSITIVE_INFINITY)),
-    missed: 1 - received.flat().length / (members * events),
-    firstFailed: middle(deaths.map(({ times }) => at(times, 0))),
-    allFailed: middle(deaths.map(({ times }, i) => at(times, members - i - 2))),
-    falsePositives: deaths.reduce((sum, { wrong }) => sum + wrong, 0),
-    ...rested,
-    memory,
+    outcomes,
+    bytesPerEntry,
+    cpuSeconds: cpuSeconds(),
+    peakBytes: process.resourceUsage().maxRSS * 1_024,
   }
 }
 
