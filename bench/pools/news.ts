@@ -39,7 +39,16 @@ export interface Deliveries {
   missed: number
 }
 
-export type Known = 'event' | 'query' | 'tags' | 'join' | 'death' | 'agentDeath' | 'mostKilled' | 'silence'
+export type Known =
+  | 'firstEvent'
+  | 'event'
+  | 'query'
+  | 'tags'
+  | 'join'
+  | 'death'
+  | 'agentDeath'
+  | 'mostKilled'
+  | 'silence'
 
 /** What a trial has measured. Times are the milliseconds until all knew, one for each try. */
 export interface News extends Partial<Record<Known, number[]>> {
@@ -52,6 +61,8 @@ type Pool = ProcessPool<AskingMember>
 const BETWEEN_QUERIES = 600
 /** Milliseconds between a start and its join, and between that and the next death. */
 const CALM = 2_000
+/** The first events of new processes run code that V8 has not compiled yet. */
+const COLD_EVENTS = 7
 const RATES = [0, 1, 10]
 /** The rest lasts so many times as long as a load, since its push/pulls are half a minute apart. */
 const REST = 3
@@ -88,7 +99,8 @@ async function load(pool: ProcessPool, rate: number, milliseconds: number): Prom
 
 async function messages(pool: Pool, { count, tries, load: milliseconds }: NewsOrder): Promise<News> {
   const loads: Load[] = []
-  const [event, tags, query]: number[][] = [[], [], []]
+  const [firstEvent, event, tags, query]: number[][] = [[], [], [], []]
+  for (let i = 0; i < COLD_EVENTS; i++) firstEvent.push(last(await pool.event(tries + i), count))
   for (const rate of RATES)
     loads.push(await load(pool, rate, rate === 0 ? REST * milliseconds : milliseconds))
   await sleep(CALM)
@@ -99,7 +111,7 @@ async function messages(pool: Pool, { count, tries, load: milliseconds }: NewsOr
     await sleep(BETWEEN_QUERIES * (0.5 + Math.random()))
     query.push(await pool.members[i % count].query(`q${i}`))
   }
-  return { loads, event, tags, query }
+  return { loads, firstEvent, event, tags, query }
 }
 
 /** One member after the other is killed, and joins again. */

@@ -124,16 +124,17 @@ export class ProcessPool<Member extends PoolMember = PoolMember> {
       .sort((a, b) => a - b)
   }
 
-  /** Sends an event. Returns the times since the first member received it. */
+  /** Sends an event. Returns the times from the call until each member received it. */
   async event(number: number): Promise<Times> {
     await this.#calm()
     await sleep(TICK * Math.random())
     const name = `e${number}`
+    const from = performance.now()
     const asked = this.members[number % this.members.length].userEvent(name)
     const times = await this.#times('user-event', name, this.members.length, EVENT_TIMEOUT)
     await asked
     this.#calmAt = performance.now() + BETWEEN_EVENTS
-    return times.map((at) => at - times[0])
+    return times.map((at) => at - from)
   }
 
   /** Changes a member. Returns the times until each member listed the change. */

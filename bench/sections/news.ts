@@ -33,7 +33,8 @@ const DEATHS_PER_SILENCE = 3
 
 /** With the aims in milliseconds. */
 const ROWS: readonly (readonly [Known, string, number])[] = [
-  ['event', 'an event reaches all', 30],
+  ['firstEvent', 'one of the first events reaches all', 30],
+  ['event', 'a later event reaches all', 18],
   ['query', 'all have answered a query', 50],
   ['tags', 'new tags are known to all', 30],
   ['join', 'a join is known to all', 30],
@@ -63,7 +64,7 @@ function tables(found: readonly Found[], kinds: readonly MemberKind[]): Table[] 
         what,
         ...Object.fromEntries(kinds.map((kind) => [kind, cell(timesOf(found, kind, known))])),
       })),
-      note: 'The median, the 95th percentile, and in brackets the number of tries. An event is timed from when the first member heard of it. Agents acknowledge a query, since they answer by a script alone.',
+      note: 'The median, the 95th percentile, and in brackets the number of tries. Everything is timed from the call. Agents acknowledge a query, since they answer by a script alone.',
     },
     {
       title: 'The cost of events',
