@@ -1,4 +1,4 @@
-/** Newer versions of Node run the unit tests from source, as `docs/development.md` says. */
+/** Newer versions of Node run the unit tests from source, as `docs/CONTRIBUTING.md` says. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nodeBinary, root, run, withoutRegistry } from './workshop.ts'
