@@ -145,7 +145,7 @@ export class Suspects implements TimedPart {
     const { clock, members } = this.#context
     const { row, instance, result } = checked
     if (result === 'alive') this.#lastAckAt = clock.now
-    if (!this.#isPeer(row) || !members.isCurrent(row, instance)) return
+    if (!members.isCurrent(row, instance)) return
     const suspect = this.#open(row)
     if (result === 'alive') this.#onAck(suspect)
     else {
@@ -242,7 +242,7 @@ export class Suspects implements TimedPart {
 
   /** Answers `probe()` for members that are gone by now. To be called at the end of every turn. */
   settleProbes(): void {
-    if (this.#probed.size > 0) for (const row of this.#probed) this.#find(row)
+    for (const row of this.#probed) this.#find(row)
   }
 
   // Records
@@ -262,11 +262,12 @@ export class Suspects implements TimedPart {
       suspect.exit = undefined
       suspect.finalCheck = undefined
     }
+    // A member that moves to a new address can be alive again at the same incarnation.
     if (!this.#membership.suspicions.isRunning(row)) suspect.finalCheck = undefined
     return suspect
   }
 
-  /** Finds or adds the record of a peer. A new one must be passed to `#plan`. */
+  /** Finds or adds the record of a member. A new one must be passed to `#plan`. */
   #open(row: number): Suspect {
     const { members } = this.#context
     const suspect =
@@ -278,10 +279,10 @@ export class Suspects implements TimedPart {
   /** Sets the next deadline of a record, or drops the record if it has none. */
   #plan(suspect: Suspect): void {
     const { row, exit, finalCheck, report, probe } = suspect
-    const finalCheckAt = finalCheck && Math.min(finalCheck.requestAt, this.#deathAt(row, finalCheck))
+    const finalCheckAt = finalCheck ? Math.min(finalCheck.requestAt, this.#deathAt(row, finalCheck)) : NEVER
     const next = Math.min(
       exit?.checkAt ?? NEVER,
-      finalCheckAt ?? NEVER,
+      finalCheckAt,
       report?.endsAt ?? NEVER,
       probe?.endsAt ?? NEVER,
     )

@@ -10,6 +10,11 @@ export const TARGETS: readonly Target[] = [
     tests: ['exits', 'final-check', 'dead-messages', 'probe'].map(
       (name) => `${TESTS}/suspects.${name}.test.ts`,
     ),
+    accepted: {
+      'wake: suspect.wakeAt <= now -> true': 'at an outdated deadline, no part of the record is due',
+      '#onDeadline: this.#find(suspect.row) === undefined -> false':
+        'the detector does not check a dead member',
+    },
   },
   ...['mass-failure', 'verdict'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,

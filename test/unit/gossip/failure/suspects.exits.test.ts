@@ -540,6 +540,16 @@ test('checks healthy members too if probe() gets no answer, and then suspects th
   assert.equal(lone.gossip.context.members.state[ROW], NODE_STATE.suspect)
 })
 
+test('counts a member as healthy again once it has answered', () => {
+  const lone = cluster()
+  probe(lone, 'a')
+  report(lone, 'alive', [2])
+  probe(lone)
+  checkedRows(lone)
+  lone.advance(100)
+  assert.deepEqual(checkedRows(lone).sort(), [2, 3, 4])
+})
+
 test('checks no other member if probe() gets its answer', () => {
   const lone = cluster()
   probe(lone)

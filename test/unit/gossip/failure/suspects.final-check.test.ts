@@ -91,6 +91,16 @@ test('ignores the ack of a member that has refuted, and checks it again at its n
   assert.equal(checksOf(lone), 1)
 })
 
+test('drops the final check if the suspicion ends at the same incarnation', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  lone.receive(alive({ incarnation: 5, name: 'peer', address: [127, 0, 0, 9], port: 7_009 }))
+  lone.answerPings(7_009)
+  assert.equal(lone.stats().suspicions, 0)
+  lone.advance(5_000)
+  assert.deepEqual([lone.stats()['folkmoot.appeals'], hasFailed(lone)], [1, false])
+})
+
 test('postpones a death once if it wakes late, since a refutation may be unread', () => {
   const lone = beforeFinalCheck()
   lone.advance(1_900)
@@ -100,6 +110,19 @@ test('postpones a death once if it wakes late, since a refutation may be unread'
     return lone.stats().suspicions === 0
   }
   assert.deepEqual([isDeadAfterWake(), isDeadAfterWake()], [false, true])
+})
+
+test('keeps the deadlines of its record apart', () => {
+  const lone = beforeFinalCheck()
+  lone.confirmsDeaths = false
+  // The dead message counts 499 ms into the final check, just before its second request.
+  const call = lone.command({ type: 'probe', name: 'peer' })
+  lone.receive(dead('peer', 5, 'third'))
+  lone.advance(1)
+  assert.deepEqual([checksOf(lone), lone.replies.has(call), hasFailed(lone)], [3, false, false])
+  lone.advance(480)
+  assert.ok(hasFailed(lone))
+  assert.equal(lone.stats()['folkmoot.appeals'], 1)
 })
 
 test('asks other members for a refutation, without accusing the suspect itself', () => {

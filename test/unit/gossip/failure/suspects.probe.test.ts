@@ -47,6 +47,13 @@ test('answers that a member has failed when the cluster knows it', () => {
   assert.equal(value(lone, probe(lone)), 'failed')
 })
 
+test('answers as soon as a dead message is believed', () => {
+  const lone = withPeer()
+  const id = probe(lone)
+  lone.receive(dead('peer', 5, 'peer'))
+  assert.equal(value(lone, id), 'failed')
+})
+
 test('gives up after two seconds', () => {
   const lone = withPeer()
   const id = probe(lone)
