@@ -414,7 +414,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
     const hooks: (string | symbol)[] = ['newListener', 'removeListener']
     const removed = () => update(this.eventNames().some((name) => !hooks.includes(name)))
     EventEmitter.prototype.on.call(this, 'removeListener', removed)
-    // The last one, since it would hear of the other.
+    // Added last, since it would be notified of the other listener.
     EventEmitter.prototype.on.call(this, 'newListener', () => update(true))
   }
 

@@ -16,7 +16,7 @@ export class AgentUnavailable extends FolkmootError {
   }
 }
 
-/** Reasons of agents for which a Cluster has an error of its own, with its code. */
+/** Agent errors that correspond to an error of a Cluster, with its code. */
 const CODES: readonly (readonly [reason: RegExp, code: string])[] = [
   [/user event exceeds/, 'ERR_EVENT_TOO_LARGE'],
   [/^query exceeds/, 'ERR_QUERY_TOO_LARGE'],

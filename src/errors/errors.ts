@@ -1,14 +1,15 @@
 /**
- * The errors that a program can catch. Each has a stable `code`. They cross threads as plain
- * objects and are rebuilt by their code, since structured clone keeps neither class nor code.
+ * The errors that an application can catch. Each has a stable `code`. They cross threads as plain
+ * objects and are rebuilt from their code, since structured clone keeps neither class nor code.
  */
 import { inspect } from 'node:util'
 
 const BRAND = Symbol.for('folkmoot.error')
 
 /**
- * Base of all errors of this package. `isFolkmootError` and `instanceof` also recognise errors of
- * another copy of the package, since a program and its libraries can depend on two copies.
+ * The base of all errors of this package. `isFolkmootError` and `instanceof` also recognise errors
+ * from another copy of the package, since an application and its libraries can depend on two
+ * copies.
  */
 export class FolkmootError extends Error {
   readonly code: string
@@ -187,7 +188,7 @@ const PACKET_HINT = ', which follows from udpBufferSize'
 
 /** A user event is too long for its limit or for a packet. It was not sent. */
 export class EventTooLarge extends FolkmootError {
-  /** The size in bytes; the number of UTF-16 units for a text far above the limit. */
+  /** The size in bytes, or in UTF-16 units for a string far above the limit. */
   readonly bytes: number
   readonly limit: number
   readonly where: SizeLimit
@@ -222,7 +223,7 @@ export class EventQueueFull extends FolkmootError {
 
 /** An encoded query is too long for its limit or for a packet. It was not sent. */
 export class QueryTooLarge extends FolkmootError {
-  /** The size in bytes; the number of UTF-16 units for a text far above the limit. */
+  /** The size in bytes, or in UTF-16 units for a string far above the limit. */
   readonly bytes: number
   readonly limit: number
 
@@ -436,15 +437,15 @@ export interface SeedOutcome {
 }
 
 /**
- * Why a join was refused, as far as this member can see.
- * - `label`: the seed closed the connection without an answer. Members with another label do this,
- *   and Serf agents with too many joins at once.
- * - `busy`: the seed has too many joins at once.
+ * Why a join was refused, as far as this member can tell.
+ * - `label`: the seed closed the connection without a response. Members with a different label do
+ *   this, and so do Serf agents with too many concurrent joins.
+ * - `busy`: the seed has too many concurrent joins.
  * - `key`: the keys differ, or only one side has a key.
- * - `version`: the protocol versions do not fit.
- * - `rule`: a rule about who may join, on either side.
+ * - `version`: the protocol versions are incompatible.
+ * - `rule`: an admission rule on either side.
  * - `name`: another member has this name.
- * - `other`: see the text of the error.
+ * - `other`: see the error message.
  */
 export type Refusal = 'label' | 'busy' | 'key' | 'version' | 'rule' | 'name' | 'other'
 

@@ -70,7 +70,7 @@ function ours({ name, code, message, details }: SerializedError): FolkmootError 
   return error
 }
 
-/** A cause that is not an error becomes a text, unless it is a simple value. */
+/** A cause that is not an error becomes a string, unless it is a simple value. */
 function causeToPlain(cause: unknown, depth: number): CarriedCause {
   if (cause instanceof Error) return { error: serializeError(cause, depth + 1) }
   return { value: isSimple(cause) ? cause : textOf(cause) }

@@ -138,9 +138,7 @@ export class LinkRelay implements TimedPart {
     for (const facade of facades) this.#send(before.has(facade) ? mail : { ...mail, senders }, facade)
   }
 
-  /**
-   * To be called before the keys are replaced. A link must not outlive the key that has let it in.
-   */
+  /** Call this before the keys are replaced. A link must not outlive the key that admitted it. */
   onKeys(keys: readonly Uint8Array[]): void {
     const before = this.#context.framing.encryption.keyring.keys
     const isRemoved = before.some((old) => !keys.some((key) => isEqual(key, old)))

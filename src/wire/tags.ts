@@ -5,7 +5,7 @@ import { Writer } from './msgpack/writer.ts'
 
 /** First byte of encoded tags. Meta without it is the value of `role` alone. */
 const TAGS_MAGIC_BYTE = 255
-/** Most bytes of encoded tags (`MetaMaxSize`). */
+/** memberlist's limit for encoded tags (`MetaMaxSize`). */
 export const MAX_TAGS_BYTES = 512
 /** Before this version of Serf's protocol, members have only the tag `role`. */
 export const MIN_TAGS_PROTOCOL = 3

@@ -22,7 +22,7 @@ export interface Spot {
 const MAX_LABELS = 40
 const MAX_TROUBLED_LABELS = 16
 const MAX_LABEL_CHARS = 24
-/** More detours than this would cover the map. Their members still have their sign. */
+/** More detours than this would cover the map. Their members keep their icon. */
 const MAX_DETOURS = 30
 const FONT = '12px system-ui, sans-serif'
 

@@ -11,7 +11,7 @@ export function MemberDetails() {
   const name = selected.value ?? ''
   const loaded = details.value
   const closing = useRef<HTMLButtonElement>(null)
-  // The keyboard goes on here, and comes back to the same place afterwards.
+  // The keyboard focus moves here, and is restored afterwards.
   useEffect(() => {
     const before = document.activeElement
     closing.current?.focus({ preventScroll: true })

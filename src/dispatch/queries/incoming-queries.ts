@@ -166,7 +166,7 @@ export class IncomingQueries implements TimedPart {
     return settings.protocolVersion < MIN_TAGS_PROTOCOL ? this.#memberFiles.tags : members.ownTags()
   }
 
-  /** The member that asks gets no ack. This warning is the only sign of the reason. */
+  /** The querying member gets no ack, so this warning is the only trace of the cause. */
   #warnOfFilter(query: QueryRecord): void {
     const [name, source] = [textOf(query.name), textOf(query.source) || query.address]
     const shown = `query ${JSON.stringify(name)} of ${JSON.stringify(source)}`

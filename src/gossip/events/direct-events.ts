@@ -20,7 +20,7 @@ import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
 import { isActive } from '../table/protocol-rules.ts'
 
-/** A packet that is not full waits so long for each receiver, which bounds the datagram rate. */
+/** A packet that is not full waits this long per receiver, which bounds the datagram rate. */
 const BATCH_MS_PER_RECEIVER = 0.7
 /** Full packets leave in rounds, so that a burst does not overflow the sockets. */
 const ROUND_INTERVAL_MS = 1

@@ -240,7 +240,7 @@ export class Suspects implements TimedPart {
     this.#networkCheckAt = Math.min(this.#networkCheckAt, networkCheckAt)
   }
 
-  /** Answers `probe()` for members that are gone by now. To be called at the end of every turn. */
+  /** Resolves `probe()` for members that are gone by now. Call this at the end of every turn. */
   settleProbes(): void {
     for (const row of this.#probed) this.#find(row)
   }

@@ -17,7 +17,7 @@ import { key, Writer } from '../msgpack/writer.ts'
 import type { Kind, Spec } from './fields.ts'
 import { COORDINATE, type Nested, SERF_SPECS, TAG_FILTER } from './fields.ts'
 
-/** A text, or its bytes if it is not UTF-8. */
+/** A string, or its bytes if it is not UTF-8. */
 export type Text = string | Uint8Array
 
 /**

@@ -156,7 +156,7 @@ test('fits any messages and framing into the buffer size', () => {
   )
 })
 
-test('limits a single message to the bytes of longestMessage', () => {
+test('limits a single message to the bytes of maxMessageBytes', () => {
   fc.assert(
     fc.property(choices, fc.integer({ min: 576, max: 9_000 }), (choice, udpBufferSize) => {
       const framing = framingWith({ ...choice, version: 1 })
