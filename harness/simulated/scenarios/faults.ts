@@ -5,7 +5,6 @@
 
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { InvariantBroken } from '../../../src/simulator/checks/events.ts'
-import type { FalseFailures } from '../../../src/simulator/checks/false-failures.ts'
 import { CALM } from '../../../src/simulator/network.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import type { World } from '../../../src/simulator/world.ts'
@@ -14,6 +13,7 @@ import { writeAlive, writeSuspect } from '../../../src/wire/messages/claim.ts'
 import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import type { Applications } from './applications.ts'
+import type { FalseFailures } from './false-failures.ts'
 import type { Fault, Scenario, What } from './scenario.ts'
 
 const KEYS = [1, 2, 3].map((number) => new Uint8Array(32).fill(number))

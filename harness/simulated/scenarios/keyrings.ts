@@ -3,10 +3,11 @@
  * one must be gone everywhere. Push/pulls do not spread queries, so each query is repeated until
  * all members have responded, as an operator would do.
  */
-import { writeKeyRequest } from '../../wire/messages/internal-queries.ts'
-import type { SimulatedNode } from '../node/node.ts'
-import type { World } from '../world.ts'
-import { InvariantBroken } from './events.ts'
+
+import { InvariantBroken } from '../../../src/simulator/checks/events.ts'
+import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
+import type { World } from '../../../src/simulator/world.ts'
+import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
 
 /**
  * In small clusters, one query in ten does not reach all members, although each is sent
