@@ -127,14 +127,6 @@ export interface PeerUpdate {
   name: Uint8Array
 }
 
-/** Adds a change for `peers`. */
-export function addPeerUpdate(byteBuffer: ByteBuffer, update: PeerUpdate): void {
-  const { address, name } = update
-  const at = addPeerNumbers(byteBuffer, update, address.length, name.length)
-  copy(byteBuffer.bytes, at, address, 0, address.length)
-  copy(byteBuffer.bytes, at + address.length, name, 0, name.length)
-}
-
 /** Adds an update without address and name. The caller copies those to the returned offset. */
 export function addPeerNumbers(
   byteBuffer: ByteBuffer,

@@ -13,7 +13,7 @@ import type { Filter } from '../../wire/messages/query-filters.ts'
 import { TAG_SEPARATOR, tagValues } from '../../wire/tags.ts'
 import { withKnownNames } from './unicode-names.ts'
 
-/** Limits of a pattern: its length in UTF-16 units, and its cost by `costOf`. */
+/** Limits of a pattern: its length in UTF-16 units, and its cost by `estimate`. */
 export interface PatternBounds {
   readonly longest: number
   readonly mostCost: number
@@ -67,7 +67,7 @@ export class Patterns {
 }
 
 function compile(pattern: string, { longest, mostCost }: PatternBounds): RE2JS | 'invalid' {
-  if (pattern.length > longest || costOf(pattern) > mostCost) return 'invalid'
+  if (pattern.length > longest || estimate(pattern).cost > mostCost) return 'invalid'
   try {
     return RE2JS.compile(withKnownNames(pattern))
   } catch {
@@ -97,20 +97,11 @@ const OPERATORS = '.*+?|^$'
 
 const COUNT = /^\{(\d{1,4})(?:(,)(\d{1,4})?)?\}/
 
-/** An estimate of the steps of a compiled pattern. It is never less than what RE2 counts. */
-export function stepsOf(pattern: string): number {
-  return measured(pattern).steps
-}
-
 /**
- * An estimate of the cost to compile a pattern and to search for it: 1 for a class or a repetition,
- * an eighth for a letter.
+ * Estimates a pattern without compiling it. `steps` is never less than what RE2 counts. `cost` is
+ * for compiling and searching: 1 for a class or a repetition, an eighth for a letter.
  */
-export function costOf(pattern: string): number {
-  return measured(pattern).cost
-}
-
-function measured(pattern: string): { steps: number; cost: number } {
+export function estimate(pattern: string): { steps: number; cost: number } {
   const open: Group[] = []
   const letterCost = FOLDS_CASE.test(pattern) ? FOLDED_LETTER_COST : LETTER_COST
   let group: Group = { ...NO_COST, last: NO_COST }
@@ -193,7 +184,7 @@ const MAX_QUERY_COST = 2_048
 
 /** Whether the patterns of a query are together within the limit. */
 export function isAffordable(filters: readonly Filter[]): boolean {
-  const costs = filters.map((filter) => (filter.kind === 'tag' ? costOf(filter.pattern) : 0))
+  const costs = filters.map((filter) => (filter.kind === 'tag' ? estimate(filter.pattern).cost : 0))
   return costs.reduce((sum, one) => sum + one, 0) <= MAX_QUERY_COST
 }
 

@@ -5,7 +5,7 @@
 import type { Reply } from '../../../src/actors/actor.ts'
 import type { DetectorCommand } from '../../../src/actors/commands.ts'
 import type { ToDetector, ToGossip } from '../../../src/actors/mail.ts'
-import { addMessage, addPeerUpdate, type PeerState } from '../../../src/actors/message-batches.ts'
+import { addMessage, type PeerState } from '../../../src/actors/message-batches.ts'
 import { Detector } from '../../../src/detector/detector.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -22,6 +22,7 @@ import {
   readPing,
 } from '../../../src/wire/messages/pings.ts'
 import { statsIn } from '../stats.ts'
+import { addPeerUpdate } from './peer-update.ts'
 
 export interface SentMessage {
   to: string

@@ -2,14 +2,15 @@
  * A thread with a detector that counts by kind what its event loop is asked for.
  * `imports.test.ts` starts it.
  */
+
 import { createHook } from 'node:async_hooks'
 import { lookup } from 'node:dns'
 import { stat } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
-import { addPeerUpdate } from '../../../src/actors/message-batches.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { DetectorRuntime } from '../../../workers/runtime/detector-runtime.ts'
+import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
 import { statsIn } from '../../helpers/stats.ts'
 
 const kinds: Record<string, number> = {}

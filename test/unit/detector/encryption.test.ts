@@ -2,9 +2,10 @@
  * Keys and labels in the detector: which packets count, which warnings follow, how keys change, and
  * how large packets are.
  */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addOutgoing, addPeerUpdate } from '../../../src/actors/message-batches.ts'
+import { addOutgoing } from '../../../src/actors/message-batches.ts'
 import { framingOf } from '../../../src/options/encryption.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
@@ -16,6 +17,7 @@ import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writePing } from '../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
+import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
 import fc from '../../helpers/fast-check.ts'
 import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
 

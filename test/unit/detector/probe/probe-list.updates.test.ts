@@ -1,9 +1,10 @@
 /** Long lists of peer updates are taken in slice by slice. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addPeerUpdate } from '../../../../src/actors/message-batches.ts'
 import { PeerUpdateQueue, UPDATES_PER_SLICE } from '../../../../src/detector/probe/probe-list.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { addPeerUpdate } from '../../../helpers/actors/peer-update.ts'
 
 function roster(from: number, count: number): Uint8Array {
   const pack = new ByteBuffer()

@@ -1,12 +1,7 @@
 /** Patterns of tag filters: they match as in RE2, and their cost is limited. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  costOf,
-  LOCAL_PATTERN_LIMITS,
-  Patterns,
-  stepsOf,
-} from '../../../../src/dispatch/queries/tag-filters.ts'
+import { estimate, LOCAL_PATTERN_LIMITS, Patterns } from '../../../../src/dispatch/queries/tag-filters.ts'
 
 test('matches patterns as RE2 does', () => {
   const patterns = new Patterns()
@@ -116,7 +111,7 @@ test('estimates the size of a pattern', () => {
     ['a{x}', 4],
     ['\\{3}', 3],
   ]
-  for (const [pattern, steps] of cases) assert.equal(stepsOf(pattern), steps, pattern)
+  for (const [pattern, steps] of cases) assert.equal(estimate(pattern).steps, steps, pattern)
 })
 
 test('accepts a list of 100 names', () => {
@@ -127,7 +122,10 @@ test('accepts a list of 100 names', () => {
   assert.ok(patterns.isIn(list, 'web-server-number-99'))
   assert.ok(!patterns.isIn(list, 'web-server-number-100'))
   assert.ok(patterns.isIn('x'.repeat(2_000), 'x'.repeat(2_000)))
-  assert.ok(costOf('x'.repeat(2_000)) < costOf('x?'.repeat(200)), 'letters cost less than repetitions')
+  assert.ok(
+    estimate('x'.repeat(2_000)).cost < estimate('x?'.repeat(200)).cost,
+    'letters cost less than repetitions',
+  )
 })
 
 test('limits patterns of the operator as RE2 does', () => {
