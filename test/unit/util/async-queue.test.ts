@@ -57,6 +57,7 @@ test('closes once when its signal aborts, and leaves no listener on a signal', a
   assert.deepEqual(getEventListeners(signal, 'abort'), [])
   const queue = queueOf([], { signal, onClose: () => calls.push('close'), onWait: (is) => calls.push(is) })
   controller.abort()
+  assert.deepEqual(calls, ['close'])
   await queue.return()
   assert.deepEqual(await queueOf([1], { signal }).next(), DONE)
   assert.deepEqual(getEventListeners(signal, 'abort'), [])
