@@ -45,6 +45,7 @@ import { processPools } from './sections/process-pools.ts'
 import { reality } from './sections/reality.ts'
 import { sharedMember } from './sections/shared-member.ts'
 import { simulatedTraffic } from './sections/simulated-traffic.ts'
+import { socketIo } from './sections/socket-io.ts'
 import { starts } from './sections/starts.ts'
 import { stateMerge } from './sections/state-merge.ts'
 
@@ -66,6 +67,7 @@ const SECTIONS: readonly Section[] = [
   simulatedTraffic,
   massJoin,
   starts,
+  socketIo,
   micro,
 ]
 

@@ -66,7 +66,7 @@ async function askOwner(name, text) {
       return await cluster.request(cluster.owner(name), 'room', JSON.stringify({ name, text }))
     } catch (error) {
       const hadNoEffect = error.mayHaveRun === false || error.cause?.code === 'TRY_AGAIN'
-      if (!hadNoEffect || Date.now() > deadline) throw error
+      if (!hadNoEffect || Date.now() > deadline || cluster.owner(name) === undefined) throw error
     }
   }
 }

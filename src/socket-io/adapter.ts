@@ -12,13 +12,18 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter'
+import { EncodedPacket, type Encoder, type Parser, reusingEncoder } from './encoded-packets.ts'
 import type { RequestListener, Requests, SendRequest } from './requests.ts'
-import type { Servers } from './servers.ts'
+import type { PublishOptions, Servers } from './servers.ts'
 
 /** The part of Socket.IO's `Namespace` that the adapter reads. */
 export interface Namespace {
   readonly name: string
-  readonly server: { readonly _opts: { readonly connectionStateRecovery?: unknown } }
+  readonly server: {
+    readonly encoder: Encoder
+    readonly _parser: Parser
+    readonly _opts: { readonly connectionStateRecovery?: unknown }
+  }
 }
 
 /** What the adapters of one server share. */
@@ -36,9 +41,16 @@ export class NamespaceAdapter extends ClusterAdapter {
   constructor(namespace: Namespace, context: AdapterContext) {
     super(namespace)
     this.#context = context
+    // The base class declares this property as private.
+    Object.assign(this, { encoder: reusingEncoder(namespace.server.encoder) })
   }
 
-  receive(message: ClusterMessage): void {
+  /** `text` is empty, or the encoded packet of a broadcast. */
+  receive(message: ClusterMessage, text: Buffer): void {
+    if (message.type === MessageType.BROADCAST && text.length > 0) {
+      if (!this.#hasClientsIn(message.data.opts.rooms)) return
+      message.data.packet = EncodedPacket.fromText(text.toString(), this.nsp.server._parser)
+    }
     this.onMessage(message)
   }
 
@@ -50,9 +62,16 @@ export class NamespaceAdapter extends ClusterAdapter {
     return 1 + this.#context.servers.ids.length
   }
 
-  override broadcast(packet: unknown, options: BroadcastOptions): Promise<void> {
-    this.#forward(MessageType.BROADCAST, options, { packet })
-    return super.broadcast(packet, localOnly(options))
+  override broadcast(packet: { type: number; data: unknown }, options: BroadcastOptions): Promise<void> {
+    const { type, data } = packet
+    const parts = this.nsp.server.encoder.encode({ type, data, nsp: this.nsp.name })
+    const [text] = parts
+    // Binary data travels in MessagePack.
+    if (parts.length > 1 || typeof text !== 'string')
+      this.#forward(MessageType.BROADCAST, options, { packet })
+    else this.#forward(MessageType.BROADCAST, options, {}, { text })
+    if (!this.#hasClientsIn([...options.rooms])) return Promise.resolve()
+    return super.broadcast(new EncodedPacket(parts, () => data), localOnly(options))
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): Promise<void> {
@@ -127,17 +146,20 @@ export class NamespaceAdapter extends ClusterAdapter {
     this.#context.servers.send(requester, response)
   }
 
-  #forward(type: MessageType, options: BroadcastOptions, data: object, serverId?: string): void {
+  #hasClientsIn(rooms: readonly Room[]): boolean {
+    return rooms.length === 0 ? this.sids.size > 0 : rooms.some((room) => this.rooms.has(room))
+  }
+
+  #forward(type: MessageType, options: BroadcastOptions, data: object, how?: PublishOptions): void {
     const { rooms, except = [], flags } = options
     if (flags?.local) return
     const opts = { rooms: [...rooms], except: [...except], flags }
-    this.#context.servers.publish({ type, nsp: this.nsp.name, data: { ...data, opts } }, serverId)
+    this.#context.servers.publish({ type, nsp: this.nsp.name, data: { ...data, opts } }, how)
   }
 
   #request(type: MessageType, options: BroadcastOptions, data: object, listener: RequestListener): void {
     const { requests, requestsTimeout } = this.#context
-    const send: SendRequest = (requestId, serverId) =>
-      this.#forward(type, options, { ...data, requestId }, serverId)
+    const send: SendRequest = (requestId, to) => this.#forward(type, options, { ...data, requestId }, { to })
     requests.start(send, options.flags?.timeout ?? requestsTimeout, listener)
   }
 }

@@ -1,6 +1,7 @@
 /**
- * The payload of a message between Socket.IO servers: the sender's ID, then plain MessagePack. The
- * ID comes first so that a server can skip its own messages without decoding them.
+ * The payload of a message between Socket.IO servers: the sender's ID, the message in plain
+ * MessagePack, and for most broadcasts the packet as Socket.IO has encoded it. The ID comes first so
+ * that a server can skip its own messages without decoding them.
  */
 import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
@@ -9,14 +10,27 @@ import { Reader } from '../wire/msgpack/reader.ts'
 export const SERVER_ID_BYTES = 16
 /** Far beyond real data, and far below a stack overflow. */
 const MAX_DEPTH = 500
+/** A buffer up to this size is kept for the next message. */
+const MAX_SCRATCH_BYTES = 1024 * 1024
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 const reader = new Reader()
+let scratch = Buffer.alloc(0)
 
-/** Throws InvalidArgument for a circular value. */
-export function encode(serverId: string, message?: object): Uint8Array {
-  const id = Buffer.from(serverId, 'latin1')
-  return message === undefined ? id : Buffer.concat([id, packr.pack(plain(message, 1))])
+/**
+ * The result is valid until the next call, which suffices because `publish()` copies it. Throws
+ * InvalidArgument for a circular value.
+ */
+export function encode(serverId: string, message: object, text = ''): Uint8Array {
+  const packed = packr.pack(plain(message, 1))
+  const textAt = SERVER_ID_BYTES + packed.length
+  const length = textAt + Buffer.byteLength(text)
+  const target = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
+  if (length <= MAX_SCRATCH_BYTES) scratch = target
+  target.write(serverId, 'latin1')
+  target.set(packed, SERVER_ID_BYTES)
+  target.write(text, textAt)
+  return target.subarray(0, length)
 }
 
 export function senderOf(payload: Uint8Array): string {
@@ -24,11 +38,11 @@ export function senderOf(payload: Uint8Array): string {
 }
 
 /** Binary values become Buffers, as they do between a client and a server. */
-export function decode<Message>(payload: Uint8Array): Message {
+export function decode<Message>(payload: Uint8Array): { message: Message; text: Buffer } {
   const body = bufferOf(payload).subarray(SERVER_ID_BYTES)
   // msgpackr trusts every length, and compiles code for some extensions. This check rejects both.
   reader.reset(body).skip('timestamps', MAX_DEPTH + 1)
-  return packr.unpack(body)
+  return { message: packr.unpack(body.subarray(0, reader.at)), text: body.subarray(reader.at) }
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {

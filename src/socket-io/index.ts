@@ -32,10 +32,10 @@ export async function createAdapter(cluster: Cluster, options: AdapterOptions = 
 
   const adapters = new Map<string, NamespaceAdapter>()
   const servers = new Servers(cluster, topic, tags === undefined ? {} : { tags }, {
-    message: (message) => {
+    message: (message, text) => {
       if (isResponse(message)) return requests.receive(message)
       const adapter = adapters.get(message.nsp)
-      if (adapter !== undefined) return adapter.receive(message)
+      if (adapter !== undefined) return adapter.receive(message, text)
       // A dynamic namespace exists only on the servers that have had a client in it.
       const requestId = 'data' in message && 'requestId' in message.data ? message.data.requestId : undefined
       if (requestId !== undefined) servers.send(message.uid, emptyResponse(servers.ownId, requestId))

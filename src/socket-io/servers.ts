@@ -32,11 +32,18 @@ const HELLO_RESPONSE = { type: MessageType.HEARTBEAT }
 const GOODBYE = { type: MessageType.ADAPTER_CLOSE }
 
 export interface ServerEvents {
-  message(message: ClusterMessage | ClusterResponse): void
+  message(message: ClusterMessage | ClusterResponse, text: Buffer): void
   /** Servers greet each other whenever messages between them may have been lost. */
   greeted(id: string): void
   removed(id: string): void
   messagesLost(event: MessagesLost): void
+}
+
+export interface PublishOptions {
+  /** Only the member of this server gets the message. Unlike `send()`, this keeps the order. */
+  to?: string | undefined
+  /** A packet that Socket.IO has encoded. */
+  text?: string
 }
 
 interface Server {
@@ -92,10 +99,10 @@ export class Servers {
     for (const id of this.#byId.keys()) this.#remove(id)
   }
 
-  /** Sends a message to all servers, or to the member of one. Throws if it cannot be encoded. */
-  publish(message: object, id?: string): void {
-    const name = id === undefined ? undefined : this.#byId.get(id)?.member
-    this.#send(this.#topic, message, name === undefined ? this.#filter : { name })
+  /** Sends a message to all servers. Throws if it cannot be encoded. */
+  publish(message: object, { to, text }: PublishOptions = {}): void {
+    const name = to === undefined ? undefined : this.#byId.get(to)?.member
+    this.#send(this.#topic, message, name === undefined ? this.#filter : { name }, text)
   }
 
   /** Sends a message to one server. Logs it if the message cannot be encoded. */
@@ -157,19 +164,19 @@ export class Servers {
   #receive({ payload, source }: Message): void {
     const id = senderOf(payload)
     if (id === this.ownId) return
-    const message = decode<ClusterMessage | ClusterResponse>(payload)
+    const { message, text } = decode<ClusterMessage | ClusterResponse>(payload)
     if (message.type === GOODBYE.type) return this.#remove(id)
     this.#add(id, source)
     message.uid = id
     if (message.type === HELLO.type) this.send(id, HELLO_RESPONSE)
     if (message.type === HELLO.type || message.type === HELLO_RESPONSE.type) this.#events.greeted(id)
-    else this.#events.message(message)
+    else this.#events.message(message, text)
   }
 
   /** Responds to a ping once this server's broadcasts reach the sender. */
   async #confirm({ payload, source }: Message): Promise<void> {
     this.#add(senderOf(payload), source)
-    if (this.#cluster.member(source) === undefined)
+    if (!this.#isAlive(source))
       await this.#cluster.waitFor({ name: source }, 1, { signal: AbortSignal.timeout(JOIN_TIMEOUT_MS) })
   }
 
@@ -181,7 +188,7 @@ export class Servers {
   }
 
   #ping(name: string, id: string): Promise<unknown> {
-    return this.#cluster.request(name, this.#topicOf(id), encode(this.ownId))
+    return this.#cluster.request(name, this.#topicOf(id), this.ownId)
   }
 
   #greet(filter: MemberFilter = {}): void {
@@ -189,8 +196,8 @@ export class Servers {
   }
 
   /** Socket.IO's `emit()` cannot wait, so backpressure is left to the queue of the link. */
-  #send(topic: string, message: object, filter: MemberFilter): void {
-    this.#cluster.publish(topic, encode(this.ownId, message), filter).catch(this.#onSendError)
+  #send(topic: string, message: object, filter: MemberFilter, text?: string): void {
+    this.#cluster.publish(topic, encode(this.ownId, message, text), filter).catch(this.#onSendError)
   }
 
   readonly #onSendError = (error: unknown): void => {

@@ -63,8 +63,8 @@ test('logs and emits messages-lost', async (t) => {
   // More than a link queues.
   await ann.call('flood', 48, 2 ** 20)
   bob.child.kill('SIGCONT')
-  const isReported = async () => (await bob.call('log')).some((entry) => entry.join() === 'messages-lost,ann')
-  await eventually('the event', isReported)
+  for (const wanted of ['messages-lost,ann', 'resync,messages-lost'])
+    await eventually(wanted, async () => (await bob.call('log')).some((entry) => entry.join() === wanted))
   assert.match(String(await bob.call('log')), /socket.io: messages from ann may have been lost/)
 })
 

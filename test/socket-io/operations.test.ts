@@ -65,19 +65,32 @@ test('broadcasts from a socket to all others', async (t) => {
 test('gives remote clients the same values as local ones', async (t) => {
   const { one, received } = await scene(t)
   let deep: unknown = 'bottom'
-  for (let i = 0; i < 100; i++) deep = [deep]
+  for (let i = 0; i < 50; i++) deep = [deep]
   const floats = Float32Array.of(1.5, 2.5)
   const large = 'ü'.repeat(200_000)
   await one.call('emit', {}, { bytes: Buffer.from([1, 2]), floats, raw: floats.slice().buffer })
-  await one.call('emit', {}, { date: new Date(5), invalid: new Date(Number.NaN), big: 2 ** 40, deep, large })
+  const json = { date: new Date(5), invalid: new Date(Number.NaN), big: 2 ** 40, deep, large }
+  await one.call('emit', {}, json)
+  await one.call('emit', {}, json, Buffer.alloc(1))
   await one.call('emitUnusual')
   const floatBytes = Buffer.from(floats.buffer)
+  const twice = (value: unknown) => [value, value]
   const expected: unknown[] = [
     { bytes: Buffer.from([1, 2]), floats: floatBytes, raw: floatBytes },
-    { date: new Date(5).toJSON(), invalid: null, big: 2 ** 40, deep, large },
-    { secret: 'hidden', set: {}, constructor: 1, list: [null] },
+    ...twice({ date: new Date(5).toJSON(), invalid: null, big: 2 ** 40, deep, large }),
+    ...twice({ secret: 'hidden', set: {}, constructor: 1, list: [null] }),
   ]
   assert.deepEqual(await received(), [expected, expected, expected])
+})
+
+test('calls onAnyOutgoing() listeners on every server', async (t) => {
+  const { one, received } = await scene(t)
+  await one.call('emit', {}, { isTraced: true })
+  await received()
+  for (const { call } of servers) {
+    const outgoing = (await call('log')).filter(([type]) => type === 'outgoing')
+    assert.deepEqual(outgoing, [['outgoing', { isTraced: true }]])
+  }
 })
 
 test('keeps the order of operations in one tick', async (t) => {

@@ -50,13 +50,14 @@ const functions = {
       namespace.on('connection', (socket) => {
         socket.data = { user: socket.handshake.auth.user }
         socket.join(socket.handshake.auth.rooms ?? [])
+        socket.onAnyOutgoing((_, value) => value?.isTraced && log.push(['outgoing', value]))
         socket.on('shout', (text) => socket.broadcast.emit('news', text))
       })
     }
     io.of('/').adapter.on('messages-lost', ({ source }) => log.push(['messages-lost', source]))
+    cluster.on('resync', ({ causes }) => log.push(...causes.map((cause) => ['resync', cause])))
     io.on('note', (...args) => log.push(['note', ...args]))
     io.on('who', (ack) => ack(process.pid))
-    io.on('ignored', () => log.push(['ignored']))
     await once(http.listen(0, '127.0.0.1'), 'listening')
     return { seed: addressOf(cluster), url: `http://127.0.0.1:${(http.address() as AddressInfo).port}` }
   },
@@ -67,14 +68,17 @@ const functions = {
   /** Values that cannot be passed from the test. */
   emitUnusual() {
     const secret = { password: 'x', toJSON: () => 'hidden' }
-    io.emit('news', {
+    const value = {
       secret,
       set: new Set([1]),
       method() {},
       constructor: 1,
       absent: undefined,
       list: [undefined],
-    })
+    }
+    io.emit('news', value)
+    // With binary data, a packet takes another route.
+    io.emit('news', value, Buffer.alloc(1))
   },
   /** Operations in one tick, whose order each client must see. */
   emitInOrder(user: string) {

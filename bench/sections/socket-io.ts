@@ -1,0 +1,153 @@
+/**
+ * `folkmoot/socket.io` beside `@socket.io/redis-adapter`. The adapters take turns on each payload
+ * size, so that other work on the machine affects both.
+ */
+import { type ChildProcess, fork } from 'node:child_process'
+import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
+import { cpuOf } from '../../harness/processes/process-cost.ts'
+import {
+  type Aim,
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../../harness/report/report.ts'
+import { formatCell, median, ratios, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
+import { brokerVersion, startBroker } from '../messaging/brokers.ts'
+import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
+
+const SIZES = { '100 bytes': 100, '2 kB': 2_000, '200 kB': 200_000 }
+/** Each burst is received before the next starts, so that neither system drops a slow receiver. */
+const BURST = { bytes: 8_000_000, messages: 5_000 }
+const PACED_MESSAGES = 30
+const SAMPLE_MS = 1_000
+const RECEIVERS = 2
+const RATE_AIM = 1.5
+
+type Sample = Record<'latency' | 'rate' | 'cpu', number>
+
+/** Three servers, the clients of two of them, and Redis if the adapter needs it. */
+class Deployment {
+  readonly #children: ChildProcess[] = []
+  readonly #servers = [this.#fork(), this.#fork(), this.#fork()]
+  readonly #clients = this.#fork()
+  /** The processes whose CPU time counts. */
+  readonly #measured = this.#children.slice(0, this.#servers.length)
+
+  async start(name: AdapterName): Promise<void> {
+    await Promise.all([...this.#servers, this.#clients].map(({ ready }) => ready))
+    let port = 0
+    if (name === 'Redis') {
+      const broker = await startBroker('Redis')
+      for (const list of [this.#children, this.#measured]) list.push(broker.child)
+      port = broker.port
+    }
+    for (const [i, server] of this.#servers.entries()) {
+      const served = await server.call('serve', name, port)
+      port = served.port
+      if (i > 0) await this.#clients.call('connect', served.url)
+    }
+  }
+
+  async sample(bytes: number, durationMs: number): Promise<Sample> {
+    const [sender] = this.#servers
+    const messages = Math.min(BURST.messages, Math.ceil(BURST.bytes / bytes))
+    const cpuBefore = this.#cpu()
+    const startedAt = performance.now()
+    let count = 0
+    for (; performance.now() - startedAt < durationMs; count += messages)
+      await Promise.all([
+        this.#clients.call('receive', RECEIVERS * messages),
+        sender.call('burst', bytes, messages),
+      ])
+    const rate = (count / (performance.now() - startedAt)) * 1_000
+    const cpu = (this.#cpu() - cpuBefore) / count
+    const [delays] = await Promise.all([
+      this.#clients.call('receive', RECEIVERS * PACED_MESSAGES),
+      sender.call('paced', bytes, PACED_MESSAGES, bytes > 10_000 ? 25 : 3),
+    ])
+    return { latency: median(delays), rate, cpu }
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#children.map(kill))
+  }
+
+  #cpu(): number {
+    return this.#measured.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
+  }
+
+  #fork(): Calls<SocketIoBenchFunctions> {
+    const child = fork(new URL('../socket-io/program.js', import.meta.url), { serialization: 'advanced' })
+    killAtExit(child)
+    this.#children.push(child)
+    return new Calls(child, 'a Socket.IO process')
+  }
+}
+
+function rowOf(payload: string, adapter: AdapterName, samples: readonly Sample[]) {
+  return {
+    payload,
+    adapter,
+    'median latency, µs': spreadOf(valuesOf(samples, 'latency')),
+    'broadcasts/s': spreadOf(valuesOf(samples, 'rate')),
+    'CPU per broadcast, µs': spreadOf(valuesOf(samples, 'cpu')),
+  }
+}
+
+function aimsOf(payload: string, ours: readonly Sample[], theirs: readonly Sample[]): Aim[] {
+  const rate = ratios(valuesOf(ours, 'rate'), valuesOf(theirs, 'rate'))
+  const cpu = ratios(valuesOf(ours, 'cpu'), valuesOf(theirs, 'cpu'))
+  return [
+    aim(
+      `${payload}: at least ${RATE_AIM} times the broadcasts/s of Redis`,
+      formatCell(rate),
+      rate.median >= RATE_AIM,
+    ),
+    aim(`${payload}: less CPU than with Redis`, formatCell(cpu), cpu.median < 1),
+  ]
+}
+
+async function run({ size, log }: Context): Promise<Result> {
+  const version = brokerVersion('Redis')
+  const result: Result = {
+    name: 'socket-io',
+    title: 'Socket.IO adapters',
+    method:
+      'Three Socket.IO servers on loopback, unencrypted. One broadcasts a string to a room, and each of the ' +
+      'other two has a WebSocket client in it. The clients run in a fourth process. ' +
+      `@socket.io/redis-adapter uses ioredis and Redis ${version}.`,
+    tables: [],
+    plots: [],
+    aims: [],
+  }
+  if (version === undefined) return { ...result, aims: [unmeasuredAim(result.title, 'no redis-server')] }
+
+  const [rounds, durationMs] = size === 'quick' ? [1, SAMPLE_MS / 4] : [5, SAMPLE_MS]
+  const [folkmoot, redis] = [new Deployment(), new Deployment()]
+  const rows = []
+  try {
+    await Promise.all([folkmoot.start('Folkmoot'), redis.start('Redis')])
+    for (const [payload, bytes] of Object.entries(SIZES)) {
+      log(`socket-io: ${payload}`)
+      const [ours, theirs]: Sample[][] = [[], []]
+      for (let round = 0; round <= rounds; round++) {
+        ours.push(await folkmoot.sample(bytes, durationMs))
+        theirs.push(await redis.sample(bytes, durationMs))
+      }
+      // The first round is the warm-up.
+      for (const samples of [ours, theirs]) samples.shift()
+      rows.push(rowOf(payload, 'Folkmoot', ours), rowOf(payload, 'Redis', theirs))
+      result.aims.push(...aimsOf(payload, ours, theirs))
+    }
+  } finally {
+    await Promise.all([folkmoot.stop(), redis.stop()])
+  }
+  const note =
+    'Latency is from emit() to the client, one broadcast at a time. ' +
+    'CPU counts all threads of the three servers and Redis, but not the clients.'
+  return { ...result, tables: [{ title: 'Broadcasts to clients on two other servers', rows, note }] }
+}
+
+export const socketIo: Section = { name: 'socket-io', run }
