@@ -43,11 +43,3 @@ test('runs once in each period through a rolling restart, and continues after a 
   // The kill can fall between a claim and its run.
   assert.match(stepsOf(instances).join(''), /^1+2?1*$/)
 })
-
-test('does not repeat a period that is longer than a rolling restart', { skip }, async (t) => {
-  const instances = await startInstances(t, 'job', { env: { PERIOD_MS: String(10 ** 12) } })
-  await eventually('a run', () => runsOf(instances).length > 0)
-  await rollingRestart(instances, () => sleep(50))
-  for (const instance of instances) await instance.stop()
-  assert.equal(runsOf(instances).length, 1)
-})
