@@ -205,7 +205,11 @@ export class Receiver implements InboundEvents {
 
   #onProcesses({ processes, senders }: Mail<'link-processes'>): void {
     this.#broadcast(FRAME.processes, 0, '', writeProcesses(processes))
-    if (senders !== undefined) this.#expected = new Set(senders)
+    if (senders === undefined) return
+    // A new process can subscribe before this list arrives. Then `ready` has not waited for them.
+    const isLate = this.#handlers.size > 0 && this.#lastSerial === 0
+    if (isLate) for (const sender of senders) this.#overdue.add(sender)
+    else this.#expected = new Set(senders)
   }
 
   #acceptRelayed({ stream, source, sender, secret, greeting }: Mail<'link-accepted'>): void {
