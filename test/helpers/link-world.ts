@@ -275,6 +275,7 @@ export class LinkProcess {
   readonly log: string[] = []
   readonly failures: [topic: string, reason: string, error: unknown][] = []
   readonly probed: string[] = []
+  onLost: (source: string) => unknown = () => this.log.push('lost')
   hasLeft = false
   /** Added to the clock, to stand for the time that synchronous handlers take. */
   busyMs = 0
@@ -317,7 +318,7 @@ export class LinkProcess {
       opener: (name, offer) => host.ask<LinkOpener>({ type: 'link-opener', name, offer }),
       relay: (mail) => host.tell(mail),
       probe: (name) => this.probed.push(name),
-      messagesLost: () => this.log.push('lost'),
+      messagesLost: (source) => this.onLost(source),
       handlerFailed: (...failure) => this.failures.push(failure),
     })
   }

@@ -171,4 +171,46 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['const TERM_TTL_FRACTION = 0.9', 'const TERM_TTL_FRACTION = 1.6']],
     trial: 'leaders',
   },
+  'a broken link loses messages silently': {
+    source: 'src/links/outbound-link.ts',
+    changes: [['this.confirmed < this.#messagesThrough', 'false']],
+    trial: 'links, breaks',
+  },
+  'a broken link leaves its requests pending': {
+    source: 'src/links/outbound-link.ts',
+    changes: [["request.fail('broken', reason)", 'void request']],
+    trial: 'links',
+  },
+  'a request that was sent counts as safe to retry': {
+    source: 'src/links/request.ts',
+    changes: [['this.carrier !== undefined, detail', 'false, detail']],
+    trial: 'links',
+  },
+  'a message overtakes the backlog of its topic': {
+    source: 'src/links/inbox.ts',
+    changes: [
+      ['lane.backlog.push(call)', 'lane.backlog.push(call); lane.backlog.push(lane.backlog.shift())'],
+    ],
+    trial: 'links, slow',
+  },
+  'a blocked subscriber holds up a publisher': {
+    source: 'src/links/protocol.ts',
+    changes: [['STALL_TICKS = 3', 'STALL_TICKS = 30']],
+    trial: 'links, blocked',
+  },
+  'a drain does not wait for message handlers': {
+    source: 'src/cluster/lifecycle.ts',
+    changes: [['links.handled() : links.finish()', 'Promise.resolve() : Promise.resolve()']],
+    trial: 'links, drain',
+  },
+  'a leave drops queued messages': {
+    source: 'src/cluster/lifecycle.ts',
+    changes: [['await links.flush()', 'await undefined']],
+    trial: 'links, leave',
+  },
+  'a new process of a share misses messages silently': {
+    source: 'src/links/receiver.ts',
+    changes: [['if (isLate)', 'if (false)']],
+    trial: 'links, shared',
+  },
 }

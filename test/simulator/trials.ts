@@ -2,6 +2,8 @@
 import { CALM, chaos, play, type Scenario, ScenarioFailed, World } from '../../harness/simulated/simulator.ts'
 import { ON_BAD_NETWORK, playBurst, WHOLE } from './event-bursts.ts'
 import { LeadBroken, runLead } from './leaders/run.ts'
+import { runLinks } from './links/run.ts'
+import { runSharedLinks } from './links/shared-run.ts'
 
 const QUIET: Scenario = {
   seed: 1,
@@ -62,6 +64,19 @@ export const TRIALS = {
       throw error
     }
   },
+  links: linksIn(),
+  'links, breaks': linksIn('breaking connections'),
+  'links, blocked': linksIn('blocked subscriber'),
+  'links, slow': linksIn('slow subscriber'),
+  'links, drain': linksIn('drain'),
+  'links, leave': linksIn('leave'),
+  'links, shared': async (seed: number) => (await runSharedLinks(seed)).violations.at(0)?.rule,
+}
+
+/** Without episodes, each seed chooses its own. */
+function linksIn(...episodes: string[]): (seed: number) => Promise<string | undefined> {
+  return async (seed) =>
+    (await runLinks(seed, episodes.length > 0 ? episodes : undefined)).violations.at(0)?.rule
 }
 
 export type Trial = keyof typeof TRIALS
