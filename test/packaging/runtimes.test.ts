@@ -1,9 +1,10 @@
 /**
- * Places beside plain Node, as documented: a program joins a member, hears that another one failed,
- * and leaves.
+ * Places beside plain Node, as documented: a program joins a member, exchanges requests with it over
+ * encrypted links, hears that another one failed, and leaves.
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -28,8 +29,11 @@ import {
 
 const skip = await withoutRegistry()
 
+const KEY = Buffer.alloc(32, 7).toString('base64')
 const GUEST = `import { Cluster } from 'folkmoot'
-const cluster = await Cluster.create({ nodeName: 'guest', bind: '127.0.0.1:0' })
+const cluster = await Cluster.create({ nodeName: 'guest', bind: '127.0.0.1:0', encryptionKeys: ['${KEY}'] })
+cluster.subscribe('echo', ({ payload }) => payload)
+cluster.subscribe('ask-back', async ({ source, payload }) => (await cluster.request(source, 'echo', payload, { timeout: 60_000 })).payload)
 cluster.on('member-failed', async ({ members }) => {
   console.log('failed', ...members.map(({ name }) => name))
   await cluster.leave()
@@ -39,9 +43,19 @@ await cluster.join([process.argv.at(-1)])
 console.log('joined', ...cluster.members().map(({ name }) => name).sort())
 `
 
-/** Runs a command with the address of a member, beside which another one fails. */
-async function runBesideMembers(t: TestContext, command: string, cwd: string, env: NodeJS.ProcessEnv) {
-  const create = (nodeName: string) => Cluster.create({ nodeName, ...DETECTING, bind: '127.0.0.1:0' })
+/**
+ * Runs a command with the address of a member, beside which another one fails. Without the network on
+ * its main thread, the guest accepts links but cannot dial one.
+ */
+async function runBesideMembers(
+  t: TestContext,
+  command: string,
+  cwd: string,
+  env: NodeJS.ProcessEnv,
+  canDial = true,
+) {
+  const create = (nodeName: string) =>
+    Cluster.create({ nodeName, ...DETECTING, bind: '127.0.0.1:0', encryptionKeys: [KEY] })
   const [seed, victim] = await Promise.all([create('seed'), create('victim')])
   t.after(() => Promise.all([seed.shutdown(), victim.shutdown()]))
   await victim.join([addressOf(seed)])
@@ -62,6 +76,14 @@ async function runBesideMembers(t: TestContext, command: string, cwd: string, en
     () => output.includes('joined') || guest.exitCode !== null,
     { within: 60_000 },
   )
+  assert.equal(guest.exitCode, null, output)
+  seed.subscribe('echo', ({ payload }) => payload)
+  await seed.waitFor({ name: 'guest' }, 1)
+  const payload = randomBytes(2 ** 20)
+  const request = (topic: string) => seed.request('guest', topic, payload, { timeout: 60_000 })
+  assert.ok(payload.equals((await request('echo')).payload))
+  if (canDial) assert.ok(payload.equals((await request('ask-back')).payload))
+  else await assert.rejects(request('ask-back'), { reason: 'threw', message: /unreachable/ })
   await victim.shutdown()
   const [status] = await ended
   assert.deepEqual([status, output], [0, 'joined guest seed victim\nfailed victim\n'])
@@ -89,7 +111,7 @@ for (const [place, folder] of [
 test('runs where Node refuses the network to the main thread', { skip }, async (t) => {
   const cwd = folderIn(t, await consumer(), { 'main.mjs': GUEST, 'package.json': '{}' })
   const command = blockUnder('Permissions', 'sh').replace(' --allow-net', '')
-  await runBesideMembers(t, command, cwd, await shellWith('26'))
+  await runBesideMembers(t, command, cwd, await shellWith('26'), false)
 })
 
 if (IS_RELEASE) {
