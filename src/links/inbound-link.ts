@@ -1,5 +1,6 @@
 /** A link that another process has dialled. It brings messages and requests, and carries responses back. */
 import { messageOf } from '../util/error-text.ts'
+import { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import type { Call, Caller, Inbox, Origin } from './inbox.ts'
 import { Link } from './link.ts'
@@ -25,7 +26,7 @@ interface Throttle {
 
 export class InboundLink extends Link implements Caller {
   readonly origin: Origin
-  readonly requests = new Map<number, Call>()
+  readonly requests = new IdMap<Call>()
   readonly responses: Outbox
   /** The version of the subscriptions that the peer has confirmed. Undefined during the handshake. */
   confirmedVersion: number | undefined

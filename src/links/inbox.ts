@@ -8,6 +8,7 @@
 import { Received } from '../actors/payload.ts'
 import { HandlerCut } from '../errors/errors.ts'
 import { Fifo } from '../util/fifo.ts'
+import { IdMap, nextId } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import { EMPTY, FRAME, FRAME_COST_BYTES, type Frame, MAX_HELD_BYTES, STALL_TICKS } from './protocol.ts'
 import type { Message, MessageHandler } from './types.ts'
@@ -38,7 +39,7 @@ export class Origin {
 export interface Caller {
   readonly origin: Origin
   /** Its requests that are in a backlog or running. */
-  readonly requests: Map<number, Call>
+  readonly requests: IdMap<Call>
   /** Whether so many responses wait that no further request of the topic should run. */
   isCongested(topic: string): boolean
   /** Throws if the value cannot be sent. */
@@ -56,6 +57,8 @@ export class Call {
   readonly cost: number
   /** Handlers whose promises are pending. */
   running = 0
+  /** Its key among the running calls. */
+  id = 0
   isDone = false
   #controller: AbortController | undefined
 
@@ -118,7 +121,8 @@ export class Inbox {
   readonly #context: LinkContext
   readonly #handlers: ReadonlyMap<string, readonly MessageHandler[]>
   readonly #backlogged = new Set<Lane>()
-  readonly #running = new Set<Call>()
+  readonly #running = new IdMap<Call>()
+  #lastId = 0
   /** Undefined until a handler is called in this turn. */
   #sliceEndsAt: number | undefined
   #willPump = false
@@ -130,7 +134,7 @@ export class Inbox {
 
   /** The calls that are running or in a backlog. */
   get calls(): Call[] {
-    return [...this.#running, ...[...this.#backlogged].flatMap(({ backlog }) => [...backlog])]
+    return [...this.#running.values(), ...[...this.#backlogged].flatMap(({ backlog }) => [...backlog])]
   }
 
   get isIdle(): boolean {
@@ -175,8 +179,8 @@ export class Inbox {
 
   /** Reports the handlers that are still running, since the member is about to end. */
   cut(): void {
-    for (const call of this.#running) {
-      this.#running.delete(call)
+    for (const call of this.#running.values()) {
+      this.#running.delete(call.id)
       this.#context.environment.handlerFailed(call.frame.topic, 'cut', new HandlerCut())
     }
   }
@@ -302,8 +306,9 @@ export class Inbox {
     lane.runningCalls += change
     lane.runningBytes += change * call.cost
     this.#hold(call, change * call.cost)
-    if (change > 0) this.#running.add(call)
-    else this.#running.delete(call)
+    if (change < 0) return this.#running.delete(call.id)
+    call.id = this.#lastId = nextId(this.#lastId)
+    this.#running.set(call.id, call)
   }
 
   #onThrown(call: Call, error: unknown): void {

@@ -5,6 +5,7 @@
  *     connecting --topics--> open --retire--> retiring --all was read--> retired --last response--> closed
  */
 import type { RemoteError } from '../errors/links.ts'
+import { IdMap } from '../util/id-map.ts'
 import { readProcesses } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import { Link } from './link.ts'
@@ -35,7 +36,7 @@ export class OutboundLink extends Link implements Carrier {
   ticks = 0
   readonly topics = new Set<string>()
   /** The requests that were sent here and wait for their responses. */
-  readonly requests = new Map<number, Request>()
+  readonly requests = new IdMap<Request>()
   readonly #owner: LinkOwner
   /** The value of `sent` after the last message or gap. */
   #messagesThrough = 0

@@ -1,6 +1,7 @@
 /** A request of this process, from the call until it is settled. */
 import { Received } from '../actors/payload.ts'
 import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
+import type { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import { type Outbox, Outgoing } from './outbox.ts'
 import type { Reply } from './types.ts'
@@ -39,23 +40,18 @@ export class Request extends Outgoing {
   /** Undefined until its last byte is sent. Until then, no handler can have received it. */
   carrier: Carrier | undefined
   readonly #context: LinkContext
-  readonly #pending: Map<number, Request>
+  readonly #pending: IdMap<Request>
   readonly #onAbort: (() => void) | undefined
 
   /** The request is in `pending` until it is settled. */
-  constructor(
-    context: LinkContext,
-    pending: Map<number, Request>,
-    id: number,
-    frame: Buffer,
-    call: RequestCall,
-  ) {
+  constructor(context: LinkContext, pending: IdMap<Request>, id: number, frame: Buffer, call: RequestCall) {
     super(frame, call.topic)
     this.id = id
     this.call = call
     this.startedAt = context.environment.now()
     this.#context = context
-    this.#pending = pending.set(id, this)
+    this.#pending = pending
+    pending.set(id, this)
     const { signal } = call
     if (signal !== undefined) {
       this.#onAbort = () => this.abort(signal.reason)

@@ -3,6 +3,7 @@ import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { RequestFailed } from '../errors/links.ts'
 import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
+import { IdMap, nextId } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import { Destination } from './destination.ts'
 import type { Dialer } from './dialer.ts'
@@ -18,7 +19,7 @@ const MAX_PER_TURN = { messages: 1_024, bytes: 2 ** 20 } as const
 const RESOLVED = Promise.resolve()
 
 export class Sender {
-  readonly requests = new Map<number, Request>()
+  readonly requests = new IdMap<Request>()
   readonly #context: LinkContext
   readonly #dialer: Dialer
   readonly #isSubscribed: (topic: string) => boolean
@@ -79,7 +80,7 @@ export class Sender {
       const name = typeof to === 'object' ? to?.name : to
       if (to !== undefined && typeof name !== 'string')
         throw new InvalidArgument('request: the first argument must be a member or a name')
-      this.#lastId = (this.#lastId + 1) >>> 0
+      this.#lastId = nextId(this.#lastId)
       const frame = encodeChecked('request', FRAME.request, this.#lastId, topic, payload)
       this.#context.counters.add('links.requests.sent')
       if (name === undefined) {
@@ -117,7 +118,7 @@ export class Sender {
   }
 
   tick(): void {
-    const awaited = new Set([...this.requests.values()].map(({ call }) => call.member))
+    const awaited = new Set(this.requests.values().map(({ call }) => call.member))
     for (const [name, destination] of this.#destinations) {
       destination.tick()
       if (awaited.has(name) || !destination.isDisposable) continue

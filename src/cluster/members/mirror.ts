@@ -144,11 +144,7 @@ export class Mirror {
 
   /** The member of this name. The cost does not depend on the number of members. */
   member(name: string): Member | undefined {
-    for (const row of this.#unnamed) {
-      const text = this.#nameOf(row)
-      if (text !== undefined) this.#rowOf.set(text, row)
-    }
-    this.#unnamed.clear()
+    if (this.#unnamed.size > 0) this.#indexNames()
     const row = this.#rowOf.get(name)
     return row === undefined ? undefined : this.memberAt(row)
   }
@@ -161,6 +157,14 @@ export class Mirror {
     const member = Object.freeze(memberOf(record))
     this.#members[row] = member
     return member
+  }
+
+  #indexNames(): void {
+    for (const row of this.#unnamed) {
+      const text = this.#nameOf(row)
+      if (text !== undefined) this.#rowOf.set(text, row)
+    }
+    this.#unnamed.clear()
   }
 
   #clear(): void {
