@@ -5,6 +5,7 @@
  */
 
 const MIN_BUCKETS = 8
+const MAX_IDLE_BUCKETS = 4_096
 
 interface Entry<Value> {
   readonly id: number
@@ -15,7 +16,7 @@ interface Entry<Value> {
 export class IdMap<Value> {
   size = 0
   /** Its length is a power of two. */
-  #buckets: (Entry<Value> | undefined)[] = Array(MIN_BUCKETS).fill(undefined)
+  #buckets: (Entry<Value> | undefined)[] = newBuckets(MIN_BUCKETS)
 
   get(id: number): Value | undefined {
     let entry = this.#buckets[id & (this.#buckets.length - 1)]
@@ -27,7 +28,7 @@ export class IdMap<Value> {
     this.delete(id)
     if (++this.size > this.#buckets.length) {
       const entries = this.#entries()
-      this.#buckets = Array(2 * this.#buckets.length).fill(undefined)
+      this.#buckets = newBuckets(2 * this.#buckets.length)
       for (const entry of entries) this.#insert(entry)
     }
     this.#insert({ id, value, next: undefined })
@@ -41,6 +42,7 @@ export class IdMap<Value> {
       if (previous === undefined) this.#buckets[index] = entry.next
       else previous.next = entry.next
       this.size -= 1
+      if (this.size === 0 && this.#buckets.length > MAX_IDLE_BUCKETS) this.#buckets = newBuckets(MIN_BUCKETS)
       return
     }
   }
@@ -62,6 +64,10 @@ export class IdMap<Value> {
       for (let entry = first; entry !== undefined; entry = entry.next) entries.push(entry)
     return entries
   }
+}
+
+function newBuckets(length: number): undefined[] {
+  return Array(length).fill(undefined)
 }
 
 /** IDs wrap around within the integers that V8 stores without an allocation. */

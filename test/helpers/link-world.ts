@@ -27,6 +27,8 @@ export class End {
   other: End = this
   receiver: Receiver | undefined
   isClosed = false
+  /** Stands for a full kernel buffer: pieces are read from the writer's memory 100 ms after the write. */
+  isBackedUp = false
   readonly #world: LinkWorld
   #lastAt = 0
 
@@ -42,6 +44,13 @@ export class End {
       const chunk = copy.subarray(at, at + chunkBytes)
       this.#send(() => this.other.receiver?.data(chunk), chunk.length)
     }
+  }
+
+  writev(pieces: readonly Uint8Array[]): boolean {
+    const write = () => this.write(Buffer.concat(pieces))
+    if (this.isBackedUp) this.#world.schedule.at(this.#world.now + 100, write)
+    else write()
+    return !this.isBackedUp
   }
 
   destroy(): void {
@@ -311,9 +320,14 @@ export class LinkProcess {
           this.soon(() => (end ? events.connected(stream) : events.closed(stream, 'ECONNREFUSED')))
         },
         write: (stream, bytes) => this.#ends.get(stream)?.write(bytes),
+        writev: (stream, pieces) => this.#ends.get(stream)?.writev(pieces) ?? false,
         destroy: (stream) => this.#ends.get(stream)?.destroy(),
         close: async () => undefined,
       }),
+      // Freed bytes are overwritten, so that a later use shows.
+      free: (buffers) => {
+        for (const buffer of buffers) if (buffer.length >= 16_384) buffer.fill(0xdd)
+      },
       member: (name) => world.members.find((member) => member.name === name),
       opener: (name, offer) => host.ask<LinkOpener>({ type: 'link-opener', name, offer }),
       relay: (mail) => host.tell(mail),

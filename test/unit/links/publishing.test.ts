@@ -233,6 +233,31 @@ test('reports a gap if the link breaks inside the last part of a message', async
   assert.deepEqual(b.log, ['lost'])
 })
 
+test('frees a large message only when no queue and no socket needs it', async () => {
+  for (const how of ['blocked', 'backed up', 'backed up and failed']) {
+    const { world, a, b } = await pair()
+    const c = world.add('c')
+    const text = 'x'.repeat(how === 'backed up' ? 100_000 : 2 * MiB)
+    for (const one of [a, b, c])
+      one.subscribe('news', (message) => one.log.push(String(message.text() === text)))
+    await world.run(10)
+    if (how === 'blocked') b.block()
+    else world.connections[0].isBackedUp = true
+    const late = world.connections[0]
+    const written: Uint8Array[] = []
+    const write = late.write.bind(late)
+    late.write = (bytes) => write(written[written.push(bytes) - 1])
+    void a.publish('news', text)
+    await world.run(1)
+    if (how === 'backed up and failed') world.list('b', 'failed')
+    await world.run(50)
+    b.unblock()
+    await world.run(1_000)
+    assert.deepEqual([a.log, b.log, c.log], [['true'], how.includes('failed') ? [] : ['true'], ['true']], how)
+    assert.ok(!Buffer.concat(written).includes(Buffer.alloc(100, 0xdd)), how)
+  }
+})
+
 test('reports no gap if a link breaks after everything was read', async () => {
   const { world, a, b } = await pair()
   await world.outcome(b.record('news').ready)
