@@ -39,8 +39,10 @@ function stop(status) {
   if (isStopping) return
   isStopping = true
   process.exitCode = status
+  // On Windows, kill() allows no graceful shutdown, and the console sends Ctrl-C to the children too.
+  if (process.platform === 'win32' && status === 0) return
   for (const child of children.values()) child.kill('SIGTERM')
 }
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop(0))
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.on(signal, () => stop(0))
 numbers.forEach(start)
