@@ -131,3 +131,16 @@ test('advertises the protocol versions of Serf in a pool of Consul', async (t) =
   assert.equal(node.localMember().delegate.min, 2)
   await assert.rejects(node.request('node', 'topic'), { reason: 'no-links' })
 })
+
+test('logs a handler that throws a value without a text, and continues', async (t) => {
+  const lines: string[] = []
+  const log = (line: string) => void lines.push(line)
+  const logger = { debug: log, info: log, warn: log, error: log }
+  const a = await startLocal(t, { nodeName: 'a', logger })
+  a.subscribe('sync', () => {
+    throw Object.create(null)
+  })
+  a.subscribe('async', () => Promise.reject(Object.create(null)))
+  await Promise.all([a.publish('sync'), a.publish('async')])
+  await eventually('both lines', () => lines.filter((line) => line.includes('a handler of')).length === 2)
+})
