@@ -131,7 +131,9 @@ export class Sender {
   /** Writes what the windows allow, and closes all links. Pending requests reject with `error`. */
   close(error: Error): void {
     for (const request of this.requests.values()) request.abort(error)
-    for (const peer of this.peers) peer.flush()
+    // The link to this process would call handlers here, possibly inside another of its handlers.
+    for (const { isLocal, peers } of this.#destinations.values())
+      if (!isLocal) for (const peer of peers) peer.flush()
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
   }
@@ -139,10 +141,10 @@ export class Sender {
   #routeTo(members: readonly Member[]): readonly Destination[] {
     let route = this.#routes.get(members)
     if (route === undefined) {
+      // A failed member may be alive behind a partition, and is told of its gap when it returns.
       route = members
         .filter(
-          (member) =>
-            supportsLinks(member) && (member.status === 'alive' || this.#destinations.has(member.name)),
+          (member) => supportsLinks(member) && (member.status === 'alive' || member.status === 'failed'),
         )
         .map(({ name }) => this.#destination(name))
       this.#routes.set(members, route)

@@ -130,7 +130,7 @@ test('closes a link that exceeds its window while the main thread is blocked', a
   const { world, a, b } = await pair()
   const end = await dial(a.host)
   b.block()
-  end.write(new Uint8Array(5 * MiB))
+  end.write(new Uint8Array(6 * MiB))
   await world.run(10)
   assert.deepEqual([end.isClosed, b.host.counter('drop.link-unread')], [true, 1])
 })

@@ -64,6 +64,21 @@ test('rejects pending requests and releases waiting publishers when it closes', 
   )
 })
 
+test('calls no further handler when the handler of its own message closes it', async () => {
+  const world = new LinkWorld()
+  const a = world.add('a')
+  let closed: Promise<void> | undefined
+  a.record('news')
+  a.subscribe('stop', () => {
+    void a.publish('news', 'bye')
+    closed = a.links.close(new RangeError())
+  })
+  void a.publish('stop', 'the payload of stop')
+  await world.run(10)
+  await closed
+  assert.deepEqual(a.log, [])
+})
+
 test('keeps the links of a sender whose gossip crashes, and reports a gap to a receiver whose does', async () => {
   const { world, a, b, result } = await pair()
   await world.outcome(b.record('news').ready)

@@ -294,6 +294,30 @@ test('reports a gap to a member that returns after a failure, without a further 
   assert.deepEqual(b.log, ['lost'])
 })
 
+test('reports a gap after a failure also if no link was open before it', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  b.record('news')
+  world.list('b', 'failed')
+  void a.publish('news', 'missed')
+  await world.run(1_000)
+  world.list('b', 'alive')
+  await world.run(100)
+  assert.deepEqual(b.log, ['lost'])
+})
+
+test('keeps the link of a blocked subscriber for a full window of empty messages on a long topic', async () => {
+  const { world, a, b } = await pair()
+  const topic = 'x'.repeat(255)
+  await world.outcome(b.record(topic).ready)
+  b.block()
+  for (let i = 0; i < 17_000; i++) void a.publish(topic)
+  await world.run(100)
+  b.unblock()
+  await world.run(1_000)
+  assert.deepEqual([b.log.length, b.log.includes('lost')], [17_000, false])
+})
+
 test('opens the links of a first publish in groups, which unresponsive members cannot occupy', async () => {
   const world = new LinkWorld()
   const a = world.add('a')
