@@ -77,7 +77,10 @@ export class GossipTicker {
     const mayRefute = (row: number) =>
       members.state[row] === NODE_STATE.dead &&
       clock.now - members.goneAt(row) <= settings.gossipToTheDeadTime
-    for (const [index, row] of this.#chooseReceivers(settings.gossipNodes, mayRefute).entries()) {
+    const receivers = this.#chooseReceivers(settings.gossipNodes, mayRefute)
+    // A member that this node does not know may still ping it, and needs its refutation.
+    if (receivers.length === 0) this.#sendPiggyback(broadcasts.take('tick', 0))
+    for (const [index, row] of receivers.entries()) {
       // As in memberlist, sends to a dead member count too. With no other member left, the messages
       // would never expire.
       const messages = broadcasts.take()

@@ -48,16 +48,28 @@ const rulesWithoutBug = new Map<string, string | undefined>()
 export async function findBug(bug: PlantedBug, stored: readonly number[] = []): Promise<Finding[]> {
   const { trial = 'invariants', scenario } = bug
   const wanted = trial === 'false-positives' ? MIN_FALSE_POSITIVES : 1
-  const seeds = [...new Set([...stored, ...candidates(trial)])]
-  const workerData: Search = { replacement: withBug(bug), trial, scenario, seeds, wanted }
+  let seeds = [...new Set([...stored, ...candidates(trial)])]
+  const findings: Finding[] = []
+  while (findings.length < wanted) {
+    const missing = wanted - findings.length
+    const found = await search({ replacement: withBug(bug), trial, scenario, seeds, wanted: missing })
+    assert.equal(found.length, missing, `not found within ${MAX_SEEDS} seeds`)
+    for (const finding of found) {
+      const { seed } = finding
+      const key = `${trial} ${seed} ${JSON.stringify(scenario)}`
+      if (!rulesWithoutBug.has(key)) rulesWithoutBug.set(key, await TRIALS[trial](seed, scenario))
+      if (rulesWithoutBug.get(key) === undefined) findings.push(finding)
+      // A few scenarios have a false positive without any bug.
+      else assert.equal(trial, 'false-positives', `seed ${seed} fails without the bug too`)
+      seeds = seeds.slice(seeds.indexOf(seed) + 1)
+    }
+  }
+  return findings
+}
+
+async function search(workerData: Search): Promise<Finding[]> {
   const worker = new Worker(modulePath('test/simulator/planted-worker.ts'), { workerData })
   const [findings]: Finding[][] = await once(worker, 'message').finally(() => worker.terminate())
-  assert.equal(findings.length, wanted, `not found within ${MAX_SEEDS} seeds`)
-  for (const { seed } of findings) {
-    const key = `${trial} ${seed} ${JSON.stringify(scenario)}`
-    if (!rulesWithoutBug.has(key)) rulesWithoutBug.set(key, await TRIALS[trial](seed, scenario))
-    assert.equal(rulesWithoutBug.get(key), undefined, `seed ${seed} fails without the bug too`)
-  }
   return findings
 }
 

@@ -93,6 +93,7 @@ export class SendTimes {
   choice(round: Round, receivers: number, limit: number, others: number): Choice {
     const { early, atTick, inExtraRound } = this.#planOf(limit, others)
     if (round === 'fan-out') return { round, addedBy: UNSENT, receivers: early.youngUntil }
+    if (receivers === 0) return { ...ANY, receivers }
     return round === 'tick' ? atTick : { round, addedBy: inExtraRound, receivers }
   }
 

@@ -43,8 +43,7 @@ export class RefutationRequests {
 
   /** The suspect has answered its final check, so its state has the refutation. */
   pull(row: number): void {
-    const { members, counters } = this.#context
-    counters.add('folkmoot.appeals-answered')
+    const { members } = this.#context
     if (this.#pushPulls >= MAX_CONCURRENT_PUSH_PULLS) return
     this.#pushPulls += 1
     const done = () => {

@@ -317,6 +317,7 @@ export class Suspects implements TimedPart {
     this.#answerProbe(suspect, 'alive')
     if (finalCheck?.state === 'unanswered') {
       finalCheck.state = 'answered'
+      this.#context.counters.add('folkmoot.appeals-answered')
       this.#requests.pull(row)
     }
     if (report === undefined) return
@@ -360,6 +361,8 @@ export class Suspects implements TimedPart {
     if (clock.now < check.requestAt) return
     check.requestAt = clock.now + this.#requestIntervalMs
     this.#requests.send(row)
+    // The first push/pull may have failed.
+    if (check.state === 'answered') this.#requests.pull(row)
     if (check.state !== 'planned') return
     check.state = 'unanswered'
     check.minEndsAt = clock.now + this.#ackWaitMs

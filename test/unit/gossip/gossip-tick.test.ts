@@ -41,16 +41,35 @@ test('sends an event in the turn after it, and the last of its sends at a later 
   assert.ok(times.length === 8 && times[6] >= 400 && times[7] <= 600, times.join())
 })
 
+/** How often a message was handed to the detector for piggybacking. */
+function copiesOf(lone: LoneGossip, message: Uint8Array): number {
+  let copies = 0
+  for (const mail of lone.toDetector) {
+    if (mail.type !== 'piggyback') continue
+    eachMessage(mail.bytes, (bytes, start, end) => {
+      if (hex(bytes.subarray(start, end)) === hex(message)) copies += 1
+    })
+  }
+  return copies
+}
+
 test('hands the messages of each tick to the detector, for piggybacking', () => {
   const lone = new LoneGossip()
   const peer = alive({ incarnation: 1, name: 'peer' })
   lone.receive(peer)
   lone.advance(10_000)
-  const copies: string[] = []
-  for (const mail of lone.toDetector)
-    if (mail.type === 'piggyback')
-      eachMessage(mail.bytes, (bytes, start, end) => copies.push(hex(bytes.subarray(start, end))))
-  assert.equal(copies.filter((copy) => copy === hex(peer)).length, 4, 'one for each of its four sends')
+  assert.equal(copiesOf(lone, peer), 4, 'one for each of its four sends')
+})
+
+test('piggybacks its refutation while it knows no other member, and keeps its sends', () => {
+  const lone = new LoneGossip()
+  lone.receive(suspect('self', 1, 'stranger'))
+  const { members, self, broadcasts } = lone.gossip.context
+  const refutation = broadcasts.membership.message(self.row)
+  assert.ok(refutation !== undefined && members.incarnation.get(self.row) === 2)
+  lone.advance(2_000)
+  assert.equal(copiesOf(lone, refutation), 10)
+  assert.equal(broadcasts.membership.bytesSentLess(1, 'first'), refutation.length)
 })
 
 test('tells a dead member that it is dead, and nothing else', () => {

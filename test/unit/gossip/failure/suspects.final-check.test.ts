@@ -70,6 +70,16 @@ test('pulls the state of a suspect that answers, and waits one more interval for
   }
 })
 
+test('repeats the push/pull with each request, up to four at a time', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  lone.answerChecks('alive')
+  lone.advance(500)
+  assert.equal(lone.dialled.length, 2)
+  lone.advance(2_400)
+  assert.equal(lone.dialled.length, 4)
+})
+
 test('checks a dead message about a suspect that has answered', () => {
   const lone = beforeFinalCheck()
   lone.confirmsDeaths = false
