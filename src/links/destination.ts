@@ -13,7 +13,7 @@ import { Request } from './request.ts'
 const HOLD_MS = 1_000
 /** Links that were not used for 5 minutes are closed. */
 const IDLE_TICKS = 600
-/** A blocked process delays the first frames to a shared member for up to a second. */
+/** A blocked process delays the first frames to the other processes of a share for up to a second. */
 const STAGING_TICKS = 2
 /** Processes that are gone are remembered, so that one that returns is told of its gap. */
 const MAX_GONE_PEERS = 64
@@ -148,7 +148,8 @@ export class Destination implements PeerGroup {
 
   tick(): void {
     this.#idleTicks += 1
-    if (this.#staging !== undefined && ++this.#staging.ticks >= STAGING_TICKS) this.#distribute()
+    const isOverdue = this.#staging !== undefined && ++this.#staging.ticks >= STAGING_TICKS
+    if (isOverdue && this.peers.some(({ topics }) => topics !== undefined)) this.#distribute()
     for (const peer of this.peers) peer.tick()
     if (this.peers.length <= MAX_GONE_PEERS) return
     const gone = this.peers.filter((peer) => peer.presence === 'gone' && !peer.hasLink)

@@ -245,6 +245,16 @@ test('does not let a blocked process hold up the first contact for more than a s
   assert.deepEqual([await tally(world, [who(), who()]), world.now < 1_100], [{ 1: 2 }, true])
 })
 
+test('waits at the first contact until one process of a share has sent its topics', async () => {
+  const { world, caller, processes } = shared(2)
+  processes[1].subscribe('rare', () => 'found')
+  for (const one of processes) one.block()
+  const requests = numbers(2).map(() => caller.request('web', 'rare'))
+  await world.run(3_000)
+  for (const one of processes) one.unblock()
+  assert.deepEqual(await tally(world, requests), { found: 2 })
+})
+
 test('sends a named message only to the processes that subscribe, if one is known to', async () => {
   const { world, caller, processes } = shared(2)
   processes[0].record('rare')

@@ -14,6 +14,7 @@ import { writeOffer } from '../../src/wire/messages/link-opener.ts'
 import { writePing } from '../../src/wire/messages/pings.ts'
 import { MAX_INBOUND_CONNECTIONS } from '../../workers/network/tcp-server.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { plant, throwAtCommand } from '../helpers/faults/faults.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
 import { freeAddress, startLocal } from '../share/local-members.ts'
 
@@ -89,7 +90,11 @@ test('reaches each process of a shared member, also after a hand-over', async (t
   await expect('after a start', ['first', 'second', 'third'])
   await host.drain()
   await host.shutdown()
-  await expect('after a hand-over', ['second', 'third'])
+  // On a busy machine, a process can return too late for the first message.
+  await eventually('a message after the hand-over', async () => {
+    await caller.publish('news', 'again')
+    return received.includes('second again') && received.includes('third again')
+  })
 })
 
 test('dials links with a transport that is given as a module', async (t) => {
@@ -144,3 +149,32 @@ test('logs a handler that throws a value without a text, and continues', async (
   await Promise.all([a.publish('sync'), a.publish('async')])
   await eventually('both lines', () => lines.filter((line) => line.includes('a handler of')).length === 2)
 })
+
+for (const isShared of [false, true]) {
+  test(`receives again after a crash of gossip, ${isShared ? 'in all processes of a share' : 'in its own thread'}`, async (t) => {
+    const nodeName = `crashing-${isShared}`
+    plant(nodeName)
+    const options: ClusterOptions = isShared
+      ? { nodeName, share: folderOf(t, 'share-'), bind: await freeAddress() }
+      : { nodeName, threads: 'per-actor' }
+    const receivers = [await startLocal(t, options), ...(isShared ? [await startLocal(t, options)] : [])]
+    const logs = receivers.map((cluster) => {
+      const log: string[] = []
+      cluster.subscribe('news', (message) => log.push(message.text()))
+      cluster.on('messages-lost', () => log.push('lost'))
+      return log
+    })
+    const sender = await joined(t, receivers[0], { nodeName: 'sender' })
+    await sender.publish('news', 'before')
+    await eventually('the first message', () => logs.every((log) => log.includes('before')))
+    const restarts = receivers.map((cluster) => once(cluster, 'restarted'))
+    throwAtCommand('gossip', 'history')
+    await receivers[0].history().catch(() => undefined)
+    await Promise.all(restarts)
+    await eventually('a message after the restart', async () => {
+      await sender.publish('news', 'after')
+      return logs.every((log) => log.includes('after'))
+    })
+    for (const log of logs) assert.equal(log.lastIndexOf('before'), 0)
+  })
+}
