@@ -79,6 +79,19 @@ test('drains queued messages in order, and skips a request whose caller has give
   assert.equal(readFileSync(file, 'utf8'), 'first\nsecond\n')
 })
 
+test('queues the messages of several senders without dropping any', async (t) => {
+  const [one, two] = await localPair(t)
+  const reasons = new Set<string>()
+  let received = 0
+  two.on('handler-failed', ({ reason }) => reasons.add(reason))
+  two.handle('message', 'hang', { module, export: 'hang', timeout: PATIENT.timeout })
+  two.subscribe('hang', () => received++)
+  for (let i = 0; i < 600; i++)
+    for (const sender of [one, two]) await sender.publish('hang', '', { name: 'two' })
+  await eventually('all messages', () => received === 1_200)
+  assert.deepEqual([...reasons], [])
+})
+
 test('rejects an invalid topic and a second handler of a topic', async (t) => {
   const [one] = await localPair(t)
   assert.throws(() => one.handle('message', '', { module }), InvalidArgument)

@@ -66,6 +66,7 @@ export interface HandlerContext {
 }
 
 const DONE = Promise.resolve()
+/** Messages are not counted: links bound them, and throttle their senders instead of dropping them. */
 const MAX_QUEUED_EVENTS = 1_024
 const MAX_THREADS = 64
 const MAX_TIMEOUT_MS = 86_400_000
@@ -115,7 +116,7 @@ class Handler {
     return new Promise((resolve, reject) => {
       const call = { input, resolve, reject }
       if (this.#isStopped) this.#fail(call, 'cut', new HandlerCut())
-      else if (this.#waiting.length >= MAX_QUEUED_EVENTS)
+      else if (!isMessage(input) && this.#waiting.length >= MAX_QUEUED_EVENTS)
         this.#fail(call, 'queue-full', new HandlerQueueFull(MAX_QUEUED_EVENTS))
       else {
         this.#waiting.push(call)
