@@ -68,13 +68,22 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   const read = ({ url }: Instance) => http('GET', `${url}/${key}`)
 
   network.drop({ from: namespaces[0] }, { to: namespaces[0] })
+  // An instance caches only the keys that it owns, so this shows that it has detected both failures.
+  await eventually('the instance owns every key', async () => {
+    const reads = () => KEYS.reduce((sum, key) => sum + readsOf(cutOff, key), 0)
+    const readAll = () => Promise.all(KEYS.map((key) => http('GET', `${cutOff.url}/${key}`)))
+    await readAll()
+    const before = reads()
+    await readAll()
+    await readAll()
+    return reads() === before
+  })
   let version = 0
-  // The second read shows that the instance has detected a failure, and has cached the key again.
   await eventually('a stale entry in the partition', async () => {
     const value = `v${version++}`
     await read(cutOff)
     await http('PUT', `${writer.url}/${key}?value=${value}`)
-    return (await read(cutOff)) !== value && readsOf(cutOff, key) > 1
+    return (await read(cutOff)) !== value
   })
   await http('PUT', `${writer.url}/${key}?value=last`)
   // No member is left that could repeat the invalidation.
@@ -82,5 +91,5 @@ test('drops an entry whose invalidation was lost in a partition', { skip: withou
   network.drop()
   await writer.start()
   for (const instance of [cutOff, writer])
-    await eventually('the last value', async () => (await read(instance)) === 'last')
+    await eventually(`the last value at ${instance.name}`, async () => (await read(instance)) === 'last')
 })
