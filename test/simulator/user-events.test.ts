@@ -66,11 +66,14 @@ test('repairs bursts although half of all packets are lost', () => {
     assert.deepEqual(wrong({ ...ON_BAD_NETWORK, seed, before }), WHOLE, `seed ${seed}`)
 })
 
-test('reports the events that it cannot repair if such a loss begins with the burst', () => {
-  for (let seed = 1; seed <= 5; seed++) {
+test('repairs most bursts, and reports the rest, if such a loss begins with the burst', () => {
+  let incomplete = 0
+  for (let seed = 1; seed <= 20; seed++) {
     const counts = wrong({ ...ON_BAD_NETWORK, seed })
     assert.deepEqual(counts, { ...WHOLE, missing: counts.lost, lost: counts.lost }, `seed ${seed}`)
+    if (counts.lost > 0) incomplete += 1
   }
+  assert.ok(incomplete <= 3, `${incomplete} of 20`)
 })
 
 test('brings everything to a member that the sender cannot reach', () => {

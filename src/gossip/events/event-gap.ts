@@ -88,6 +88,7 @@ export class EventGap {
   /** How many of them have waited for gossip. */
   #due = 0
   #requestedUntil = 0
+  #hasNewHoles = false
   #requestAt = 0
   #probeAt = 0
   #probes: Probe[] = []
@@ -141,6 +142,8 @@ export class EventGap {
     this.#requestAt = now + PACE_MS
     const { ranges, end } = this.#missing(first, this.#dueUntil, MAX_IN_FLIGHT - this.#inFlight)
     this.#requestedUntil = end - 1
+    // A partition leaves one hole in a stream, and random loss keeps adding new ones.
+    this.#hasNewHoles ||= this.#due > 1 && this.#missing(next, end - 1, MAX_IN_FLIGHT).ranges.length > 2
     return ranges
   }
 
@@ -214,7 +217,7 @@ export class EventGap {
 
   get #timeoutMs(): number {
     const { hasEnded, held, parked } = this.#stream
-    const isUnreachable = !this.hasSeenLoss && this.silentProbes > PROBES_BEFORE_BACKOFF
+    const isUnreachable = !this.hasSeenLoss && !this.#hasNewHoles && this.silentProbes > PROBES_BEFORE_BACKOFF
     const isBlocking = isUnreachable && held.size + parked.size > 0
     return (
       (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
