@@ -6,7 +6,8 @@ const HOUR_MS = 3_600_000
 /** Gossip is switched off, since a cluster of 1,000 would take minutes to converge. */
 const OPTIONS = {
   encryptionKeys: [Buffer.alloc(32, 9).toString('base64')],
-  gossipInterval: HOUR_MS,
+  gossipInterval: HOUR_MS / 2,
+  broadcastTimeout: HOUR_MS,
   extraGossipRounds: 0,
   probeInterval: HOUR_MS,
   pushPullInterval: 0,
