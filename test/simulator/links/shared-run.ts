@@ -66,7 +66,9 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
     if (random.below(2) === 0) await world.run(1)
     run(process)
   }
-  const unblockAll = (): void => {
+  const unblockAll = async (): Promise<void> => {
+    // Otherwise mail of this very moment would overtake the mail that a blocked thread has queued.
+    await world.run(1)
     for (const process of applications.keys()) process.unblock()
   }
   const steps: Readonly<Record<string, (host: Host) => unknown>> = {
@@ -115,7 +117,7 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
     entries.push({ type: 'faults', step, process: '', at: world.now })
     await steps[step](shared.host)
   }
-  unblockAll()
+  await unblockAll()
   await world.run(1_000)
   isSending = false
   await world.run(RECOVERY_MS)
