@@ -33,6 +33,8 @@ export class InboundLink extends Link implements Caller {
   /** Ticks since it was accepted, during the handshake. */
   ticks = 0
   isRetiring = false
+  /** The sender may have missed a subscription. If the handshake fails, the next link reports that. */
+  isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
   readonly #serial: number

@@ -62,6 +62,7 @@ export class Receiver implements InboundEvents {
     if (others.length === 0 && this.#handlers.size >= MAX_TOPICS)
       throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
     const ready = this.#confirmSoon()
+    for (const link of this.#handshakes) link.isOverdue = true
     this.#handlers.set(topic, [...others, handler])
     if (others.length === 0) this.#broadcast(FRAME.subscribe, 0, topic)
     let isClosed = false
@@ -152,7 +153,7 @@ export class Receiver implements InboundEvents {
   onClosed(link: InboundLink): void {
     this.links.delete(link)
     const isBehind = this.#nextReady !== undefined || !hasConfirmed(link, this.#version)
-    if (isBehind && link.confirmedVersion !== undefined) this.#overdue.add(link.origin.id)
+    if (link.confirmedVersion === undefined ? link.isOverdue : isBehind) this.#overdue.add(link.origin.id)
     this.onConfirmed(link)
   }
 
@@ -230,7 +231,8 @@ export class Receiver implements InboundEvents {
     }
     link.start('responder', secret && { secret, greeting, dialer: source, acceptor: nodeName })
     this.#expected.delete(sender)
-    if (this.#overdue.delete(sender)) link.send(FRAME.overdue)
+    link.isOverdue = this.#overdue.delete(sender)
+    if (link.isOverdue) link.send(FRAME.overdue)
   }
 
   #limitHandshakes(source: string): void {

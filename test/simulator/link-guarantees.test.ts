@@ -11,6 +11,7 @@ import { modulePath } from '../helpers/checkout.ts'
 import { IS_RELEASE, SEED, scaled } from '../helpers/scale.ts'
 import { EPISODE_NAMES, runLinks } from './links/run.ts'
 import type { ShardResult } from './links/shard.ts'
+import { runSharedLinks } from './links/shared-run.ts'
 import { seedRange } from './stored-seeds.ts'
 
 const SEEDS = scaled(IS_RELEASE ? 500 : 24)
@@ -52,6 +53,10 @@ for (const episode of EPISODE_NAMES) {
     assert.deepEqual((await runLinks(SEED, [episode])).violations, [])
   })
 }
+
+test('reports messages that a subscription has missed while a handshake failed', async () => {
+  for (const seed of [406, 864]) assert.deepEqual((await runSharedLinks(seed)).violations, [])
+})
 
 test('repeats a seed exactly', async () => {
   const play = async () => (await runLinks(SEED, ['random faults'])).entries

@@ -34,6 +34,7 @@ export type Fact =
   /** The start of faults, and the time at which the cluster has recovered. They have no process. */
   | { type: 'faults'; step?: string }
   | { type: 'calm' }
+  | { type: 'rotation' }
 
 /** A restarted member is another `process`. `at` is in milliseconds. */
 export type Entry = Fact & { process: string; at: number }

@@ -176,6 +176,7 @@ async function keepBusy(run: Run, sender: Application, { name }: SimulatedProces
 async function rotateKey(run: Run, node: SimulatedProcess): Promise<void> {
   if (run.key === undefined) return
   run.key = run.newKey()
+  run.record({ type: 'rotation' })
   await run.sim.settled(node.cluster.keys.rotate(run.key, { grace: 500 }))
 }
 
