@@ -104,8 +104,8 @@ export class LoneNode {
 
   #deliver(mail: LoneGossip['toDetector'][number]): void {
     if (mail.type === 'peers')
-      readPeerUpdates(mail.bytes, 0, Number.POSITIVE_INFINITY, ({ name, incarnation }) =>
-        assert.ok(name.length > 0 && incarnation < LAST),
+      readPeerUpdates(mail.bytes, 0, Number.POSITIVE_INFINITY, ({ name, incarnation, state }) =>
+        assert.ok((name.length > 0 || state === 'forgotten') && incarnation < LAST),
       )
     this.detector.mail(mail)
   }
