@@ -21,6 +21,8 @@ const FIRST_RETRY_MS = 15
 const MAX_RETRY_MS = 100
 /** The longest time that `create()` waits for a host process that does not respond. */
 const CREATE_TIMEOUT_MS = 30_000
+/** During a take-over there can be a moment in which no process has a claim. */
+const TAKE_OVER_TIMEOUT_MS = 3_000
 
 export interface SearchContext extends Omit<GreetingEvents, 'vacant' | 'prepare' | 'dismiss'> {
   readonly settings: SharedMemberSettings
@@ -58,7 +60,12 @@ export class Search {
     // After a crash, the processes that were attached have the member's state.
     if (inherited === undefined ? rendezvous.hasMemberFile : successor === 'other')
       this.#election.yieldUntil(startedAt + HEAD_START_MS)
-    const attempt = { isChosen: successor === 'you', mayRetryBind: true, startedAt }
+    const attempt = {
+      isChosen: successor === 'you',
+      hasSuccessor: successor === 'other',
+      mayRetryBind: true,
+      startedAt,
+    }
     for (let retry = FIRST_RETRY_MS; !this.#isStopped; retry = Math.min(MAX_RETRY_MS, retry * 1.5)) {
       const result = await this.#poll(attempt).catch((error: unknown) => {
         rendezvous.release()
@@ -88,7 +95,8 @@ export class Search {
     for (const other of others) if (other.isServing && (await this.#greet(other))) return 'found'
     if (this.#isStopped) return 'again'
     if (hasLeft()) {
-      if (others.length === 0) throw new ClusterLeft('share')
+      const isTakeOver = attempt.hasSuccessor && performance.now() - attempt.startedAt < TAKE_OVER_TIMEOUT_MS
+      if (others.length === 0 && !isTakeOver) throw new ClusterLeft('share')
       rendezvous.release()
       return 'later'
     }
@@ -206,6 +214,8 @@ export class Search {
 /** The state of one call of `find`. */
 interface Attempt {
   readonly startedAt: number
+  /** Whether the previous host process has chosen another process. */
+  readonly hasSuccessor: boolean
   isChosen: boolean
   mayRetryBind: boolean
 }
