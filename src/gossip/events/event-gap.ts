@@ -25,6 +25,8 @@ const OVERTAKEN = { by: 8, holdMs: 50 }
 const PROBE_AFTER_MS = 100
 const PROBES_BEFORE_BACKOFF = 4
 const MAX_PROBE_AFTER_MS = 1_600
+/** On a lossy network, silence means lost probes, and a long backoff would leave too few attempts. */
+const MAX_LOSSY_PROBE_AFTER_MS = 200
 /** The time between two requests for different events. */
 const PACE_MS = 20
 /** After this time, the missing events count as lost. */
@@ -212,12 +214,17 @@ export class EventGap {
 
   get #probeAfterMs(): number {
     const failures = Math.max(0, this.silentProbes - PROBES_BEFORE_BACKOFF)
-    return backoffDelay(failures, PROBE_AFTER_MS, MAX_PROBE_AFTER_MS) + this.#link.roundTripMs
+    const maxMs = this.#isLossy ? MAX_LOSSY_PROBE_AFTER_MS : MAX_PROBE_AFTER_MS
+    return backoffDelay(failures, PROBE_AFTER_MS, maxMs) + this.#link.roundTripMs
+  }
+
+  get #isLossy(): boolean {
+    return this.hasSeenLoss || this.#hasNewHoles
   }
 
   get #timeoutMs(): number {
     const { hasEnded, held, parked } = this.#stream
-    const isUnreachable = !this.hasSeenLoss && !this.#hasNewHoles && this.silentProbes > PROBES_BEFORE_BACKOFF
+    const isUnreachable = !this.#isLossy && this.silentProbes > PROBES_BEFORE_BACKOFF
     const isBlocking = isUnreachable && held.size + parked.size > 0
     return (
       (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs

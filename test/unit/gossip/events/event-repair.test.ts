@@ -125,6 +125,14 @@ test('probes through a relay and other members if the sender is silent, and back
   assert.deepEqual(member.heard(), ['1 of a lost'])
 })
 
+test('probes five times a second once a probe has shown loss', () => {
+  const member = withEvents(1, 3)
+  member.advance(180)
+  member.receive(answer({ probe: member.questions()[1].probe }))
+  asked(member, 5_000)
+  assert.equal(asked(member, 2_000).filter((question) => question === 'probe a 2,2').length, 10)
+})
+
 test('requests events on the route whose probe has returned', () => {
   for (const [index, expected] of [
     [-2, 'request a relayed 2,2'],
