@@ -126,12 +126,7 @@ export class GossipTicker {
 
   #allOthers(): number[] {
     const { members, self } = this.#context
-    const rows: number[] = []
-    for (let i = 0; i < members.list.size; i++) {
-      const row = members.list.at(i)
-      if (row !== self.row && isActive(members.state[row])) rows.push(row)
-    }
-    return rows
+    return members.activeRowsExcept(self.row)
   }
 
   /** `others` selects further members besides the active ones. */

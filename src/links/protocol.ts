@@ -9,7 +9,7 @@
 import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
-import { LINKS_MARK } from '../wire/messages/link-opener.ts'
+import { hasLinksMark } from '../wire/messages/link-opener.ts'
 
 /** Frames of other types are ignored, so that later versions can add some. */
 export const FRAME = {
@@ -87,7 +87,7 @@ export const EMPTY = new Uint8Array(0)
 
 /** False for agents of Serf and Folkmoot, for Consul, and for Folkmoot 0.3 and older. */
 export function supportsLinks({ delegate }: Pick<Member, 'delegate'>): boolean {
-  return delegate.min === LINKS_MARK && delegate.max >= 5
+  return hasLinksMark(delegate.min, delegate.max)
 }
 
 /** Copies the payload, so the caller may change it afterwards. */

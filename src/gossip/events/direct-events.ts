@@ -15,10 +15,9 @@ import { Fifo } from '../../util/fifo.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
 import { makeCompound } from '../../wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../wire/messages/fan-out-mark.ts'
-import { LINKS_MARK } from '../../wire/messages/link-opener.ts'
+import { hasLinksMark } from '../../wire/messages/link-opener.ts'
 import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
-import { isActive } from '../table/protocol-rules.ts'
 
 /** A packet that is not full waits this long per receiver, which bounds the datagram rate. */
 const BATCH_MS_PER_RECEIVER = 0.7
@@ -28,8 +27,9 @@ const MAX_PACKETS_PER_ROUND = 4
 const REPEAT_AFTER_MS = 120
 /** The detector reports packet loss with each probe. */
 const LOSS_TTL_PROBES = 3
-/** The lowest Serf protocol among a member's versions. */
+/** Positions of the lowest and highest Serf protocol among a member's versions. */
 const DELEGATE_MIN = 3
+const DELEGATE_MAX = 4
 
 export class DirectEvents implements TimedPart {
   readonly #context: GossipContext
@@ -110,14 +110,12 @@ export class DirectEvents implements TimedPart {
     const { members, self, settings, clock } = this.#context
     const isSmall = members.aliveCount - 1 <= MAX_FAN_OUT
     if (!isSmall || settings.extraGossipRounds === 0 || clock.now < this.#lossyUntil) return []
-    const rows: number[] = []
-    for (let i = 0; i < members.list.size; i++) {
-      const row = members.list.at(i)
-      if (row === self.row || !isActive(members.state[row])) continue
-      if (members.versions.bytes(members.versionSet.get(row))[DELEGATE_MIN] !== LINKS_MARK) return []
-      rows.push(row)
+    const rows = members.activeRowsExcept(self.row)
+    const isMarked = (row: number) => {
+      const versions = members.versions.bytes(members.versionSet.get(row))
+      return hasLinksMark(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
     }
-    return rows
+    return rows.every(isMarked) ? rows : []
   }
 
   /** The newest event comes first, because a Serf agent reads a packet from its end. */

@@ -29,7 +29,7 @@ import type { Random } from '../../util/random.ts'
 import { formatIp, isMapped } from '../../wire/address.ts'
 import type { AliveFields, Claim } from '../../wire/messages/claim.ts'
 import { NodeList } from './node-list.ts'
-import { NODE_STATE } from './protocol-rules.ts'
+import { isActive, NODE_STATE } from './protocol-rules.ts'
 import { VersionSets } from './protocol-versions.ts'
 
 const INITIAL_ROWS = 16
@@ -95,6 +95,16 @@ export class MemberTable {
   /** Members that are alive or suspect, this node included. */
   get aliveCount(): number {
     return this.#counts[NODE_STATE.alive] + this.#counts[NODE_STATE.suspect]
+  }
+
+  /** The rows of all members that are alive or suspect, except one. */
+  activeRowsExcept(excluded: number): number[] {
+    const rows: number[] = []
+    for (let i = 0; i < this.list.size; i++) {
+      const row = this.list.at(i)
+      if (row !== excluded && isActive(this.state[row])) rows.push(row)
+    }
+    return rows
   }
 
   /** Number of members in a state of memberlist. */

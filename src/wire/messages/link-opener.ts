@@ -11,6 +11,12 @@
  * only compares the number.
  */
 export const LINKS_MARK = 1
+
+/** `min` and `max` are the Serf protocols of a member. Early versions of Serf also had a `min` of 1. */
+export function hasLinksMark(min: number, max: number): boolean {
+  return min === LINKS_MARK && max >= 5
+}
+
 /** The only process of a member that is not shared. */
 export const SOLE_PROCESS = 0
 

@@ -93,3 +93,20 @@ test('completes the burst of a killed sender from the members that received it',
   await cluster.judge()
   assert.equal(cluster.delivered(deaf, 'burst'), cluster.delivered(witness, 'burst'))
 })
+
+test('delivers the streams of a sender that restarts during a partition', async (t) => {
+  const cluster = await JudgedCluster.start(t, 5)
+  const { sim } = cluster
+  const [sender, seed, away] = sim.nodes
+  await cluster.stream(sender, 'before', 200, 1)
+  sim.partition([away])
+  await cluster.stream(sender, 'before', 200, 1)
+  await sim.advance('1s')
+  cluster.kill(sender)
+  await sender.restart({ seeds: [seed.address] })
+  await sim.advance('20s')
+  await cluster.stream(sender, 'after', 200, 2)
+  await cluster.judge()
+  assert.equal(cluster.delivered(seed, 'before') + cluster.delivered(seed, 'after'), 800)
+  assert.equal(cluster.delivered(away, 'after'), 400)
+})
