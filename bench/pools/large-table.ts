@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { ownCpuMs } from '../../harness/processes/process-cost.ts'
 import { median } from '../../harness/report/statistics.ts'
 import { writeAlive } from '../../src/wire/messages/claim.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
@@ -26,11 +27,6 @@ const OWNER_CALLS = 100
 
 export async function tableCosts(members: number): Promise<TableCosts> {
   return JSON.parse((await promisify(execFile)(process.execPath, [SELF, String(members)])).stdout)
-}
-
-function cpuMs(): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1_000
 }
 
 function timeOf(run: () => unknown): number {
@@ -60,11 +56,11 @@ async function measure(members: number): Promise<TableCosts> {
   const socket = createSocket('udp4')
   const [joins, lists]: number[][] = [[], []]
   for (let i = 0; i < JOINS; i++) {
-    const before = cpuMs()
+    const before = ownCpuMs()
     socket.send(aliveOf(`newcomer-${i}`, port), cluster.localMember().port, '127.0.0.1')
     await once(cluster, 'member-join')
     await sleep(AFTER_JOIN_MS)
-    joins.push(cpuMs() - before)
+    joins.push(ownCpuMs() - before)
     lists.push(timeOf(() => cluster.members({ ready: true })))
   }
   const owners = Array.from({ length: OWNER_CALLS }, (_, i) => timeOf(() => cluster.owner(`user:${i}`)))

@@ -2,7 +2,7 @@
  * Plays scenarios in a simulated cluster of one size: `node --expose-gc pool-size.js ORDER` prints
  * their outcomes. Each cluster has its own process, so that its memory and CPU time can be measured.
  */
-import { heldBytes } from '../../harness/processes/process-cost.ts'
+import { heldBytes, ownCpuMs } from '../../harness/processes/process-cost.ts'
 import { median } from '../../harness/report/statistics.ts'
 import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 import type { SimulatedNode, Transition } from '../../harness/simulated/simulator.ts'
@@ -187,14 +187,9 @@ const SCENARIOS = {
 
 export type Scenario = keyof typeof SCENARIOS
 
-function cpuSeconds(): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1e6
-}
-
 function play(trial: Trial, scenario: Scenario, tries: number): Outcome {
   const { world } = trial.pool
-  const [cpuBefore, meter] = [cpuSeconds(), new Meter(trial.pool)]
+  const [cpuBefore, meter] = [ownCpuMs(), new Meter(trial.pool)]
   trial.falsePositives = 0
   const times = Array.from({ length: scenario === 'rest' ? 1 : tries }, () => {
     const startedAt = world.now
@@ -203,7 +198,7 @@ function play(trial: Trial, scenario: Scenario, tries: number): Outcome {
     return duration
   })
   const { falsePositives } = trial
-  const cost = { ...meter.read(), cpuSeconds: cpuSeconds() - cpuBefore }
+  const cost = { ...meter.read(), cpuSeconds: (ownCpuMs() - cpuBefore) / 1_000 }
   return { scenario, durationMs: median(times), falsePositives, ...cost }
 }
 
@@ -216,7 +211,7 @@ function scale(order: ScaleOrder): Scale {
   return {
     outcomes,
     bytesPerEntry,
-    cpuSeconds: cpuSeconds(),
+    cpuSeconds: ownCpuMs() / 1_000,
     peakBytes: process.resourceUsage().maxRSS * 1_024,
   }
 }

@@ -21,6 +21,12 @@ export function cpuOf(pid: number): number {
   return nanoseconds / THOUSAND
 }
 
+/** The CPU time of this process, user and system. */
+export function ownCpuMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / THOUSAND
+}
+
 export interface ThreadTime {
   /** Milliseconds on a processor. */
   cpu: number
