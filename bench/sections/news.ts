@@ -1,6 +1,6 @@
 /**
- * How soon all of 30 processes know what happens, and what it costs: events, queries, tags, joins
- * and deaths, with Folkmoot, with Serf agents, with Serf's Go library, and with agents among
+ * Latency and cost of events, queries, tags, joins and failure detection among 30 processes:
+ * with Folkmoot, with Serf agents, with Serf's Go library, and with agents among
  * members of Folkmoot. Each cluster has its own network namespace.
  */
 
@@ -22,7 +22,7 @@ import type { MemberKind } from '../pools/pool.ts'
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 
 /** Within `settle` each member has probed all others, and push/pulls have begun. */
-const FULL = { count: 30, small: 10, tries: 30, deaths: 5, agents: 3, settle: 40_000, load: 20_000 }
+const FULL = { count: 30, small: 10, tries: 30, deaths: 5, agents: 3, settle: 40_000, load: 10_000 }
 const QUICK = { count: 5, small: 4, tries: 2, deaths: 1, agents: 1, settle: 1_000, load: 1_000 }
 /** Milliseconds for each member between the starts of two clusters that run side by side. */
 const START = 400
@@ -35,13 +35,13 @@ const DEATHS_PER_SILENCE = 3
 const ROWS: readonly (readonly [Known, string, number])[] = [
   ['firstEvent', 'one of the first events reaches all', 30],
   ['event', 'a later event reaches all', 18],
-  ['query', 'all have answered a query', 50],
-  ['tags', 'new tags are known to all', 30],
-  ['join', 'a join is known to all', 30],
-  ['death', 'a killed process is known to all', 500],
+  ['query', 'all have responded to a query', 50],
+  ['tags', 'new tags reach all', 30],
+  ['join', 'a join reaches all', 30],
+  ['death', 'all detect a killed process', 500],
   ['agentDeath', 'a killed `serf agent` among ours', 5_000],
   ['mostKilled', '24 of 30 are killed at once', 3_000],
-  ['silence', '8 of 10 fall silent at once', 20_000],
+  ['silence', '8 of 10 become unreachable', 20_000],
 ]
 
 type Found = News & Pick<NewsOrder, 'kind' | 'agents'>
@@ -59,7 +59,7 @@ function cell(times: readonly number[]): string {
 function tables(found: readonly Found[], kinds: readonly MemberKind[]): Table[] {
   return [
     {
-      title: 'Until all know, ms',
+      title: 'Time until every member has the result, ms',
       rows: ROWS.map(([known, what]) => ({
         what,
         ...Object.fromEntries(kinds.map((kind) => [kind, cell(timesOf(found, kind, known))])),
@@ -159,7 +159,7 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
   }
   return {
     name: 'news',
-    title: 'How soon all know',
+    title: 'Propagation and failure detection',
     method: `${scope.count} processes with the settings of the LAN profile. Members take turns to send events and queries, to change their tags, and to be killed with kill -9 and join again. Silent members are stopped by SIGSTOP. Clusters of Serf, and those whose deaths take seconds, run side by side.`,
     tables: tables(found, kinds),
     plots: [],
