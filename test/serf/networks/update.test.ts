@@ -147,6 +147,11 @@ describe('released versions', { concurrency: 2, skip }, () => {
     const dead = killed.map(({ name }) => name)
     for (const agent of others) for (const name of dead) await agent.sees(name, 'failed', 60_000)
     for (const agent of others) {
+      // Version 0.1.0 logs an event only after it has coalesced it.
+      await eventually(
+        `${agent.name} logs the failures`,
+        async () => (await agent.failures()).length >= dead.length,
+      )
       assert.deepEqual([agent.conflicts, (await agent.failures()).sort()], [[], dead], agent.name)
       assert.ok(agent.isRunning, agent.name)
     }
