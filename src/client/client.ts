@@ -128,7 +128,7 @@ export class Client extends ClusterBase<Member, ClientEvents> implements AsyncDi
       allowMany: allowManyCalls,
       follow: (agent) => feed.follow(agent),
       opened: (followed) => {
-        if (feed.ownName !== '') logger?.info(`the agent at ${address} is back`)
+        if (feed.ownName !== '') logger?.info(`reconnected to the agent at ${address}`)
         feed.opened(followed)
       },
       lost: ({ agent }, error) => {

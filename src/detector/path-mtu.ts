@@ -150,7 +150,7 @@ export class PathMtu {
     if (clock.now < this.#nextReportAt) return
     this.#nextReportAt = clock.now + RESULT_TTL_MS
     const text = `packets of ${settings.udpBufferSize} bytes do not reach ${formatAddress(ip, port)}, though short ones do`
-    environment.log('warn', `${text}: does a VPN or tunnel drop them? It gets shorter ones from now on`)
+    environment.log('warn', `${text}: a VPN or tunnel may drop them, so it now gets smaller packets`)
   }
 }
 

@@ -69,7 +69,7 @@ describe('a client', { concurrency: 2, skip: withoutSerf }, () => {
     const reconnected = once(client, 'reconnected')
     writeFileSync(tokenFile, 'new')
     await reconnected
-    assert.match(log.join('\n'), /is back/)
+    assert.match(log.join('\n'), /reconnected to the agent/)
     assert.deepEqual(client.localMember().tags, {}, 'without a tags file the agent has lost its tags')
   })
 })

@@ -70,7 +70,7 @@ export class MemberFiles implements TimedPart {
       counters,
       onWritten: (line) => this.#snapshotGate.written(line),
       onError: ({ code, message }) => {
-        environment.log('warn', `the snapshot could not be kept: ${message}`)
+        environment.log('warn', `cannot read or write the snapshot: ${message}`)
         facades.notice({ type: 'disk-error', file: 'snapshot', path, code, message })
       },
     })
@@ -153,7 +153,7 @@ export class MemberFiles implements TimedPart {
     if (keyringFile === '') return done()
     if (keys !== undefined) {
       if (encryptionKeys.length > 0)
-        environment.log('info', `keys are those of ${keyringFile}, not of encryptionKeys`)
+        environment.log('info', `using the keys in ${keyringFile} instead of encryptionKeys`)
       return this.#keyring.begin(keys, done)
     }
     if (encryptionKeys.length === 0) {

@@ -243,7 +243,7 @@ export class AdvertisedAddress {
 
   #replace(change: AddressChange): void {
     const { log, self } = this.#context
-    log('warn', `our address is ${change.ip} by now, and no longer ${self.ip}`)
+    log('warn', `the local address has changed from ${self.ip} to ${change.ip}`)
     this.#take(change)
   }
 

@@ -82,7 +82,7 @@ export class Reaper {
     const { log, clock } = this.#context
     if (!this.#warnings.allows('prunes', clock.now)) return
     const rate = `${PRUNES_PER_SECOND} prunes a second`
-    log('warn', `more than ${rate} come in: whom the others name is remembered as one that left`)
+    log('warn', `received more than ${rate}: the excess members stay listed as left`)
   }
 
   wake(): void {

@@ -146,7 +146,7 @@ export class HttpClient {
     this.#state = state
     const { logger, rules } = this.#options
     if (state === 'reachable') {
-      if (this.#isReported) logger?.info(`${rules.store}: ${detail} answers again`)
+      if (this.#isReported) logger?.info(`${rules.store}: ${detail} is reachable again`)
       this.#isReported = false
     } else if (performance.now() - this.#reportedAt > REPORT_INTERVAL_MS) {
       logger?.warn(detail)

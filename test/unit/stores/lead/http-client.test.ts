@@ -97,7 +97,7 @@ describe('requests to a store', () => {
     await client.ask({ path: '/', timeout })
     assert.deepEqual(log, [
       `store is unavailable: http://${place} (503: )`,
-      `store: http://${place} answers again`,
+      `store: http://${place} is reachable again`,
     ])
   })
 
