@@ -1,5 +1,5 @@
 /**
- * The ways through the code that docs/development.md draws: each function is where the drawing
+ * The code paths that docs/development.md draws: each function is where the drawing
  * says, and calls the next one.
  */
 import assert from 'node:assert/strict'
@@ -21,7 +21,7 @@ interface Step {
  */
 function waysIn(page: string): Map<string, Step[]> {
   const ways = new Map<string, Step[]>()
-  const [, section] = page.split('## Five ways through the code\n')
+  const [, section] = page.split('## Code paths\n')
   for (const [, title, drawing] of section.split('\n## ')[0].matchAll(/^### (.*)\n+```text\n([^`]*)```/gm)) {
     const steps: Step[] = []
     let by: Step['by'] = 'call'
@@ -56,7 +56,7 @@ function defines(source: string, name: string): boolean {
 
 const ways = waysIn(textOf('docs/development.md'))
 
-test('draws five ways through the code', () => assert.equal(ways.size, 5))
+test('draws five code paths', () => assert.equal(ways.size, 5))
 
 for (const [title, steps] of ways) {
   test(`draws the code as it is: ${title}`, () => {
