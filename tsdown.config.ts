@@ -172,8 +172,25 @@ const COMMAND_LINE = {
 /** Members and short commands share these small modules. */
 const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(async-queue|bytes|durations|fifo|printable))\.ts$/) }
 
-/** What the main thread of a program and the thread of a member both load. Without this it would be twenty files, and a program pays for each at its start. */
-const MEMBER = { name: 'member-parts', test: matching(/\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/), minShareCount: 5 }
+interface ModuleGraph {
+  getModuleInfo(id: string): { importers: string[] } | null
+}
+
+/** Whether the module is among the static imports of an entry, directly or indirectly. */
+function isLoadedBy(entry: string, id: string, graph: ModuleGraph): boolean {
+  const importers = new Set([id])
+  for (const one of importers) for (const importer of graph.getModuleInfo(one)?.importers ?? []) importers.add(importer)
+  return importers.has(join(import.meta.dirname, entry))
+}
+
+/**
+ * The modules that both the main thread and the thread of a member load. Otherwise they would be twenty files, and each one slows the start. The facade must
+ * stay out: Vite moves a chunk that two entries share to a subdirectory, where it would not find the worker files.
+ */
+const MEMBER = {
+  name: (id: string, graph: ModuleGraph) => ([LIBRARY.index, THREADS.member].every((entry) => isLoadedBy(entry, id, graph)) ? 'member-parts' : null),
+  test: matching(/\/(src|workers|comlink)\/.*(?<!\.d)\.m?[jt]s$/),
+}
 
 /** Only for its name: else it is called after the folder of the package. */
 const PATTERNS = { name: 'patterns', test: matching(/\/re2js\//) }

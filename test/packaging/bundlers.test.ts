@@ -76,11 +76,11 @@ async function start(folder: string, main: string, ...args: string[]): Promise<s
 
 for (const [bundler, main] of [
   ['esbuild', 'main.js'],
+  ['Vite', 'main.js'],
   ['rolldown', 'main.js'],
   ['Rollup', 'main.js'],
   ['webpack', 'main.mjs'],
-  ['Vite', 'main.js'],
-].slice(0, IS_RELEASE ? undefined : 1)) {
+].slice(0, IS_RELEASE ? undefined : 2)) {
   test(`runs a bundle of ${bundler} as documented`, { skip }, async (t) => {
     const file = bundler === 'Vite' ? 'vite.config.mjs' : 'build.mjs'
     const folder = await bundlerFolder(t, { 'main.js': MAIN, [file]: recipe(bundler) })
