@@ -2,6 +2,7 @@ import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
 const TESTS = [
+  'direct-events',
   'event-order',
   'event-repair',
   'event-sender',
@@ -20,6 +21,9 @@ const target = (name: string, accepted: Target['accepted'] = {}): Target => ({
 })
 
 export const TARGETS: readonly Target[] = [
+  target('direct-events', {
+    'receivers: clock.now !== this.#listedAt || members.changes !== this.#listedChanges -> true': SHORTCUT,
+  }),
   target('event-gap', {
     'probe: !this.#isWaitingForResponse -> false':
       'without a request in flight, a probe would name no events',
@@ -32,7 +36,9 @@ export const TARGETS: readonly Target[] = [
   }),
   target('event-repair', { 'wake: gap.wakeAt > now -> false': SHORTCUT }),
   target('event-responder'),
-  target('event-sender', { 'wake: this.#flushes.length > 0 -> true': SHORTCUT }),
+  target('event-sender', {
+    '#accept: !fits -> true': 'a numbered event is noted when it is queued for gossip',
+  }),
   target('sender-stream'),
   target('kept-events'),
   target('newest-seqs'),

@@ -16,11 +16,10 @@ export const TARGETS: readonly Target[] = [
         'the detector does not check a dead member',
     },
   },
-  ...['mass-failure', 'verdict'].map((name) => ({
+  ...['mass-failure', 'verdict', 'watchers'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),
-  { source: 'src/gossip/failure/watchers.ts', tests: ['test/unit/gossip/failure/watchers.test.ts'] },
 ]
 
 export const BUGS: readonly UnitBug[] = [

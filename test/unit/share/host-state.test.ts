@@ -309,3 +309,30 @@ describe('leave', () => {
     assert.equal(host.count('leave'), 1)
   })
 })
+
+describe('links', () => {
+  test('the relay gets the list of processes only when it changes', () => {
+    const host = new LoneHost()
+    host.hello(1, { linkId: 7 })
+    const lists = host.relayed.length
+    assert.deepEqual(host.relayed.at(-1), {
+      type: 'link-share',
+      processes: [{ facade: 1, id: 7, hasLeft: false }],
+    })
+    host.command(1, setTags({ role: 'web' }))
+    host.hello(2)
+    assert.equal(host.relayed.length, lists)
+  })
+
+  test('the messages of a process reach the relay until the member closes', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    host.relayed.length = 0
+    const close = (stream: number) =>
+      host.state.receive(1, { type: 'relay', mail: { type: 'link-close', stream } })
+    close(1)
+    host.state.closing()
+    close(2)
+    assert.deepEqual(host.relayed, [{ type: 'link-close', stream: 1 }])
+  })
+})

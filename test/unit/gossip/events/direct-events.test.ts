@@ -8,9 +8,12 @@ import { readUserEvent, UserEventCursor } from '../../../../src/wire/messages/us
 import { EventMember, numbered } from '../../../helpers/actors/event-member.ts'
 import { alive, OLD_VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
 
-function quiet(options = {}): EventMember {
-  const member = new EventMember({ isDirect: true, options: { extraGossipRounds: 200, ...options } })
-  member.advance(2_000)
+const LARGE_EVENTS = { userEventSizeLimit: 9_216 }
+
+function quiet(options = {}, others = 3, isDirect = true): EventMember {
+  const peers = Array.from({ length: others }, (_, i) => ['a', 'b', 'c'][i] ?? `peer-${i}`)
+  const member = new EventMember({ isDirect, peers, options: { extraGossipRounds: 200, ...options } })
+  member.advance(30_000)
   member.toDetector.length = 0
   return member
 }
@@ -33,6 +36,15 @@ function packets(member: EventMember): number[][] {
     })
   }
   return found.filter(({ length }) => length > 0)
+}
+
+/** The largest payload of a first event that is not gossiped. */
+function largestDirectPayload(): number {
+  for (let bytes = 1_300; ; bytes++) {
+    const member = quiet(LARGE_EVENTS)
+    member.send(1, bytes + 1)
+    if (queued(member) > 0) return bytes
+  }
 }
 
 const queued = (member: EventMember) => member.stats().event_queue
@@ -66,6 +78,16 @@ test('repeats the last event before a flush ends', () => {
   assert.ok(!member.replies.has(id), 'receivers can still request a gap')
 })
 
+test('sends queued events before it repeats the last one for a flush', () => {
+  const member = quiet()
+  member.send()
+  member.advance(1)
+  member.send(2)
+  member.command({ type: 'flush-events' })
+  member.advance(50)
+  assert.deepEqual(packets(member), [[1], [3, 2], [3]])
+})
+
 test('hands queued events to gossip when a member without the mark joins', () => {
   const member = quiet()
   member.send(3)
@@ -86,4 +108,74 @@ test('gossips with the timing of Serf', () => {
   const member = quiet({ extraGossipRounds: 0 })
   member.send()
   assert.equal(queued(member), 1)
+})
+
+test('gossips among more than 33 members', () => {
+  for (const others of [32, 33]) {
+    const member = quiet({}, others)
+    member.send()
+    assert.equal(queued(member), others - 32)
+  }
+})
+
+test('gossips for three probe intervals after packet loss', () => {
+  for (const afterMs of [2_999, 3_000]) {
+    const member = quiet()
+    member.gossip.receive({ type: 'packet-loss' }, member.now)
+    member.receiveFanOut(numbered('a', 1))
+    member.advance(afterMs)
+    const before = queued(member)
+    member.send()
+    assert.equal(queued(member) - before, 3_000 - afterMs)
+  }
+})
+
+test('gossips the next event if a member without the mark has joined in the same millisecond', () => {
+  const member = quiet()
+  member.send()
+  member.receive(alive({ incarnation: 1, name: 'agent', port: 9_000, versions: OLD_VERSIONS }))
+  member.send()
+  assert.equal(queued(member), 1)
+})
+
+test('fans out an event that it cannot send directly', () => {
+  const fanOuts = (member: EventMember, payloadBytes: number) => {
+    const before = member.stats()['gossip.fan-outs'] ?? 0
+    member.send(1, payloadBytes)
+    return (member.stats()['gossip.fan-outs'] ?? 0) - before
+  }
+  assert.equal(fanOuts(quiet({}, 10, false), 0), 1)
+  assert.equal(fanOuts(quiet(LARGE_EVENTS, 10), largestDirectPayload()), 0)
+  assert.equal(fanOuts(quiet(LARGE_EVENTS, 10), largestDirectPayload() + 1), 1)
+})
+
+test('hands a queued event to gossip if new keys leave no room for it', () => {
+  const member = quiet(LARGE_EVENTS)
+  member.send()
+  member.send(1, largestDirectPayload() - 24)
+  member.gossip.receive({ type: 'keyring', number: 1, keys: [new Uint8Array(16)] }, member.now)
+  member.advance(10)
+  assert.equal(queued(member), 1)
+})
+
+test('fills each packet, up to 126 events', () => {
+  for (const [options, count, payloadBytes, lengths] of [
+    [{}, 7, 350, [1, 3, 3]],
+    [{ udpBufferSize: 20_000 }, 301, 0, [1, 126, 126, 48]],
+  ] as const) {
+    const member = quiet(options)
+    member.send(count, payloadBytes)
+    member.advance(10)
+    assert.deepEqual(
+      packets(member).map(({ length }) => length),
+      lengths,
+    )
+  }
+})
+
+test('sends four packets a millisecond', () => {
+  const member = quiet(LARGE_EVENTS)
+  member.send(7, 700)
+  member.advance(1)
+  assert.deepEqual(packets(member), [[1], [2], [3], [4], [5]])
 })

@@ -159,6 +159,21 @@ test('waits longer once a member has responded to a probe', () => {
   }
 })
 
+test('waits longer for a silent sender if new holes appear, but not if one hole grows', () => {
+  const holes = withEvents(1, 3)
+  holes.advance(30)
+  holes.receive(numbered('a', 5))
+  holes.advance(3_000)
+  assert.deepEqual(holes.heard(), ['a-1'])
+
+  const cut = withEvents(1)
+  cut.receive(newest('b', 'a', 2))
+  cut.advance(30)
+  cut.receive(numbered('a', 4))
+  cut.advance(3_000)
+  assert.deepEqual(cut.heard(), ['a-1', '1 of a lost', '1 of a lost', 'a-4'])
+})
+
 test('repeats a small request with each probe once a probe has shown loss', () => {
   for (const [after, expected] of [
     [18, ['request a 2,17', 'probe a 2,17']],

@@ -93,6 +93,20 @@ test('sends an event that fills a packet or the largest size without a number', 
   }
 })
 
+test('fans out an event without a number, like other broadcasts of this member', () => {
+  const options = { userEventSizeLimit: 9_216, udpBufferSize: 20_000, extraGossipRounds: 200 }
+  const member = new EventMember({ options, peers: [...'abcdefghij'] })
+  member.advance(30_000)
+  const before = member.stats()['gossip.fan-outs'] ?? 0
+  let length = 9_216
+  while (accepted(member, member.send(1, length)) === 0) length -= 1
+  member.advance(10)
+  assert.deepEqual(
+    [member.gossip.events.order.own.newest, member.stats()['gossip.fan-outs']],
+    [0, before + 1],
+  )
+})
+
 test('stays 512 events ahead of the responses of its receivers', () => {
   const member = fast()
   member.receive(newest('b', 'b', 0), newest('c', 'c', 0))
