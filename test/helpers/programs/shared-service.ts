@@ -6,6 +6,7 @@
 import { once } from 'node:events'
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { Server } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { EventRecorder } from '../event-recorder.ts'
@@ -62,6 +63,8 @@ process.once('exit', () => {
   recorder.record({ type: 'exited', isFlushed: true })
   if (existsSync(share)) save()
 })
-handleSignals(cluster, { drain: { until: () => new Promise((resolve) => server.close(resolve)) } })
+// On Node.js 26, `server.close()` would drop the connections whose request is still in flight.
+const until = () => new Promise((resolve) => Server.prototype.close.call(server, resolve))
+handleSignals(cluster, { drain: { until } })
 process.send?.('ready')
 console.log('ready')
