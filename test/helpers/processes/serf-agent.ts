@@ -268,7 +268,8 @@ export class SerfAgent extends Running implements TestMember {
     let last = { at: Number.NEGATIVE_INFINITY, read: 0 }
     let member: SerfMember | undefined
     return eventually(
-      () => `${this.name} lists ${name} ${what}; it lists ${JSON.stringify(member)}`,
+      () =>
+        `${this.name} lists ${name} ${what}; it lists ${JSON.stringify(member)}\n${this.output.slice(-2_000)}`,
       async () => {
         if (performance.now() - last.at < 1_000 && !this.output.includes('EventMember', last.read))
           return false
