@@ -19,11 +19,17 @@ export const EVENT_NAME = 'deploy'
 /** Slots of the ring of events in a push/pull. */
 const RING = 512
 
-function member(i: number, port: number) {
+/** `one`: all members have 127.0.0.1. `many`: only the first does, and the others have their own loopback addresses. */
+export type Hosts = 'one' | 'many'
+
+function member(i: number, port: number, hosts: Hosts = 'one') {
   return {
     incarnation: 1,
     name: bytes(`member-${String(i).padStart(6, '0')}`),
-    address: Uint8Array.of(127, 0, 0, 1),
+    address:
+      hosts === 'one' || i === 0
+        ? Uint8Array.of(127, 0, 0, 1)
+        : Uint8Array.of(127, 200 + (i >> 16), i >> 8, i),
     port,
     meta: encodeTags({ role: 'web', dc: `east-${i % 5}` }, 5),
     versions: Uint8Array.of(1, 5, 2, 2, 5, 5),
@@ -66,8 +72,8 @@ export function stateOf(members: number, port: number): Uint8Array {
 }
 
 /** Such a state, to which the member that asked for it can be added. */
-export function stateWith(members: number, port: number): StateWith {
-  const all = Array.from({ length: members }, (_, i) => member(i, port))
+export function stateWith(members: number, port: number, hosts?: Hosts): StateWith {
+  const all = Array.from({ length: members }, (_, i) => member(i, port, hosts))
   const nodes = new Writer()
   const names = all.map(({ name }) => name)
   for (const node of all) writePushPullNode(nodes, { ...node, state: STATE.alive })

@@ -3,8 +3,10 @@
  * send messages over UDP, answer a push/pull with the state of a large cluster, tell of changes of
  * its members, or send pings.
  */
+
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
+import type { Hosts } from '../../harness/messages.ts'
 import { killAtExit } from '../../harness/processes/child-process.ts'
 
 export interface SendOrder {
@@ -27,6 +29,8 @@ export interface SendOrder {
 export interface ServeOrder {
   type: 'serve'
   members: number
+  /** With `many`, only the first member responds. */
+  hosts: Hosts
 }
 
 export interface PingOrder {
@@ -101,8 +105,8 @@ export class Peer {
     throw new Error(`a peer that should send reports ${report.type}`)
   }
 
-  async serve(members: number): Promise<ServeReport> {
-    const report = await this.#order({ type: 'serve', members })
+  async serve(members: number, hosts: Hosts = 'one'): Promise<ServeReport> {
+    const report = await this.#order({ type: 'serve', members, hosts })
     if (report.type === 'serving') return report
     throw new Error(`a peer that should serve reports ${report.type}`)
   }

@@ -10,7 +10,7 @@ async function carryOut(order: Order): Promise<Report> {
     case 'send':
       return sendMessages(order)
     case 'serve':
-      return serve(order.members)
+      return serve(order.members, order.hosts)
     case 'ping':
       return ping(order)
     case 'update':

@@ -5,7 +5,7 @@
  */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { stateWith } from '../../harness/messages.ts'
+import { type Hosts, stateWith } from '../../harness/messages.ts'
 import { Counters } from '../../src/util/counters.ts'
 import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { StreamReader } from '../../src/wire/framing/stream-reader.ts'
@@ -17,13 +17,13 @@ import type { ServeReport } from './process.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 
-export async function serve(members: number): Promise<ServeReport> {
+export async function serve(members: number, hosts: Hosts): Promise<ServeReport> {
   const server = createServer({ allowHalfOpen: true })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const address = server.address()
   if (address === null || typeof address === 'string') throw new Error('no port')
   const { port } = address
-  const state = stateWith(members, port)
+  const state = stateWith(members, port, hosts)
   answerPings(port)
   let newcomer = new Uint8Array(0)
   server.on('connection', (socket) => {

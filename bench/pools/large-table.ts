@@ -37,7 +37,7 @@ function timeOf(run: () => unknown): number {
 
 function aliveOf(name: string, port: number): Uint8Array {
   const writer = new Writer()
-  const fields = { address: Uint8Array.of(127, 0, 0, 1), port, versions: Uint8Array.of(1, 5, 2, 2, 5, 5) }
+  const fields = { address: Uint8Array.of(127, 0, 0, 2), port, versions: Uint8Array.of(1, 5, 2, 2, 5, 5) }
   writeAlive(writer, { ...fields, incarnation: 1, name: Buffer.from(name), meta: new Uint8Array(0) })
   return writer.copy()
 }
@@ -47,9 +47,12 @@ async function measure(members: number): Promise<TableCosts> {
     nodeName: 'measured',
     bind: '127.0.0.1:0',
     pushPullInterval: 0,
+    // The other members do not respond.
+    probeInterval: 3_600_000,
   })
-  const { port } = await new Peer().serve(members)
-  await cluster.join([`127.0.0.1:${port}`])
+  const { port } = await new Peer().serve(members, 'many')
+  // The confirmation can wait for a member that does not respond.
+  void cluster.join([`127.0.0.1:${port}`])
   await cluster.waitFor({}, members + 1)
   cluster.members({ ready: true })
   await sleep(2 * AFTER_JOIN_MS)
