@@ -31,7 +31,7 @@ export interface SharingCost {
 
 interface Started {
   cpu: number
-  runsMember: boolean
+  threads: number
 }
 
 const WORKERS = 8
@@ -61,18 +61,21 @@ async function measure(sharing: Sharing): Promise<SharingCost> {
   await sleep(SETTLED)
   const pids = [process.pid, ...workers.map((worker) => worker.process.pid)]
   const memory = pids.map(memoryOf).reduce((sum, bytes) => sum + bytes)
-  const attached = sharing === 'shared' ? started.filter(({ runsMember }) => !runsMember) : started
-  const later = sharing === 'shared' ? await delay(workers, started) : 0
+  const threads = started.map((one) => one.threads)
+  // Only the host process starts a worker thread.
+  const host = sharing === 'shared' ? threads.indexOf(Math.max(...threads)) : -1
+  const attached = started.filter((_, i) => i !== host)
+  const later = host >= 0 ? await delay(workers, host) : 0
   for (const worker of workers) worker.process.kill('SIGKILL')
   rmSync(folder, { recursive: true })
   return { memory, cpu: median(attached.map(({ cpu }) => cpu)), later }
 }
 
-async function delay(workers: Worker[], started: Started[]): Promise<number> {
+async function delay(workers: Worker[], host: number): Promise<number> {
   await answerOf(workers[0], 'send')
   await sleep(MILLI)
   const heard = await Promise.all(workers.map((worker) => answerOf<Record<string, number>>(worker, 'heard')))
-  const first = heard[started.findIndex(({ runsMember }) => runsMember)]
+  const first = heard[host]
   const others = heard.filter((times) => times !== first)
   return median(others.flatMap((times) => Object.entries(times).map(([name, at]) => at - first[name])))
 }
@@ -82,14 +85,10 @@ async function work(sharing: string, share: string): Promise<void> {
   await sleep(MILLI)
   const before = process.cpuUsage()
   const { user, system } = sharing === 'nothing' ? before : await hold(sharing, share)
-  const runsMember =
-    Number(/^Threads:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) > THREADS
+  const threads = Number(/^Threads:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1])
   const cpu = (user + system - before.user - before.system) / MILLI
-  process.send?.({ cpu, runsMember } satisfies Started)
+  process.send?.({ cpu, threads } satisfies Started)
 }
-
-/** The threads of Node itself, with those of its pool. */
-const THREADS = 11
 
 /** Returns the processor time of this process when the member is there. */
 async function hold(sharing: string, share: string): Promise<NodeJS.CpuUsage> {
