@@ -1,6 +1,6 @@
 /**
  * `npm run bench`: the benchmarks, in which Folkmoot and Serf take turns if Serf is installed. The
- * default sections take 40 minutes. It prints the tables of each, and writes a report.
+ * default sections take about an hour. It prints the tables of each, and writes a report.
  *
  *     npm run bench -- [--only SECTION,...] [--quick] [--out FOLDER] [--compare FILE]
  *                      [--tries N] [--release]
