@@ -12,7 +12,7 @@
  */
 export const LINKS_MARK = 1
 
-/** `min` and `max` are the Serf protocols of a member. Early versions of Serf also had a `min` of 1. */
+/** `min` and `max` are the Serf protocols of a member. */
 export function hasLinksMark(min: number, max: number): boolean {
   return min === LINKS_MARK && max >= 5
 }
