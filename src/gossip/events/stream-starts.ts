@@ -40,6 +40,8 @@ export interface StateOrigin {
 }
 
 export class StreamStarts {
+  /** When gossip first brought another member. That can happen long before the first state. */
+  foundAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder
   /** No member can have listed this one before this time. */
@@ -93,8 +95,13 @@ export class StreamStarts {
     const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
     const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
     this.#order.link.hasState = true
-    if (isEntry) this.#joinedAt = this.#firstSentAt
-    return isEntry && this.#statesSent === 1
+    if (isEntry) this.#joinedAt = Math.min(this.#firstSentAt, this.foundAt)
+    return isEntry && this.#statesSent === 1 && this.foundAt > this.#firstSentAt
+  }
+
+  /** Gossip has brought a new member, so this member is in a cluster, with or without a state. */
+  onMemberFound(): void {
+    this.foundAt = Math.min(this.foundAt, this.#context.clock.now)
   }
 
   /** Merges one stream of a peer's state. */

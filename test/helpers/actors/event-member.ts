@@ -103,6 +103,8 @@ export class EventMember extends LoneGossip {
     this.#peers = peers
     const versions = isDirect ? VERSIONS : OLD_VERSIONS
     this.receive(...peers.map((name, i) => alive({ incarnation: 1, name, port: FIRST_PORT + i, versions })))
+    // These peers stand for the members of the first state.
+    this.gossip.events.starts.foundAt = Number.POSITIVE_INFINITY
     if (hasJoined) this.join()
     this.heard()
   }

@@ -11,7 +11,7 @@ import {
   numbered,
   stream,
 } from '../../../helpers/actors/event-member.ts'
-import { userEvent, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, userEvent, utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
 const SNAPSHOT: RestoredState = { memberTime: 1, eventTime: 20, queryTime: 1, members: [] }
 
@@ -264,4 +264,15 @@ test('believes nobody about its own stream', () => {
   member.receive(newest('b', 'self', 9, own.processNumber))
   member.receive(answer({ source: own.source, processNumber: own.processNumber, first: 9 }))
   assert.deepEqual([own.newest, own.next], [1, 2])
+})
+
+test('counts events from when gossip brought a member, if the first state comes later', () => {
+  for (const isResponse of [true, false]) {
+    const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
+    member.advance(5_000)
+    member.receive(alive({ incarnation: 1, name: 'near', port: 9_000 }))
+    member.advance(1_000)
+    member.join({ isResponse, listing: 'gone', streams: [stream('a', marks([4, 3_000], [5, 500]))] })
+    assert.equal(firstOfA(member), 5)
+  }
 })
