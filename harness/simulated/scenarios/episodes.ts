@@ -14,6 +14,8 @@ const MAX_RESTARTS = 3
 /** How long an application waits for its join, its leave or its events, before it continues. */
 const CALL_TIMEOUT_MS = 3_000
 const STEP_MS = 100
+/** After this time, gossip no longer carries the events of the previous episode. */
+const GOSSIP_MS = 10_000
 /** More than the 8,192 events that a sender keeps for repair. */
 const FLOOD_EVENTS = 9_000
 const FLOOD_EVENTS_PER_STEP = 300
@@ -28,6 +30,7 @@ export class Episodes {
   #sides: [near: SimulatedNode[], far: SimulatedNode[]] | undefined
   /** The events that were sent before the current episode. */
   #oldEvents = 0
+  #hasPlayed = false
 
   constructor(world: World, applications: Applications, scenario: Scenario) {
     this.#world = world
@@ -44,6 +47,10 @@ export class Episodes {
     if (others.length === 0) return
     const far = others.slice(episode.other % others.length)
     this.#applications.expectNewcomer(undefined)
+    // A newcomer may deliver an old event that is still in flight, which its check would reject.
+    const isChecked = isCalm(episode) && (episode.what === 'newcomer' || episode.what === 'job')
+    if (isChecked && this.#hasPlayed) world.run(GOSSIP_MS)
+    this.#hasPlayed = true
     this.#oldEvents = this.#applications.sent
     const healAt = world.now + episode.partition
     if (episode.isStormy) world.network.weather = this.#scenario.weather
