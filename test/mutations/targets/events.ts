@@ -78,8 +78,8 @@ export const BUGS: readonly UnitBug[] = [
   },
   {
     name: 'fan-outs go to members that are gone',
-    source: 'src/gossip/gossip-tick.ts',
-    changes: [['if (row !== self.row && isActive(members.state[row]))', 'if (row !== self.row)']],
+    source: 'src/gossip/table/member-table.ts',
+    changes: [['if (row !== excluded && isActive(this.state[row]))', 'if (row !== excluded)']],
     test: 'test/unit/gossip/broadcast/fan-out.test.ts',
   },
   {
