@@ -134,8 +134,11 @@ export class Keys {
     const key = newKey === undefined ? this.#context.mainThread.randomKey() : checkKey('newKey', newKey)
     return this.#exclusive(async () => {
       const { grace = DEFAULT_GRACE_MS, signal } = options
+      // The removal of an unused key can still be in flight when the application resumes. It would
+      // undo the next installation and cut that member off, so the error offers another key.
+      const resumeKey = newKey === undefined ? this.#context.mainThread.randomKey() : key
       try {
-        await this.#confirm('install', key, key, options)
+        await this.#confirm('install', key, resumeKey, options)
       } catch (error) {
         // No member uses the random key yet.
         const removed = newKey === undefined ? this.#removeUnused(key) : undefined

@@ -179,9 +179,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
     assert.equal(stopped.exit, 1, stopped.stdout)
     const { silent, key }: { silent: string[]; key: string } = JSON.parse(stopped.stdout)
     assert.deepEqual(silent, ['n3'])
-    // n3 may have been declared failed. It must also work off the removal of the unused key first.
-    for (const agent of agents) await shows(agent, (statuses) => statuses.join() === 'alive,alive,alive')
-    await eventually('all respond', async () => (await keysAt(one)).includes(held), WAIT)
+    // n3 may have been declared failed meanwhile, and confirms only when it is back.
     let output = ''
     const isRotated = async () => {
       const { exit, stdout } = await folkmootAt(one, 'keys', '-grace=500ms', 'rotate', key)

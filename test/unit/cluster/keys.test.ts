@@ -24,6 +24,7 @@ class Members {
   /** Number of queries that a member will not answer, by name. */
   readonly unanswered = new Map<string, number>()
   readonly asked: string[] = []
+  randomKey = (): Uint8Array => NEW
   /** Called before a query is answered. */
   onQuery: (operation: string) => void = () => undefined
 
@@ -39,7 +40,7 @@ class Members {
   get keys(): Keys {
     return new Keys({
       members: () => [...this.statuses].map(([name, status]) => member(name, status)),
-      mainThread: { sleep: async () => undefined, randomKey: () => NEW },
+      mainThread: { sleep: async () => undefined, randomKey: () => this.randomKey() },
       ask: () => Promise.reject(new Error('no member of its own')),
       query: (request) => this.#query(request),
     })
@@ -170,6 +171,19 @@ test('stops a rotation if a member is down, and continues it later', async () =>
   members.statuses.set('down', 'alive')
   await members.keys.rotate(stopped.key)
   assert.deepEqual(ringsOf(members), [[NEW], [NEW], [NEW]])
+})
+
+test('resumes with a key that a late removal of the stopped rotation cannot hit', async () => {
+  const members = new Members('a', 'down')
+  let next = 2
+  members.randomKey = () => new Uint8Array(32).fill(next++)
+  members.statuses.set('down', 'failed')
+  const stopped = await members.keys.rotate().catch((error: unknown) => error)
+  assert.ok(stopped instanceof RotationStopped && members.asked.includes('remove'))
+  assert.notDeepEqual(stopped.key, NEW)
+  members.statuses.set('down', 'alive')
+  await members.keys.rotate(stopped.key)
+  assert.deepEqual(ringsOf(members), [[stopped.key], [stopped.key]])
 })
 
 test('removes a random key after a stopped rotation, but not a given one', async () => {
