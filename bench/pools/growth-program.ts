@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { mainThreadTime } from '../../harness/processes/process-cost.ts'
+import { mainThreadTime, ownCpuMs } from '../../harness/processes/process-cost.ts'
 import { Peer } from '../load/process.ts'
 import { PackedCluster, packedSimulate } from './packed.ts'
 
@@ -114,10 +114,9 @@ async function wait(members: number): Promise<number> {
 /** The processor time until all members of a simulation know each other. */
 async function simulate(nodes: number): Promise<number> {
   const start = await packedSimulate()
-  const before = process.cpuUsage()
+  const before = ownCpuMs()
   await start({ nodes })
-  const { user, system } = process.cpuUsage(before)
-  return (user + system) / 1_000
+  return ownCpuMs() - before
 }
 
 /** The time until queries that are asked at once have all been sent. */

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Cluster } from 'folkmoot'
 import { runInOwnNetwork, trafficSoFar } from '../../harness/processes/own-network.ts'
-import { memoryOf } from '../../harness/processes/process-cost.ts'
+import { memoryOf, ownCpuMs } from '../../harness/processes/process-cost.ts'
 import { PackedCluster } from './packed.ts'
 
 export interface ManyMembers {
@@ -93,9 +93,9 @@ async function run(count: number, rest: number, loopback: string): Promise<ManyM
   const formed = await form(members)
   await sleep(Math.min(SETTLE, rest))
   const memory = (resident() - alone) / (count - 1)
-  const [before, from] = [process.cpuUsage(), trafficSoFar()]
+  const [before, from] = [ownCpuMs(), trafficSoFar()]
   await sleep(rest)
-  const { user, system } = process.cpuUsage(before)
+  const cpuMs = ownCpuMs() - before
   const memberMinutes = (count * rest) / MINUTE
   const sent = trafficSoFar().datagrams - from.datagrams
   const times = await event(members)
@@ -103,7 +103,7 @@ async function run(count: number, rest: number, loopback: string): Promise<ManyM
     count,
     formed,
     memory,
-    cpu: (user + system) / 1e6 / memberMinutes,
+    cpu: cpuMs / 1_000 / memberMinutes,
     datagrams: loopback === 'own' ? sent / memberMinutes : Number.NaN,
     eventHalf: times[Math.ceil(count / 2) - 1] ?? Number.POSITIVE_INFINITY,
     eventAll: times[count - 1] ?? Number.POSITIVE_INFINITY,

@@ -1,5 +1,6 @@
 /** Many real members of one process join at the same moment. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ownCpuMs } from '../../harness/processes/process-cost.ts'
 import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
 import { quantile, spreadOf } from '../../harness/report/statistics.ts'
 import { PackedCluster } from '../pools/packed.ts'
@@ -18,12 +19,11 @@ async function joinAll(count: number): Promise<{ ms: number; cpuMs: number }> {
     const [first, ...others] = members
     const { address, port } = first.localMember()
     const startedAt = performance.now()
-    const cpu = process.cpuUsage()
+    const cpuBefore = ownCpuMs()
     await Promise.all(others.map((member) => member.join([`${address}:${port}`])))
     const hasConverged = () => members.every((member) => member.members({ status: 'alive' }).length === count)
     while (!hasConverged() && performance.now() - startedAt < TIMEOUT_MS) await sleep(POLL_INTERVAL_MS)
-    const { user, system } = process.cpuUsage(cpu)
-    return { ms: performance.now() - startedAt, cpuMs: (user + system) / 1_000 }
+    return { ms: performance.now() - startedAt, cpuMs: ownCpuMs() - cpuBefore }
   } finally {
     await Promise.all(members.map((member) => member.shutdown()))
   }

@@ -97,13 +97,14 @@ export class GossipTicker {
 
   /** Runs the extra rounds that are due. In each, a few members or all get the same packet. */
   sendYoung(): void {
-    const { broadcasts, outbox, clock, counters } = this.#context
+    const { broadcasts, outbox, clock, counters, members, self } = this.#context
     for (;;) {
       const shares = broadcasts.youngShares()
       if (clock.now < this.#extraRounds.nextAt(shares)) break
       this.#extraRounds.begin(clock.now, shares)
       const round = broadcasts.nextRound
-      const receivers = round === 'fan-out' ? this.#allOthers() : this.#chooseReceivers(broadcasts.receivers)
+      const receivers =
+        round === 'fan-out' ? members.activeRowsExcept(self.row) : this.#chooseReceivers(broadcasts.receivers)
       if (round === 'fan-out') counters.add('gossip.fan-outs')
       const packets = packetsOf(broadcasts.take(round, receivers.length), round)
       for (const row of receivers) this.#send(packets, row)
@@ -122,11 +123,6 @@ export class GossipTicker {
     const message = broadcasts.membership.message(row)
     if (message === undefined) this.#announcer.sendOwnState(row)
     else outbox.addPacket(row, message)
-  }
-
-  #allOthers(): number[] {
-    const { members, self } = this.#context
-    return members.activeRowsExcept(self.row)
   }
 
   /** `others` selects further members besides the active ones. */
