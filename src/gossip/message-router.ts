@@ -109,14 +109,12 @@ export class MessageRouter {
   }
 
   #routeAlive(): void {
-    const { membership, joins, antiEntropy, events } = this.#handlers
+    const { membership, joins, antiEntropy } = this.#handlers
     const { members } = this.#context
     const before = members.nodeCount
     joins.onMessage(this.#claim)
     membership.applyAlive(this.#claim)
-    if (members.nodeCount <= before) return
-    antiEntropy.onMemberFound()
-    events.starts.onMemberFound()
+    if (members.nodeCount > before) antiEntropy.onMemberFound()
   }
 
   /** A message that a peer has sent on a stream. */

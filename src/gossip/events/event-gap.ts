@@ -64,8 +64,8 @@ export interface Route {
 export interface RepairLink {
   /** The recent round-trip time of probes. It grows when members are overloaded. */
   roundTripMs: number
-  /** Whether a peer's state was merged, by this process or by the one that it took over from. */
-  hasState: boolean
+  /** No probe is sent before this time. */
+  probesFrom: number
 }
 
 interface Probe {
@@ -117,7 +117,7 @@ export class EventGap {
     const { next } = this.#stream
     return Math.min(
       this.#expiresAt,
-      this.#isWaitingForResponse ? this.#probeAt : Number.POSITIVE_INFINITY,
+      this.#nextProbeAt,
       next > 0 && waiting !== undefined ? waiting.at + this.#holdMs : Number.POSITIVE_INFINITY,
       this.#dueUntil > Math.max(this.#requestedUntil, next - 1) ? this.#requestAt : Number.POSITIVE_INFINITY,
     )
@@ -154,7 +154,7 @@ export class EventGap {
    * unknown, probes ask for it.
    */
   probe(now: number): number[] {
-    if (!this.#isWaitingForResponse || now < this.#probeAt) return []
+    if (now < this.#nextProbeAt) return []
     const { next, newest } = this.#stream
     this.silentProbes += 1
     this.#probeAt = now + this.#probeAfterMs
@@ -190,10 +190,14 @@ export class EventGap {
     this.#probeAt = now + this.#probeAfterMs
   }
 
-  /** Before the first state, no peer is asked where a stream starts: that state will say so. */
+  /** Also true while the start of the stream is unknown. */
   get #isWaitingForResponse(): boolean {
-    const { next } = this.#stream
-    return next === 0 ? this.#link.hasState : this.#requestedUntil >= next
+    return this.#requestedUntil >= this.#stream.next
+  }
+
+  get #nextProbeAt(): number {
+    if (!this.#isWaitingForResponse) return Number.POSITIVE_INFINITY
+    return Math.max(this.#probeAt, this.#link.probesFrom)
   }
 
   get #inFlight(): number {

@@ -33,7 +33,7 @@ export class EventOrder {
   readonly table = new StreamTable()
   /** The streams with undelivered events, or whose start is unknown. */
   readonly gaps = new Map<SenderStream, EventGap>()
-  readonly link: RepairLink = { roundTripMs: 0, hasState: false }
+  readonly link: RepairLink = { roundTripMs: 0, probesFrom: 0 }
   /** The last process of each sender, by name. */
   readonly latest = new Map<string, SenderStream>()
   /** Streams whose start is known now, and whose parked events are to be applied. */

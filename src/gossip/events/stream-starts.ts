@@ -7,7 +7,7 @@
  *
  *     the first state       lists the newest number of every stream, and all of these are old
  *     any later state       lists that number with its age, which is compared with the join
- *     a probe               returns the sender's history, after a join through a Serf agent
+ *     a probe               returns the sender's history, if no state has listed the stream
  *     event 1 by gossip     a new stream
  *
  * In doubt a stream begins too early: an old event may be delivered, but no new one is skipped.
@@ -25,7 +25,9 @@ const JOIN_HISTORY_MS = 10_000
 /** States omit streams that have been idle for longer. */
 const MAX_SILENCE_MS = 24 * 3_600_000
 /** After this time, gossip no longer carries events from before the join. */
-const GOSSIP_LIFETIME_MS = 10_000
+export const GOSSIP_LIFETIME_MS = 10_000
+/** How long probes wait for the response to this member's first state, which is more exact. */
+const FIRST_STATE_WAIT_MS = 5_000
 /** Other members may have received the last event of an evicted stream this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
 
@@ -40,29 +42,31 @@ export interface StateOrigin {
 }
 
 export class StreamStarts {
-  /** When gossip first brought another member. That can happen long before the first state. */
-  foundAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder
   /** No member can have listed this one before this time. */
   #joinedAt = 0
-  #statesSent = 0
-  #firstSentAt = 0
+  /** When this member first sent a state, listed a member or received an event. */
+  #firstContactAt = Number.POSITIVE_INFINITY
+  /** Whether the first contact was a state of this member, and no other state has followed it. */
+  #isFirstExchange = false
+  #hasState = false
 
   constructor(context: GossipContext, order: EventOrder) {
     this.#context = context
     this.#order = order
   }
 
+  /** Whether a peer's state was merged, by this process or by the one that it took over from. */
   get hasState(): boolean {
-    return this.#order.link.hasState
+    return this.#hasState
   }
 
   /** The process starts. With a position, it resumes where another one stopped. */
   begin(position?: EventPosition): void {
     const order = this.#order
     this.#joinedAt = this.#context.clock.now - (position?.ageMs ?? 0)
-    order.link.hasState = position !== undefined
+    this.#hasState = position !== undefined
     for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
       const name = fromLatin(source)
       const stream = order.findOrAdd(name, 0, name.length, processNumber)
@@ -73,11 +77,17 @@ export class StreamStarts {
     }
   }
 
+  /** Others may list this member from now on. Gossip can find it long before its first state. */
+  onContact(): void {
+    this.#firstContactAt = Math.min(this.#firstContactAt, this.#context.clock.now)
+  }
+
   /** The streams for a state of this member. The peer lists this member from then on. */
   summarize(reason: 'join' | 'sync'): StreamSummary[] {
     const { now } = this.#context.clock
-    if (this.#statesSent === 0) this.#firstSentAt = now
-    this.#statesSent += 1
+    this.#isFirstExchange = !this.#hasState && this.#firstContactAt === Number.POSITIVE_INFINITY
+    if (this.#isFirstExchange) this.#order.link.probesFrom = now + FIRST_STATE_WAIT_MS
+    this.onContact()
     return [...this.#order.table.all]
       .filter(({ history }) => history.lastAt > now - MAX_SILENCE_MS)
       .map(({ source, processNumber, history }) => ({
@@ -93,15 +103,11 @@ export class StreamStarts {
   onState({ isResponse, isOfCluster, listing }: StateOrigin): boolean {
     // A cluster can also find a member that is looking for it.
     const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
-    const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
-    this.#order.link.hasState = true
-    if (isEntry) this.#joinedAt = Math.min(this.#firstSentAt, this.foundAt)
-    return isEntry && this.#statesSent === 1 && this.foundAt > this.#firstSentAt
-  }
-
-  /** Gossip has brought a new member, so this member is in a cluster, with or without a state. */
-  onMemberFound(): void {
-    this.foundAt = Math.min(this.foundAt, this.#context.clock.now)
+    const isEntry = !this.#hasState && (isResponse || isFound) && listing !== 'alive'
+    this.#hasState = true
+    this.#order.link.probesFrom = 0
+    if (isEntry) this.#joinedAt = this.#firstContactAt
+    return isEntry && this.#isFirstExchange
   }
 
   /** Merges one stream of a peer's state. */
@@ -133,8 +139,6 @@ export class StreamStarts {
    * Lamport time is not below that of the join.
    */
   beginsWith(seq: number, looksNew: boolean): boolean {
-    // A member that has not tried to join has nobody to ask.
-    if (!this.hasState && this.#statesSent === 0) return looksNew
     return seq === 1 && (looksNew || this.#context.clock.now > this.#countsFrom + GOSSIP_LIFETIME_MS)
   }
 
@@ -143,7 +147,8 @@ export class StreamStarts {
    * events instead of a history, and those before the Lamport time of the join are treated as old.
    */
   guess(stream: SenderStream, joinTime: number): void {
-    if (!this.hasState) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
+    const isAlone = !this.#hasState && this.#context.members.nodeCount === 1
+    if (isAlone) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
     let old = 0
     for (const [seq, { arrival, lamportTime }] of stream.parked)
       if (arrival === 'answer' && lamportTime < joinTime) old = Math.max(old, seq)

@@ -112,7 +112,8 @@ export class UserEvents implements TimedPart {
     )
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
-      joinTime: () => this.old.joinTime,
+      // Without a state, only the newest event says what time it is.
+      joinTime: () => Math.max(this.old.joinTime, this.starts.hasState ? 0 : context.lamport.events.time - 1),
       confirm: (probe) => window.onResponse(probe),
     })
     this.#timed = [this.#repair, this.#newest, sender, direct]
@@ -217,6 +218,7 @@ export class UserEvents implements TimedPart {
     const { bytes, sourceStart, sourceEnd, processNumber, seq, lamportTime } = this.#cursor
     let stream = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
     if (stream === undefined || stream.first === 0) {
+      starts.onContact()
       const looksNew = lamportTime >= this.old.joinTime
       if (stream === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
         return this.#applyUnlisted(start, end, arrival)

@@ -95,6 +95,8 @@ interface Setup {
 
 export class EventMember extends LoneGossip {
   readonly #peers: readonly string[]
+  /** The alive messages of the peers, which arrive with the first state. */
+  readonly #unlisted: Uint8Array[]
   #read = 0
   #sent = 0
 
@@ -102,9 +104,7 @@ export class EventMember extends LoneGossip {
     super({ pushPullInterval: 0, ...options }, undefined, restored)
     this.#peers = peers
     const versions = isDirect ? VERSIONS : OLD_VERSIONS
-    this.receive(...peers.map((name, i) => alive({ incarnation: 1, name, port: FIRST_PORT + i, versions })))
-    // These peers stand for the members of the first state.
-    this.gossip.events.starts.foundAt = Number.POSITIVE_INFINITY
+    this.#unlisted = peers.map((name, i) => alive({ incarnation: 1, name, port: FIRST_PORT + i, versions }))
     if (hasJoined) this.join()
     this.heard()
   }
@@ -116,9 +116,14 @@ export class EventMember extends LoneGossip {
     this.merge({ isResponse: true, listing: 'absent', oldEvents: 'ignore', ...state })
   }
 
+  /** Adds the peers to the member list, as gossip or a state does. */
+  listPeers(): void {
+    this.receive(...this.#unlisted.splice(0))
+  }
+
   /** Merges a state, by default one that `b` has pushed. */
   merge(state: Partial<PeerEvents>): void {
-    this.receive()
+    this.listPeers()
     this.gossip.events.merge({
       ...{ isResponse: false, isOfCluster: true, listing: 'alive', oldEvents: 'unasked', eventTime: 1 },
       ...{ from: utf8('b'), streams: [], events: [], ...state },

@@ -24,10 +24,7 @@ export const TARGETS: readonly Target[] = [
   target('direct-events', {
     'receivers: clock.now !== this.#listedAt || members.changes !== this.#listedChanges -> true': SHORTCUT,
   }),
-  target('event-gap', {
-    'probe: !this.#isWaitingForResponse -> false':
-      'without a request in flight, a probe would name no events',
-  }),
+  target('event-gap'),
   target('event-order', {
     'begin: stream.parked.size > 0 -> true': SHORTCUT,
     'take: seq === stream.next && !this.#waits(stream) -> false': SHORTCUT,

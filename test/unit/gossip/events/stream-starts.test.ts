@@ -173,7 +173,8 @@ test('waits for the first state while it joins', () => {
   const member = newcomer()
   member.gossip.events.starts.summarize('join')
   member.receive(numbered('a', 8), numbered('c', 5), newest('b', 'd', 9))
-  member.advance(5_000)
+  member.listPeers()
+  member.advance(4_900)
   assert.deepEqual([member.heard(), member.questions()], [[], []])
   member.merge({
     isResponse: true,
@@ -185,17 +186,48 @@ test('waits for the first state while it joins', () => {
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
 
-test('begins with the events that it has if no state arrives, or none is expected', () => {
-  const joining = newcomer()
-  joining.gossip.events.starts.summarize('join')
-  joining.receive(numbered('a', 8))
-  joining.advance(10_000)
-  assert.deepEqual(joining.heard(), ['a-8'])
-  const passive = newcomer({ restored: SNAPSHOT })
-  passive.receive(numbered('a', 8, 7, 20), numbered('a', 9, 7, 21))
-  assert.deepEqual(passive.heard(), ['a-9'])
-  passive.advance(20_000)
-  assert.deepEqual(passive.heard(), [])
+test('begins with the events that it has if it knows no member to ask', () => {
+  const member = newcomer({ restored: SNAPSHOT })
+  member.receive(numbered('a', 8, 7, 20), numbered('a', 10, 7, 22), numbered('a', 9, 7, 21))
+  member.advance(2_100)
+  assert.deepEqual(member.heard(), ['a-9', 'a-10'])
+})
+
+test('asks the sender if gossip has found this member, or if no state responds to its own', () => {
+  for (const hasSentState of [false, true]) {
+    const member = newcomer()
+    if (hasSentState) member.gossip.events.starts.summarize('join')
+    member.listPeers()
+    member.receive(numbered('a', 33, 7, 83))
+    member.advance(hasSentState ? 5_010 : 10)
+    const [{ to, since, probe }] = member.questions()
+    assert.deepEqual([to, since, member.heard()], ['a', 83, []])
+    member.receive(answer({ probe, marks: marks([31, 60_000], [33, 0]) }), numbered('a', 32, 7, 82))
+    assert.deepEqual(member.heard(), ['a-32', 'a-33'])
+  }
+})
+
+test('reports the start of a stream as lost if it has peers or a state, and no member responds', () => {
+  for (const member of [newcomer(), new EventMember({ peers: [] })]) {
+    member.listPeers()
+    member.receive(numbered('a', 3))
+    member.advance(4_200)
+    assert.deepEqual(member.heard(), ['2 of a lost', 'a-3'])
+  }
+})
+
+test('does not delay probes for a state that is not its first contact', () => {
+  const position = { first: 10, next: 21, ageMs: 5_000, series: [] }
+  const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [], position }
+  const [found, continued] = [newcomer(), newcomer({ restored: { ...SNAPSHOT, crash } })]
+  found.listPeers()
+  for (const member of [found, continued]) {
+    member.gossip.events.starts.summarize('join')
+    member.listPeers()
+    member.receive(numbered('a', 3, 7, 30))
+    member.advance(10)
+    assert.equal(member.questions().length, 1)
+  }
 })
 
 test('replays old events if the join wants them, but not after newer ones of their sender', () => {
@@ -266,13 +298,15 @@ test('believes nobody about its own stream', () => {
   assert.deepEqual([own.newest, own.next], [1, 2])
 })
 
-test('counts events from when gossip brought a member, if the first state comes later', () => {
-  for (const isResponse of [true, false]) {
-    const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
-    member.advance(5_000)
-    member.receive(alive({ incarnation: 1, name: 'near', port: 9_000 }))
-    member.advance(1_000)
-    member.join({ isResponse, listing: 'gone', streams: [stream('a', marks([4, 3_000], [5, 500]))] })
-    assert.equal(firstOfA(member), 5)
+test('counts events from its first contact, if the first state comes later', () => {
+  for (const contact of [alive({ incarnation: 1, name: 'near', port: 9_000 }), numbered('near', 1)]) {
+    for (const isResponse of [true, false]) {
+      const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
+      member.advance(5_000)
+      member.receive(contact)
+      member.advance(1_000)
+      member.join({ isResponse, listing: 'gone', streams: [stream('a', marks([4, 3_000], [5, 500]))] })
+      assert.equal(firstOfA(member), 5)
+    }
   }
 })
