@@ -2,6 +2,7 @@
  * Plays the episodes of a scenario: ordinary operations with user events, on a whole network or
  * during a partition. They come after the faults, so the cluster has a history.
  */
+import { GOSSIP_LIFETIME_MS } from '../../../src/gossip/events/stream-starts.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { CALM } from '../../../src/simulator/network.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
@@ -14,8 +15,8 @@ const MAX_RESTARTS = 3
 /** How long an application waits for its join, its leave or its events, before it continues. */
 const CALL_TIMEOUT_MS = 3_000
 const STEP_MS = 100
-/** After this time, gossip no longer carries the events of the previous episode. */
-const GOSSIP_MS = 10_000
+/** Several rounds of reconnect attempts. */
+const MAX_REUNION_MS = 120_000
 /** More than the 8,192 events that a sender keeps for repair. */
 const FLOOD_EVENTS = 9_000
 const FLOOD_EVENTS_PER_STEP = 300
@@ -47,9 +48,7 @@ export class Episodes {
     if (others.length === 0) return
     const far = others.slice(episode.other % others.length)
     this.#applications.expectNewcomer(undefined)
-    // A newcomer may deliver an old event that is still in flight, which its check would reject.
-    const isChecked = isCalm(episode) && (episode.what === 'newcomer' || episode.what === 'job')
-    if (isChecked && this.#hasPlayed) world.run(GOSSIP_MS)
+    if (checksNewcomer(episode) && this.#hasPlayed) this.#awaitOldEvents()
     this.#hasPlayed = true
     this.#oldEvents = this.#applications.sent
     const healAt = world.now + episode.partition
@@ -71,6 +70,17 @@ export class Episodes {
 
   get #up(): SimulatedNode[] {
     return this.#world.nodes.filter(({ isUp, mayLeave }) => isUp && !mayLeave)
+  }
+
+  /**
+   * A newcomer may deliver an old event that is still in flight, which its check would reject. An
+   * isolated member keeps its events queued until it has peers again.
+   */
+  #awaitOldEvents(): void {
+    const up = this.#up
+    const isWhole = () => up.every((node) => node.inStatus('alive').length >= up.length)
+    if (!isWhole()) this.#world.runUntil(isWhole, MAX_REUNION_MS)
+    this.#world.run(GOSSIP_LIFETIME_MS)
   }
 
   #act(episode: Episode, node: SimulatedNode, other: SimulatedNode): void {
@@ -104,7 +114,7 @@ export class Episodes {
 
   #addNewcomer(episode: Episode): SimulatedNode {
     const node = this.#world.add()
-    if (isCalm(episode)) this.#applications.expectNewcomer({ node, oldEvents: this.#oldEvents })
+    if (checksNewcomer(episode)) this.#applications.expectNewcomer({ node, oldEvents: this.#oldEvents })
     return node
   }
 
@@ -158,6 +168,10 @@ export class Episodes {
   #wait(condition: () => boolean): void {
     this.#world.runUntilEvery(1, condition, CALL_TIMEOUT_MS)
   }
+}
+
+function checksNewcomer(episode: Episode): boolean {
+  return isCalm(episode) && (episode.what === 'newcomer' || episode.what === 'job')
 }
 
 function isCalm({ partition, isStormy }: Episode): boolean {

@@ -27,7 +27,11 @@ const MIN_RUNNING = 2
 /** In a vote about a name, this many members can have a majority besides the two with the name. */
 const MIN_VOTERS = 5
 const MAX_BURST_EVENTS = 24
-const MAX_CONFLICT_MS = 120_000
+/**
+ * Ten push/pulls of each rival. If half of the cluster lists each of them, a push/pull shows the
+ * conflict only with a probability of one half.
+ */
+const MAX_CONFLICT_MS = 300_000
 const BLACKOUT_MS = { least: 50, most: 500 }
 
 /** The options of all members of a scenario. */
