@@ -15,6 +15,7 @@ import {
   PortMailbox,
   readPort,
 } from '../../../../workers/runtime/ports.ts'
+import { eventually } from '../../../helpers/eventually.ts'
 
 interface Note extends Mail {
   type: 'note'
@@ -107,7 +108,7 @@ test('never wakes an actor before its time', async () => {
     const actorLoop = new ActorLoop(actor, (error) => crashed.push(error))
     actorLoop.receive(note(3))
     const { wakeAt } = actor
-    await sleep(8)
+    await eventually('the wake', () => actor.wakes.length > 0, { every: 1 })
     assert.equal(actor.wakes.length, 1)
     assert.ok(actor.wakes[0] >= wakeAt)
     actorLoop.stop()
@@ -128,8 +129,7 @@ test('serves the mailbox between deadlines that have passed', async () => {
     port1.postMessage(0)
     await sleep(1)
   }
-  assert.equal(actor.mails.length, 21)
-  assert.ok(actor.wakes.length > 20)
+  await eventually('all mail and wakes', () => actor.mails.length === 21 && actor.wakes.length > 20)
   actorLoop.stop()
   const { length } = actor.wakes
   await sleep(5)
@@ -145,7 +145,7 @@ test('reports an error of an actor once, and runs no further turn', async () => 
     throw new Error('bug')
   }
   actorLoop.receive(note(1))
-  await sleep(10)
+  await eventually('the error', () => crashed.length > 0, { every: 1 })
   actorLoop.receive(note(1))
   assert.deepEqual(crashed.map(String), ['Error: bug'])
   assert.equal(actor.mails.length, 1)
