@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { consumer, folderIn, run, withoutRegistry } from './workshop.ts'
+import { consumer, folderIn, REQUIRE_FLAGS, run, withoutRegistry } from './workshop.ts'
 
 const skip = await withoutRegistry()
 /**
@@ -33,5 +33,5 @@ process.on('exit', () => {
 console.log(Object.keys(require.cache).filter((file) => /cluster|gossip|detector|dispatch/.test(file)).length)`,
   })
   assert.equal(await run(process.execPath, ['program.mjs'], { cwd: folder }), '[]\n')
-  assert.equal(await run(process.execPath, ['program.cjs'], { cwd: folder }), '0\n[]\n')
+  assert.equal(await run(process.execPath, [...REQUIRE_FLAGS, 'program.cjs'], { cwd: folder }), '0\n[]\n')
 })

@@ -18,6 +18,7 @@ import {
   folderIn,
   folderWithSocketIo,
   programUnder,
+  REQUIRE_FLAGS,
   root,
   run,
   tarball,
@@ -263,7 +264,7 @@ if (!(error instanceof InvalidOption)) throw new Error(error)
 console.log(error.name, error.code)`
   const folder = await folderWithSocketIo(t, { 'all.cjs': `(async () => {${program}\n})()` })
   assert.match(
-    await run(process.execPath, ['all.cjs'], { cwd: folder }),
+    await run(process.execPath, [...REQUIRE_FLAGS, 'all.cjs'], { cwd: folder }),
     /InvalidOption ERR_INVALID_OPTION\n$/,
   )
 })
