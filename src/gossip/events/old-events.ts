@@ -36,11 +36,21 @@ export class OldEventLimit {
     this.#hasState = position !== undefined
   }
 
+  /** Whether a peer's state was merged, by this process or by the one that it took over from. */
+  get hasState(): boolean {
+    return this.#hasState
+  }
+
   /**
    * Events before this Lamport time look older than the join. Only sequence numbers are certain.
    */
   get joinTime(): number {
     return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
+  }
+
+  /** The join time for retransmission. Without a state, only the newest event indicates it. */
+  get estimatedJoinTime(): number {
+    return this.#hasState ? this.joinTime : Math.max(this.joinTime, this.#context.lamport.events.time - 1)
   }
 
   /** Events before this Lamport time are ignored permanently; 0 for none. */

@@ -17,6 +17,7 @@ import { fromLatin } from '../../util/bytes.ts'
 import type { AgedMark, StreamSummary } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
+import type { OldEventLimit } from './old-events.ts'
 import type { SenderStream } from './sender-stream.ts'
 import { MAX_STREAMS } from './stream-table.ts'
 
@@ -44,29 +45,28 @@ export interface StateOrigin {
 export class StreamStarts {
   readonly #context: GossipContext
   readonly #order: EventOrder
+  readonly #old: OldEventLimit
   /** No member can have listed this one before this time. */
   #joinedAt = 0
   /** When this member first sent a state, listed a member or received an event. */
   #firstContactAt = Number.POSITIVE_INFINITY
   /** Whether the first contact was a state of this member, and no other state has followed it. */
   #isFirstExchange = false
-  #hasState = false
 
-  constructor(context: GossipContext, order: EventOrder) {
+  constructor(context: GossipContext, order: EventOrder, old: OldEventLimit) {
     this.#context = context
     this.#order = order
+    this.#old = old
   }
 
-  /** Whether a peer's state was merged, by this process or by the one that it took over from. */
   get hasState(): boolean {
-    return this.#hasState
+    return this.#old.hasState
   }
 
   /** The process starts. With a position, it resumes where another one stopped. */
   begin(position?: EventPosition): void {
     const order = this.#order
     this.#joinedAt = this.#context.clock.now - (position?.ageMs ?? 0)
-    this.#hasState = position !== undefined
     for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
       const name = fromLatin(source)
       const stream = order.findOrAdd(name, 0, name.length, processNumber)
@@ -85,7 +85,7 @@ export class StreamStarts {
   /** The streams for a state of this member. The peer lists this member from then on. */
   summarize(reason: 'join' | 'sync'): StreamSummary[] {
     const { now } = this.#context.clock
-    this.#isFirstExchange = !this.#hasState && this.#firstContactAt === Number.POSITIVE_INFINITY
+    this.#isFirstExchange = !this.hasState && this.#firstContactAt === Number.POSITIVE_INFINITY
     if (this.#isFirstExchange) this.#order.link.probesFrom = now + FIRST_STATE_WAIT_MS
     this.onContact()
     return [...this.#order.table.all]
@@ -98,13 +98,13 @@ export class StreamStarts {
 
   /**
    * Records a peer's state, and returns whether all events that it lists are old. That is certain
-   * if the peer wrote the state before any member could list this one.
+   * if the peer wrote the state before any member could list this one. Call it before
+   * `OldEventLimit.onState`, which sets `hasState`.
    */
   onState({ isResponse, isOfCluster, listing }: StateOrigin): boolean {
     // A cluster can also find a member that is looking for it.
     const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
-    const isEntry = !this.#hasState && (isResponse || isFound) && listing !== 'alive'
-    this.#hasState = true
+    const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
     this.#order.link.probesFrom = 0
     if (isEntry) this.#joinedAt = this.#firstContactAt
     return isEntry && this.#isFirstExchange
@@ -147,7 +147,7 @@ export class StreamStarts {
    * events instead of a history, and those before the Lamport time of the join are treated as old.
    */
   guess(stream: SenderStream, joinTime: number): void {
-    const isAlone = !this.#hasState && this.#context.members.nodeCount === 1
+    const isAlone = !this.hasState && this.#context.members.nodeCount === 1
     if (isAlone) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
     let old = 0
     for (const [seq, { arrival, lamportTime }] of stream.parked)

@@ -102,7 +102,7 @@ export class UserEvents implements TimedPart {
     this.seen = new SeenEvents(settings.eventBuffer)
     this.old = new OldEventLimit(context, this.seen)
     this.order = order
-    this.starts = new StreamStarts(context, order)
+    this.starts = new StreamStarts(context, order, this.old)
     this.sender = sender
     this.direct = direct
     this.#routes = routes
@@ -112,8 +112,7 @@ export class UserEvents implements TimedPart {
     )
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
-      // Without a state, only the newest event says what time it is.
-      joinTime: () => Math.max(this.old.joinTime, this.starts.hasState ? 0 : context.lamport.events.time - 1),
+      joinTime: () => this.old.estimatedJoinTime,
       confirm: (probe) => window.onResponse(probe),
     })
     this.#timed = [this.#repair, this.#newest, sender, direct]
