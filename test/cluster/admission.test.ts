@@ -3,16 +3,16 @@
  * exclude the own address.
  */
 import assert from 'node:assert/strict'
-import { mkdtemp, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
+import { temporaryFolder } from '../helpers/local.ts'
 
 async function writeModule(text: string): Promise<string> {
-  const file = join(await mkdtemp(join(tmpdir(), 'folkmoot-')), 'rules.mjs')
+  const file = join(temporaryFolder('folkmoot-'), 'rules.mjs')
   await writeFile(file, text)
   return pathToFileURL(file).href
 }

@@ -3,15 +3,14 @@
  * line is lost.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, FileUnreadable } from 'folkmoot'
-import { folderOf } from '../helpers/local.ts'
+import { folderOf, temporaryFolder } from '../helpers/local.ts'
 
 test('rejects create() if the folder of a file is missing', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-files-'))
+  const folder = temporaryFolder('folkmoot-files-')
   const nowhere = join(folder, 'none', 'file')
   const start = { bind: '127.0.0.1:0', nodeName: 'keeper', threads: 'none' } as const
   for (const option of ['snapshotPath', 'tagsFile'] as const) {

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
 import { killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { temporaryFolder } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { consumer, withoutRegistry } from '../packaging/workshop.ts'
 
@@ -20,7 +20,7 @@ test("runs the commands of the agent's page", {
 }, async (t) => {
   const [, script] = /```sh agent\n([\s\S]*?)```/.exec(page) ?? []
   assert.ok(script !== undefined)
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-guide-'))
+  const folder = temporaryFolder('folkmoot-guide-')
   // The installed package if it can be had. It is what `npx` finds, without the second
   // that `npx` needs.
   const installed = (await withoutRegistry()) === false

@@ -24,26 +24,30 @@ export function addressOf(cluster: Cluster): string {
   return `${address}:${port}`
 }
 
-const leftovers: string[] = []
+const folders: string[] = []
 
-/**
- * A folder that is removed after the test. Members that are ended later may write to it meanwhile.
- * An error here would skip the hooks that end them, so the folder is tried again at the exit.
- */
-export function folderOf(t: Pick<TestContext, 'after'>, prefix = 'folkmoot-'): string {
+/** A folder that is removed when this process exits. */
+export function temporaryFolder(prefix: string): string {
   const folder = mkdtempSync(join(tmpdir(), prefix))
+  folders.push(folder)
+  return folder
+}
+
+/** A folder that is removed after the test, and again at the exit: members that stop later write to it. */
+export function folderOf(t: Pick<TestContext, 'after'>, prefix = 'folkmoot-'): string {
+  const folder = temporaryFolder(prefix)
   t.after(() => {
     try {
       remove(folder)
     } catch {
-      leftovers.push(folder)
+      // An error would skip the hooks that stop those members.
     }
   })
   return folder
 }
 
-process.once('exit', () => leftovers.forEach(remove))
+process.once('exit', () => folders.forEach(remove))
 
 function remove(folder: string): void {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
 }

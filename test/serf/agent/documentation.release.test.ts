@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI, type Program, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 
@@ -62,7 +62,7 @@ interface Outcome {
 
 async function runCommands(t: TestContext, kind: Program): Promise<Outcome> {
   const { namespace } = new VirtualNetwork(t).add()
-  const folder = mkdtempSync(join(tmpdir(), `folkmoot-documentation-${kind}-`))
+  const folder = temporaryFolder(`folkmoot-documentation-${kind}-`)
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text, { mode: 0o755 })
   if (kind === 'folkmoot') {
     const program = `#!/bin/sh\nexec "${process.execPath}" "${FOLKMOOT_CLI}" "$@"\n`

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { freeze, isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { FOLKMOOT_CLI, type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 import { withoutProgram } from '../../helpers/tools.ts'
@@ -19,7 +19,7 @@ const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const OTHER = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8='
 const WAIT = { within: 60_000, every: 250 }
 const skip = withoutSerf
-const folder = mkdtempSync(join(tmpdir(), 'folkmoot-beyond-'))
+const folder = temporaryFolder('folkmoot-beyond-')
 
 /** Agents of these kinds, named n1, n2 and so on. All join the first. */
 async function pool(

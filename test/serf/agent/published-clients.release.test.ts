@@ -3,10 +3,10 @@
  * agent as from Serf's.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { run as runProgram, withoutRegistry } from '../../packaging/workshop.ts'
 
@@ -42,7 +42,7 @@ const CLIENTS: Record<string, string> = {
 }
 
 describe('published clients', { skip: (await withoutRegistry()) || withoutSerf }, () => {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-clients-'))
+  const folder = temporaryFolder('folkmoot-clients-')
   before(async () => {
     writeFileSync(join(folder, 'package.json'), '{ "private": true }')
     const packages = ['serf-rpc@0.2.1', 'node-serf@2.0.0']

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
 import { type Program, SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
@@ -16,7 +16,7 @@ import { folkmootAt } from '../cli/in-process.ts'
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 const KINDS: readonly Program[] = ['folkmoot', 'serf']
 const WAIT = { within: 60_000, every: 100 }
-const folder = mkdtempSync(join(tmpdir(), 'folkmoot-beside-'))
+const folder = temporaryFolder('folkmoot-beside-')
 const skip = withoutSerf
 
 /** Runs both kinds at once, each with its own folder. */

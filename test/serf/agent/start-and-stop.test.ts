@@ -1,18 +1,18 @@
 /** How an agent starts, fails to start, reacts to signals, reloads its configuration, and ends. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { run, SerfAgent } from '../../helpers/processes/serf-agent.ts'
 import { folkmootAt } from '../cli/in-process.ts'
 import { startPeer } from './peer.ts'
 
-const fresh = () => mkdtempSync(join(tmpdir(), 'folkmoot-agent-'))
+const fresh = () => temporaryFolder('folkmoot-agent-')
 
 const until = (holds: () => boolean | Promise<boolean>) =>
   eventually('what is waited for', holds, { within: 30_000, every: 50 })

@@ -3,16 +3,16 @@
  * end with the same status.
  */
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { type Program, run, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
-const folder = mkdtempSync(join(tmpdir(), 'folkmoot-starts-'))
+const folder = temporaryFolder('folkmoot-starts-')
 const FILES: Record<string, string> = {
   'tags.json': '{"a":"b"}',
   'bad.json': 'nonsense',

@@ -5,23 +5,14 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { VirtualNetwork, withoutNamespaces } from '../../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI, run, SerfAgent } from '../../helpers/processes/serf-agent.ts'
@@ -29,7 +20,7 @@ import { withoutProgram } from '../../helpers/tools.ts'
 import { folkmoot } from '../cli/in-process.ts'
 
 const WAIT = { within: 40_000, every: 100 }
-const fresh = () => mkdtempSync(join(tmpdir(), 'folkmoot-surroundings-'))
+const fresh = () => temporaryFolder('folkmoot-surroundings-')
 const withoutLinux = process.platform !== 'linux' && 'this test needs Linux'
 const withoutPosix = process.platform === 'win32' && 'these tests need POSIX signals'
 

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { hostname, tmpdir } from 'node:os'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import parsePrometheus from 'parse-prometheus-text-format'
@@ -18,6 +18,7 @@ import { SinkMetrics } from '../../../src/agent/metrics/sink-metrics.ts'
 import { packets, sinkLines } from '../../../src/agent/metrics/statsd.ts'
 import type { Metric } from '../../../src/metrics/metrics.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
 import { checkPrometheusText, withoutPromtool } from '../../helpers/promtool.ts'
@@ -27,7 +28,7 @@ import { startPeer } from './peer.ts'
 const WAIT = { within: 40_000 }
 
 function configFile(settings: Record<string, unknown>): string {
-  const file = join(mkdtempSync(join(tmpdir(), 'folkmoot-telemetry-')), 'a.json')
+  const file = join(temporaryFolder('folkmoot-telemetry-'), 'a.json')
   writeFileSync(file, JSON.stringify(settings))
   return file
 }

@@ -1,16 +1,16 @@
 /** Completions in real shells: each loads its script and completes commands, flags and values. */
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { killAtExit } from '../../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { run } from '../../helpers/processes/serf-agent.ts'
 import { withoutProgram } from '../../helpers/tools.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'folkmoot-completions-'))
+const folder = temporaryFolder('folkmoot-completions-')
 
 async function scriptFor(shell: string): Promise<string> {
   const { stdout, exit } = await run('folkmoot', ['completion', shell])

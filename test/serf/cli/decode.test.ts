@@ -1,12 +1,12 @@
 /** `decode`: recorded packets in hexadecimal, in a capture file, and from a live port. */
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCapture } from '../../../src/cli/pcap.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { temporaryFolder } from '../../helpers/local.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { Running } from '../../helpers/processes/serf-agent.ts'
 import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
@@ -84,7 +84,7 @@ for (const order of ['little', 'big'] as const) {
 }
 
 test('prints the packets of a capture file, and rejects other files', async () => {
-  const file = join(mkdtempSync(join(tmpdir(), 'folkmoot-pcap-')), 'a.pcap')
+  const file = join(temporaryFolder('folkmoot-pcap-'), 'a.pcap')
   writeFileSync(
     file,
     capture(
