@@ -90,7 +90,7 @@ export class Dialer {
       if (dial === undefined) continue
       this.#queued.delete(link)
       this.#active.add(link)
-      this.#start(dial).catch((error: unknown) => link.close(messageOf(error)))
+      this.#context.inContext(() => this.#start(dial)).catch((error: unknown) => link.close(messageOf(error)))
     }
   }
 

@@ -278,7 +278,7 @@ export class Inbox {
 
   #invoke(handler: MessageHandler, message: Message, call: Call): void {
     try {
-      const value = handler(message)
+      const value = this.#context.inContext(() => handler(message))
       if (isThenable(value)) void this.#await(value, call)
       else if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {

@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import type { RunInContext } from '../../util/async-context.ts'
 
 /** What happens with the error of a listener. */
 export interface ListenerFailures {
@@ -14,13 +15,14 @@ export function callEach(
   listeners: readonly unknown[],
   emitter: object,
   event: object,
+  inContext: RunInContext,
   failures: ListenerFailures,
 ): unknown[] {
   const returned: unknown[] = []
   for (const listener of listeners) {
     if (typeof listener !== 'function') continue
     try {
-      const result: unknown = Reflect.apply(listener, emitter, [event])
+      const result: unknown = inContext(() => Reflect.apply(listener, emitter, [event]))
       if (types.isPromise(result)) result.catch(failures.rejected)
       returned.push(result)
     } catch (error) {

@@ -11,6 +11,7 @@ import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../actors/
 import type { Notice } from '../../actors/notices.ts'
 import { InvalidPayload } from '../../errors/errors.ts'
 import type { Logger } from '../../options/options.ts'
+import { captureContext } from '../../util/async-context.ts'
 import { messageOf } from '../../util/error-text.ts'
 import type { MainThread } from '../environment.ts'
 import type {
@@ -59,6 +60,7 @@ export class Listeners implements EventSink {
   readonly #iterators = new Set<EventIterator>()
   readonly #openQueries: OpenQueries
   readonly #resyncCauses: ResyncCauses
+  readonly #inContext = captureContext()
   /** Whether dispatch may fold queued member events. */
   #mayFold = true
 
@@ -151,9 +153,10 @@ export class Listeners implements EventSink {
     type: keyof ClusterEvents,
     event: ClusterEvent | OwnersChanged | Resync | Error,
   ): readonly unknown[] {
-    if (this.#mainThread.isTraced(type)) this.#mainThread.trace(type, { cluster: this.#emitter, event })
+    if (this.#mainThread.isTraced(type))
+      this.#inContext(() => this.#mainThread.trace(type, { cluster: this.#emitter, event }))
     const report = (error: unknown) => this.#onFailed(type, event, error)
-    return callEach(this.#emitter.rawListeners(type), this.#emitter, event, {
+    return callEach(this.#emitter.rawListeners(type), this.#emitter, event, this.#inContext, {
       threw: (error) => {
         if (type === 'query' || (type === 'user-event' && this.wants('handler-failed'))) report(error)
         else this.#mainThread.raise(error)
