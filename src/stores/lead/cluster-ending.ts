@@ -1,7 +1,7 @@
 /** Tells when a member leaves, so that others can take over its work before it is gone. */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { DRAIN_TAG } from '../../cluster/members/member.ts'
-import { ClusterLeft } from '../../errors/errors.ts'
+import { ClusterLeft, InvalidArgument } from '../../errors/errors.ts'
 
 /**
  * Aborts with ClusterLeft when the member begins to drain or to leave, or is shut down.
@@ -22,4 +22,18 @@ export function endingOf(cluster: Cluster, call: string): AbortSignal {
   }
   for (const selector of selectors) cluster.waitFor(selector, 1, { signal: found.signal }).then(end, end)
   return ending.signal
+}
+
+/** A member allows a limited number of waits, so all its `lead()` calls share one signal. */
+const leadEndings = new WeakMap<Cluster, AbortSignal>()
+
+/** The ending for the option `cluster` of `lead()`. */
+export function leadEndingOf(cluster: Cluster): AbortSignal {
+  if (typeof cluster?.waitFor !== 'function' || typeof cluster.localMember !== 'function')
+    throw new InvalidArgument('lead: cluster must be a Cluster')
+  const known = leadEndings.get(cluster)
+  if (known !== undefined && !known.aborted) return known
+  const ending = endingOf(cluster, 'lead')
+  leadEndings.set(cluster, ending)
+  return ending
 }

@@ -3,8 +3,9 @@
  * member leaves.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { assertKnownOptions } from '../../options/checks.ts'
+import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { leadEndingOf } from './cluster-ending.ts'
 import { type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
 import type { Clock, Lock } from './lock.ts'
 import type { Term } from './term.ts'
@@ -16,7 +17,7 @@ export interface Leading {
    * process's next term. It waits while the store is down.
    *
    * @throws {StoreRefused} On a permanent error, such as a missing permission.
-   * @throws {ClusterLeft} If this member leaves while it is waiting to lead.
+   * @throws {ClusterLeft} If the member drains or leaves while it is waiting to lead.
    * @example
    * await store.lead('nightly', async ({ signal, write }) => write({ report: await build(signal) }))
    */
@@ -52,11 +53,13 @@ export class Leads implements Leading {
     if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_CHARS)
       throw new InvalidArgument(`lead: the name must be a string of 1 to ${MAX_NAME_CHARS} characters`)
     if (typeof work !== 'function') throw new InvalidArgument('lead: the work must be a function')
-    assertKnownOptions('lead', options, ['ttl', 'signal'])
+    assertKnownOptions('lead', options, ['ttl', 'signal', 'cluster'])
+    assertSignal('lead', options.signal)
     const { lockOf, clock, random, logger } = this.#options
     const ttl = ttlOf(options.ttl, this.#options.ttl)
-    const ending = this.#ending.signal
-    const signal = options.signal === undefined ? ending : AbortSignal.any([options.signal, ending])
+    const leaving = options.cluster === undefined ? undefined : leadEndingOf(options.cluster)
+    const endings = [options.signal, leaving, this.#ending.signal]
+    const signal = AbortSignal.any(endings.filter((ending) => ending !== undefined))
     const interrupted = (error: unknown) =>
       logger?.warn(
         `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${error}`,
