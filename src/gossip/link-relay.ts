@@ -13,6 +13,7 @@ import { writePing } from '../wire/messages/pings.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
 import type { Admission } from './membership/admission.ts'
+import type { LinkRefusal } from './membership/link-admission.ts'
 import type { LinkRequest } from './streams/tcp-streams.ts'
 
 const MAX_LINKS = 16_384
@@ -76,13 +77,15 @@ export class LinkRelay implements TimedPart {
   }
 
   /** Returns whether the stream has become a link. */
-  accept({ stream, ip, source, offer: bytes, isEncrypted }: LinkRequest): boolean {
+  accept(request: LinkRequest): boolean {
+    const { stream, ip, source, offer: bytes, isEncrypted } = request
     const offer = readOffer(bytes)
-    if (offer === undefined || this.#context.settings.withoutLinks) return this.#refuse('unsupported')
-    if (!this.#admission.allowsAddress(ip)) return this.#refuse('network')
-    if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', stream)
-    if (!this.#admission.hasAdmitted(source)) return this.#refuse('not-admitted', stream)
-    if (this.#links.size >= MAX_LINKS) return this.#refuse('full', stream)
+    if (offer === undefined || this.#context.settings.withoutLinks)
+      return this.#refuse('unsupported', request)
+    if (!this.#admission.allowsAddress(ip)) return this.#refuse('network', request)
+    if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', request)
+    if (!this.#admission.admitsLink(source, offer.sender)) return this.#refuse('not-admitted', request)
+    if (this.#links.size >= MAX_LINKS) return this.#refuse('full', request)
     const target = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)
     const isAccepted = target !== undefined && !this.#isHandingOver
     const greeting = writeGreeting({ isAccepted, processes: this.#listedIds })
@@ -106,7 +109,7 @@ export class LinkRelay implements TimedPart {
     this.#unread += bytes.length
     if (link.passed - link.read <= MAX_UNREAD_BYTES.link && this.#unread <= MAX_UNREAD_BYTES.all)
       return this.#send({ type: 'link-data', stream, bytes }, link.facade)
-    this.#refuse('unread')
+    this.#context.counters.add('drop.link-unread')
     this.close(stream)
   }
 
@@ -187,10 +190,11 @@ export class LinkRelay implements TimedPart {
     this.#handOver = undefined
   }
 
-  /** With `stream`, the peer is told to retry, since the reason may pass. */
-  #refuse(reason: string, stream?: number): false {
+  /** The peer is told to retry if the reason may pass. */
+  #refuse(reason: LinkRefusal, { stream, ip, source }: LinkRequest): false {
     this.#context.counters.add(`drop.link-${reason}`)
-    if (stream !== undefined)
+    this.#admission.links.logRefusal(reason, ip, source)
+    if (reason !== 'unsupported' && reason !== 'network')
       this.#environment.write(stream, writeGreeting({ isAccepted: false, processes: [] }))
     return false
   }

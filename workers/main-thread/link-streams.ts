@@ -1,7 +1,12 @@
 /** The sockets of the links that the main thread dials, or the streams of a custom transport. */
+import { isIP } from 'node:net'
 import type { StreamEvents, Transport } from '../../src/actors/transport.ts'
 import type { LinkStreams } from '../../src/links/context.ts'
+import { isUnspecified } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { parseIp } from '../../src/wire/address.ts'
+import { isLoopback, Networks } from '../../src/wire/networks.ts'
+import { boundIps } from '../network/addresses.ts'
 import { loadTransport } from '../network/custom-transport.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
 import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
@@ -25,10 +30,34 @@ export async function linkStreams(
   connections.zones.bind(settings.bindIp)
   const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
   return {
-    dial: (stream, ip, port) => void connections.dial(stream, ip, port, options),
+    dial: (stream, ip, port) => {
+      const localAddress = sourceAddress(settings, ip)
+      connections.dial(stream, ip, port, { ...options, ...(localAddress !== undefined && { localAddress }) })
+    },
     write: (stream, bytes) => connections.write(stream, bytes),
     writev: (stream, pieces) => connections.writev(stream, pieces),
     destroy: (stream) => connections.destroy(stream),
     close: () => connections.close(),
   }
+}
+
+/**
+ * The address from which a link to `to` leaves, since its acceptor compares that with
+ * `cidrsAllowed`. Undefined leaves the choice to the operating system.
+ */
+export function sourceAddress(
+  { bindIp, advertiseIp, cidrsAllowed }: Pick<Settings, 'bindIp' | 'advertiseIp' | 'cidrsAllowed'>,
+  to: string,
+  hostIps = () => boundIps('::'),
+): string | undefined {
+  const reaches = (ip: string) => isIP(ip) === isIP(to) && (isLoopback(to) || !isLoopback(ip))
+  if (isIP(bindIp) !== 0 && !isUnspecified(bindIp)) return reaches(bindIp) ? bindIp : undefined
+  if (cidrsAllowed.length === 0) return undefined
+  const networks = new Networks(cidrsAllowed)
+  const allowed = [...new Set([...hostIps(), ...(isLoopback(advertiseIp) ? [advertiseIp] : [])])].filter(
+    (ip) => reaches(ip) && networks.allows(parseIp(ip) ?? new Uint8Array(0)),
+  )
+  if (allowed.includes(advertiseIp)) return advertiseIp
+  // Among several addresses, only the routes show which one reaches the peer.
+  return allowed.length === 1 ? allowed[0] : undefined
 }

@@ -27,6 +27,7 @@ import { decodeTags, MAX_TAGS_BYTES, tagValues } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { Candidate, GossipEnvironment } from '../environment.ts'
 import { addressStart } from '../table/claim-checks.ts'
+import { LinkAdmission } from './link-admission.ts'
 
 /** Milliseconds between two reports about one name. */
 const REPORT_INTERVAL_MS = 10_000
@@ -45,6 +46,7 @@ export class Admission {
   source = ''
   /** Whether the application has rules for new members. */
   readonly hasRules: boolean
+  readonly links: LinkAdmission
   readonly #context: GossipContext
   readonly #environment: GossipEnvironment
   readonly #networks: Networks
@@ -56,6 +58,7 @@ export class Admission {
     this.#context = context
     this.#environment = environment
     this.#networks = new Networks(context.settings.cidrsAllowed)
+    this.links = new LinkAdmission(context)
     this.hasRules = Object.keys(context.settings.admit).length > 0
   }
 
@@ -69,6 +72,7 @@ export class Admission {
   /** Whether a member may be in the cluster. */
   admits(claim: Claim): boolean {
     const reason = this.#rejectionOf(claim) || this.#veto(claim)
+    this.links.onVerdict(claim, reason === '')
     if (reason === '') return true
     this.#context.counters.add('drop.refused')
     this.#report(claim, reason)
@@ -80,9 +84,9 @@ export class Admission {
     return this.#networks.allows(parseIp(ip) ?? new Uint8Array(0))
   }
 
-  /** Whether this name may open links. If there are rules, only members have passed them. */
-  hasAdmitted(name: Uint8Array): boolean {
-    return this.isOpen || this.#context.members.find(name, 0, name.length) >= 0
+  /** Whether this process of a member may open links. */
+  admitsLink(name: Uint8Array, sender: number): boolean {
+    return this.isOpen || this.links.admits(name, sender)
   }
 
   /** Whether one more name is accepted from the current source. */
