@@ -28,6 +28,8 @@ export interface PlayOptions {
   duration: number | undefined
   /** Namespaces with a firewall, or the loopback of this machine. */
   network: 'namespaces' | 'loopback'
+  /** A built checkout, for scenarios that run the packed package. Default: the compiled sources. */
+  build?: string | undefined
 }
 
 export const networkHere: PlayOptions['network'] = hasFirewalls ? 'namespaces' : 'loopback'
@@ -35,7 +37,7 @@ export const networkHere: PlayOptions['network'] = hasFirewalls ? 'namespaces' :
 /** Gives undefined if the scenario needs a firewall and has none. */
 export async function play(
   scenario: Scenario,
-  { seed, duration, network }: PlayOptions,
+  { seed, duration, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
   const { name, needsFirewall, places, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
@@ -54,6 +56,7 @@ export async function play(
         seed,
         duration: hasFixedDuration ? scenario.duration : (duration ?? scenario.duration),
         folder,
+        build,
         hasSerf: serfVersion() !== undefined,
         ...prepared,
       },

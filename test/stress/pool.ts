@@ -61,6 +61,8 @@ export interface StressPoolOptions {
   /** The caller deletes it. */
   folder: string
   hasSerf: boolean
+  /** A built checkout, for scenarios that run the packed package. Default: the compiled sources. */
+  build?: string | undefined
   /** How the names of its members begin. */
   prefix?: string
   record?: RunRecord
@@ -102,6 +104,10 @@ export class StressPool {
 
   get duration(): number {
     return this.#options.duration
+  }
+
+  get build(): string | undefined {
+    return this.#options.build
   }
 
   get hasSerf(): boolean {

@@ -3,6 +3,7 @@
  * the result of each.
  *
  *     npm run stress -- [--list] [--only NAME,...] [--for 60s] [--seed N] [--out FOLDER] [--loopback]
+ *                       [--package FOLDER]
  *
  * `--for` is how long the faults of each scenario last. Starting and recovering take some more
  * time. Without it all scenarios together take about twenty minutes. Partitions have a fixed
@@ -14,11 +15,14 @@
  * keeps the results of scenarios that are not played this time. The status is 1 if a verdict
  * is not met. Without root there is no firewall, and scenarios that need one are left out,
  * as with `--loopback`.
+ *
+ * `--package` is the checkout whose `lib/` the scenario `service` packs and runs, such as that of an
+ * earlier release. The default is this one.
  */
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { machine, serfVersion } from '../../harness/report/machine.ts'
 import { page, showTable } from '../../harness/report/markdown.ts'
@@ -45,6 +49,7 @@ const { values: flags } = parseArgs({
     for: { type: 'string' },
     seed: { type: 'string' },
     out: { type: 'string', default: join(root, 'stress-report') },
+    package: { type: 'string', default: root },
     loopback: { type: 'boolean', default: false },
   },
 })
@@ -66,7 +71,7 @@ async function playAll(scenarios: readonly Scenario[]): Promise<ScenarioResult[]
   const all: ScenarioResult[] = []
   for (const scenario of scenarios) {
     const seed = flags.seed === undefined ? randomInt(2 ** 31) : Number(flags.seed)
-    const played = await play(scenario, { seed, duration, network })
+    const played = await play(scenario, { seed, duration, network, build: resolve(flags.package) })
     if (played === undefined) {
       console.log(`${scenario.name.padEnd(10)} *** NOT PLAYED: no root, \`ip netns\` or \`nft\` here ***`)
       continue

@@ -18,6 +18,7 @@ export interface PlayOrder extends Prepared {
   duration: number
   folder: string
   hasSerf: boolean
+  build: string | undefined
 }
 
 async function play({ name, seed, ...order }: PlayOrder): Promise<ScenarioResult> {

@@ -10,6 +10,7 @@ import { forged, fuzz, hostile } from './malformed-packets.ts'
 import { flap, halves, lossy, partition } from './network-faults.ts'
 import { commands } from './random-commands.ts'
 import { restart } from './restart.ts'
+import { service } from './service.ts'
 import { mix } from './short-mix.ts'
 import { simulated } from './simulated-days.ts'
 import { crowd } from './slow-in-a-crowd.ts'
@@ -37,6 +38,7 @@ export const SCENARIOS: readonly Scenario[] = [
   forged,
   fuzz,
   calls,
+  service,
   simulated,
   everything,
 ]

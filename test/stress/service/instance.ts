@@ -1,0 +1,95 @@
+/** One process of the service as its judge sees it: HTTP routes, controls, signals and output. */
+import { type ChildProcess, fork } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { Pool } from 'undici'
+import { Calls, freeze, isRunning, killAtExit } from '../../../harness/processes/child-process.ts'
+import { inNamespace, type Place } from '../../../harness/processes/namespaces.ts'
+import { eventually } from '../../helpers/eventually.ts'
+import type { Controls, Reporting } from './application.ts'
+import { FORGED_LINE, TENANT_HEADER } from './contract.ts'
+import type { Tally } from './tally.ts'
+
+const PROGRAM = new URL('./application.js', import.meta.url)
+const MAX_LINE_CHARACTERS = 4_096
+
+export interface InstanceOptions {
+  /** The specifier of the build of Folkmoot to run. */
+  library: string
+  name: string
+  place: Place
+  reporting: Reporting
+  tally: Tally
+}
+
+export class Instance {
+  readonly name: string
+  readonly reporting: Reporting
+  readonly call: Calls<Controls>['call']
+  /** Lines on standard output and standard error. */
+  logLines = 0
+  /** Where its member listens. */
+  address = ''
+  readonly #child: ChildProcess
+  readonly #calls: Calls<Controls>
+  #http: Pool | undefined
+
+  constructor({ library, name, place, reporting, tally }: InstanceOptions) {
+    this.name = name
+    this.reporting = reporting
+    const [execPath, ...execArgv] = [...inNamespace(place.namespace), process.execPath]
+    this.#child = fork(PROGRAM, [library, name, place.ip, reporting], {
+      execPath,
+      execArgv,
+      serialization: 'advanced',
+      stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
+    })
+    killAtExit(this.#child)
+    this.#calls = new Calls(this.#child, name)
+    this.call = (control, ...args) => this.#calls.call(control, ...args)
+    for (const input of [this.#child.stdout, this.#child.stderr]) {
+      if (input === null) continue
+      createInterface({ input }).on('line', (line) => {
+        this.logLines += 1
+        const isRaw = line.includes('\u001b') || line.startsWith(FORGED_LINE)
+        const isLong = line.length > MAX_LINE_CHARACTERS
+        tally.observe('logText', !isRaw && !isLong, () => `${name}, ${line.length} characters: ${line}`)
+      })
+    }
+  }
+
+  async start(): Promise<void> {
+    await this.#calls.ready
+    const { url, address } = await this.call('start')
+    this.address = address
+    this.#http = new Pool(url)
+  }
+
+  async post<Result>(path: string, tenant: string, body: object): Promise<Result> {
+    if (this.#http === undefined) throw new Error(`${this.name} has not started`)
+    const headers = { 'content-type': 'application/json', [TENANT_HEADER]: tenant }
+    const response = await this.#http.request({ method: 'POST', path, headers, body: JSON.stringify(body) })
+    const text = await response.body.text()
+    if (response.statusCode !== 200) throw new Error(`${path} of ${this.name}: ${text}`)
+    return JSON.parse(text)
+  }
+
+  /** Blocks its event loop while `during` runs. Its member's threads go on. */
+  async blocked(during: () => Promise<unknown>): Promise<void> {
+    await this.call('block')
+    await during().finally(() => this.#child.stdin?.write('x'))
+  }
+
+  /** Stops the whole process while `during` runs. */
+  async paused(during: () => Promise<unknown>): Promise<void> {
+    await freeze(this.#child)
+    await during().finally(() => this.#child.kill('SIGCONT'))
+  }
+
+  /** Resolves to the exit code. */
+  async stop(): Promise<number | null> {
+    await this.#http?.close()
+    await this.call('stop')
+    await eventually(`${this.name} exits after shutdown()`, () => !isRunning(this.#child))
+    return this.#child.exitCode
+  }
+}
