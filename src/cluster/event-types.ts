@@ -123,7 +123,7 @@ export interface UserEventOptions {
 export type HandledKind = 'query' | 'user-event' | 'message'
 
 /**
- * A handler of `handle`, or a listener of queries or user events, failed. `threw`: it threw, or its
+ * A handler of a topic or of `handle`, or a listener of queries or user events, failed. `threw`: it threw, or its
  * promise was rejected, or its thread ended. `timeout`: it took too long, or its turn came after
  * the query's deadline. `queue-full`: it was not called. `unanswered`: its answer could not be
  * sent. `cut`: the member ended before the handler did.

@@ -99,9 +99,14 @@ export class Destination implements PeerGroup {
     for (const peer of this.peers) peer.advance()
   }
 
-  /** Lists can be outdated, so each only adds processes, and only `from` can be found missing. */
+  /** Lists can be outdated or wrong, so each only adds processes, and only `from` can be found missing. */
   onProcesses(from: Peer, ids: readonly number[]): void {
     if (ids.length === 0) return
+    if (this.#staging !== undefined && ids.includes(SOLE_PROCESS)) {
+      // The member is not shared after all, and its queue is still complete.
+      this.#staging.peer.presence = 'listed'
+      this.#staging = undefined
+    }
     const isMissing = !ids.includes(from.processId)
     if (isMissing && from.processId === SOLE_PROCESS) this.#staging = { peer: from, ticks: 0 }
     if (isMissing) from.presence = from === this.#staging?.peer ? 'staging' : 'unlisted'
@@ -125,6 +130,7 @@ export class Destination implements PeerGroup {
     const isKnown = ({ presence, topics, error }: Peer) =>
       presence !== 'listed' || topics !== undefined || error !== undefined
     if (this.#staging !== undefined && this.peers.every(isKnown)) this.#distribute()
+    this.#restartIfAllGone()
   }
 
   disconnect(reason: string): void {
@@ -151,6 +157,7 @@ export class Destination implements PeerGroup {
     const isOverdue = this.#staging !== undefined && ++this.#staging.ticks >= STAGING_TICKS
     if (isOverdue && this.peers.some(({ topics }) => topics !== undefined)) this.#distribute()
     for (const peer of this.peers) peer.tick()
+    this.#restartIfAllGone()
     if (this.peers.length <= MAX_GONE_PEERS) return
     const gone = this.peers.filter((peer) => peer.presence === 'gone' && !peer.hasLink)
     if (gone.length > MAX_GONE_PEERS) this.peers = this.peers.filter((peer) => peer !== gone[0])
@@ -159,6 +166,16 @@ export class Destination implements PeerGroup {
   #hold(): void {
     this.#holdEndsAt ??= this.#context.environment.now() + HOLD_MS
     this.#context.wakeAt(this.#holdEndsAt)
+  }
+
+  /** Without a process to dial, the list would never be corrected. The member is asked as at first. */
+  #restartIfAllGone(): void {
+    if (this.member === undefined || this.peers.some(({ presence }) => presence !== 'gone')) return
+    const peer = new Peer(this.#context, this.#dialer, this, SOLE_PROCESS)
+    peer.hasGap = this.peers.some(({ hasGap }) => hasGap)
+    peer.hasSkipped = this.#hasPublished
+    this.peers.push(peer)
+    peer.advance()
   }
 
   /** Passes the staged frames to the processes of a shared member, in their order. */

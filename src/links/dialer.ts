@@ -19,7 +19,7 @@ export interface Dial {
   readonly link: Link
   readonly member: Member
   readonly process: number
-  onGreeting(greeting: Greeting): void
+  onGreeting(greeting: Greeting, isEncrypted: boolean): void
 }
 
 interface Stream extends Dial {
@@ -147,7 +147,7 @@ export class Dialer {
     if (greeting === 'incomplete') return
     if (greeting === 'invalid')
       return link.close('the member rejects the link, likely because the keys differ')
-    stream.onGreeting(greeting)
+    stream.onGreeting(greeting, opener.isEncrypted)
     if (!greeting.isAccepted) link.close('the member does not accept the link now')
     if (link.isClosed) return
     const names = { dialer: this.#context.environment.nodeName, acceptor: member.name }

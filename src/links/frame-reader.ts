@@ -6,26 +6,29 @@ import {
   FRAME_COST_BYTES,
   type Frame,
   HEADER_BYTES,
-  MAX_HELD_BYTES,
   MAX_PART_BYTES,
   MAX_PAYLOAD_BYTES,
 } from './protocol.ts'
 
-/**
- * Small payloads share buffers of this size, as Node's small Buffers do. A buffer for each would be
- * slow, and a view of the socket's buffer would keep 64 KiB alive.
- */
-const SLAB_BYTES = 4_096
+/** A large payload that makes no progress for 30 s loses its memory. */
+const MAX_STALLED_TICKS = 60
 
 export interface FrameSink {
+  /** The payload has a buffer of its own, which the application may change or transfer. */
   onFrame(frame: Frame): void
+  /** Whether there is memory for a large payload. If not, its parts are skipped. */
+  hasRoomFor(bytes: number): boolean
+  /** The last part of a skipped payload has arrived. The frame's payload is empty. */
+  onSkipped(frame: Frame): void
   /** The peer has violated the protocol. */
-  close(reason: string): void
+  onViolation(reason: string): void
 }
 
 /** A frame whose payload is incomplete. */
 interface Assembly {
-  readonly frame: Frame
+  /** Its payload is empty while it is skipped. */
+  frame: Frame
+  readonly length: number
   filled: number
 }
 
@@ -42,9 +45,7 @@ export class FrameReader {
   #frameCost = 0
   /** The frame that arrives in parts. */
   #large: Assembly | undefined
-  /** A copy of the current chunk from `#slabStart` on. */
-  #slab = EMPTY
-  #slabStart = 0
+  #stalledTicks = 0
   #lastTopic = ''
   #lastTopicBytes = EMPTY
   #isStopped = false
@@ -60,8 +61,13 @@ export class FrameReader {
     for (let at = 0; at < bytes.length && !this.#isStopped; ) {
       at = this.#current === undefined ? this.#readFrame(bytes, at) : this.#fill(this.#current, bytes, at)
     }
-    this.#slab = EMPTY
-    this.#slabStart = 0
+  }
+
+  tick(): void {
+    const large = this.#large
+    if (large === undefined || ++this.#stalledTicks < MAX_STALLED_TICKS) return
+    this.#memory.heldBytes -= large.frame.payload.length
+    large.frame = { ...large.frame, payload: EMPTY }
   }
 
   stop(): void {
@@ -85,11 +91,11 @@ export class FrameReader {
     if (type === FRAME.part) this.#beginPart(length)
     else if (length > MAX_PART_BYTES) this.#beginLarge(type, number, topic, length)
     else if (start + length > bytes.length) {
-      this.#current = { frame: { type, number, topic, payload: new Uint8Array(length) }, filled: 0 }
+      this.#current = { frame: { type, number, topic, payload: new Uint8Array(length) }, length, filled: 0 }
       this.#missing = length
     } else {
       this.cost += this.#frameCost
-      this.#sink.onFrame({ type, number, topic, payload: this.#copy(bytes, start, length) })
+      this.#sink.onFrame({ type, number, topic, payload: copyOf(bytes, start, length) })
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
@@ -97,21 +103,23 @@ export class FrameReader {
   }
 
   #beginLarge(type: number, number: number, topic: string, length: number): void {
-    if (length > MAX_PAYLOAD_BYTES) return this.#sink.close('a payload is too large')
-    if (this.#large !== undefined) return this.#sink.close('two large payloads overlap')
-    if (this.#memory.heldBytes + length > MAX_HELD_BYTES.process)
-      return this.#sink.close('too many received bytes are held')
-    this.#memory.heldBytes += length
+    if (length > MAX_PAYLOAD_BYTES) return this.#sink.onViolation('a payload is too large')
+    if (this.#large !== undefined) return this.#sink.onViolation('two large payloads overlap')
     // Every byte is overwritten before the payload is passed on.
-    const payload = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
-    this.#large = { frame: { type, number, topic, payload }, filled: 0 }
+    const payload = this.#sink.hasRoomFor(length)
+      ? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
+      : EMPTY
+    this.#memory.heldBytes += payload.length
+    this.#large = { frame: { type, number, topic, payload }, length, filled: 0 }
+    this.#stalledTicks = 0
   }
 
   #beginPart(length: number): void {
     const large = this.#large
-    if (large === undefined || length > Math.min(MAX_PART_BYTES, large.frame.payload.length - large.filled))
-      return this.#sink.close('a part belongs to no payload')
+    if (large === undefined || length > Math.min(MAX_PART_BYTES, large.length - large.filled))
+      return this.#sink.onViolation('a part belongs to no payload')
     if (length === 0) return this.#releaseLarge()
+    this.#stalledTicks = 0
     this.#current = large
     this.#missing = length
   }
@@ -119,15 +127,17 @@ export class FrameReader {
   #fill(assembly: Assembly, bytes: Uint8Array, at: number): number {
     const { frame } = assembly
     const length = Math.min(this.#missing, bytes.length - at)
-    frame.payload.set(bytes.subarray(at, at + length), assembly.filled)
+    const isSkipped = frame.payload === EMPTY
+    if (!isSkipped) frame.payload.set(bytes.subarray(at, at + length), assembly.filled)
     assembly.filled += length
     this.#missing -= length
     if (this.#missing > 0) return at + length
     this.#current = undefined
     this.cost += this.#frameCost
-    if (assembly.filled === frame.payload.length) {
+    if (assembly.filled === assembly.length) {
       if (assembly === this.#large) this.#releaseLarge()
-      this.#sink.onFrame(frame)
+      if (isSkipped) this.#sink.onSkipped(frame)
+      else this.#sink.onFrame(frame)
     }
     return at + length
   }
@@ -135,17 +145,6 @@ export class FrameReader {
   #releaseLarge(): void {
     this.#memory.heldBytes -= this.#large?.frame.payload.length ?? 0
     this.#large = undefined
-  }
-
-  #copy(bytes: Uint8Array, start: number, length: number): Uint8Array {
-    if (length === 0) return EMPTY
-    if (start + length > this.#slabStart + this.#slab.length) {
-      this.#slab = new Uint8Array(
-        bytes.subarray(start, start + (length > SLAB_BYTES / 4 ? length : SLAB_BYTES)),
-      )
-      this.#slabStart = start
-    }
-    return new Uint8Array(this.#slab.buffer, start - this.#slabStart, length)
   }
 
   /** Consecutive frames usually have the same topic, and comparing is faster than decoding. */
@@ -162,6 +161,10 @@ export class FrameReader {
     }
     return this.#lastTopic
   }
+}
+
+function copyOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
+  return length === 0 ? new Uint8Array(0) : new Uint8Array(bytes.subarray(start, start + length))
 }
 
 function uint32At(bytes: Uint8Array, at: number): number {

@@ -1,46 +1,45 @@
 /** A link that another process has dialled. It brings messages and requests, and carries responses back. */
 import { messageOf } from '../util/error-text.ts'
 import { IdMap } from '../util/id-map.ts'
+import type { Call, Caller, Origin } from './call.ts'
 import type { LinkContext } from './context.ts'
-import type { Call, Caller, Inbox, Origin } from './inbox.ts'
+import type { Inbox } from './inbox.ts'
 import { Link } from './link.ts'
 import { type Batch, Outbox, Outgoing } from './outbox.ts'
-import { encodeChecked, FRAME, type Frame } from './protocol.ts'
+import { encodeChecked, FRAME, type Frame, MAX_ERROR_LENGTH } from './protocol.ts'
+import { Throttles } from './throttles.ts'
+import type { TopicAnnouncer } from './topic-announcer.ts'
 
-/** Small requests can ask for large responses. While this much waits, no request of the topic runs. */
-const CONGESTION_BYTES = 4 * 2 ** 20
-const MAX_ERROR_LENGTH = 1_000
+/** Small requests can ask for large responses. While this much waits, no request of the topic or link runs. */
+const CONGESTION_BYTES = { topic: 4 * 2 ** 20, link: 32 * 2 ** 20 } as const
 
 export interface InboundEvents {
-  onConfirmed(link: InboundLink): void
+  onAuthenticated(link: InboundLink): void
+  /** The peer asks for the topics of this process. */
+  onWatch(link: InboundLink): void
+  onConfirmed(link: InboundLink, version: number): void
   onClosed(link: InboundLink): void
 }
 
-/** A topic that has calls of this link in its backlog. */
-interface Throttle {
-  calls: number
-  /** The cost of the calls that have left the backlog since the last grant. */
-  grant: number
-  isAnnounced: boolean
-}
-
 export class InboundLink extends Link implements Caller {
+  state: 'connecting' | 'open' | 'closing' = 'connecting'
   readonly origin: Origin
   readonly requests = new IdMap<Call>()
   readonly responses: Outbox
-  /** The version of the subscriptions that the peer has confirmed. Undefined during the handshake. */
+  /** Undefined until the peer asks for the topics. */
+  announcer: TopicAnnouncer | undefined
+  /** The version of the subscriptions that the peer has confirmed. Undefined before the first. */
   confirmedVersion: number | undefined
   /** Ticks since it was accepted, during the handshake. */
   ticks = 0
-  isRetiring = false
-  /** The sender may have missed a subscription. If the handshake fails, the next link reports that. */
+  /** The sender may have missed a subscription. If it confirms none, the next link reports that. */
   isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
   readonly #serial: number
   readonly #inbox: Inbox
   readonly #events: InboundEvents
-  readonly #throttles = new Map<string, Throttle>()
+  readonly #throttles = new Throttles()
 
   /** `serial` is higher for each link that is accepted. */
   constructor(context: LinkContext, inbox: Inbox, events: InboundEvents, origin: Origin, serial: number) {
@@ -53,12 +52,22 @@ export class InboundLink extends Link implements Caller {
   }
 
   retire(): void {
-    if (!this.isRetiring) this.send(FRAME.retire)
-    this.isRetiring = true
+    if (this.state !== 'closing') this.send(FRAME.retire)
+    this.state = 'closing'
   }
 
   isCongested(topic: string): boolean {
-    return this.responses.bytesOf(topic) >= CONGESTION_BYTES
+    const { responses } = this
+    return responses.bytes >= CONGESTION_BYTES.link || responses.bytesOf(topic) >= CONGESTION_BYTES.topic
+  }
+
+  override hasRoomFor(bytes: number): boolean {
+    return this.#inbox.hasRoomFor(this.origin, bytes)
+  }
+
+  onSkipped(frame: Frame): void {
+    const isCall = frame.type === FRAME.message || frame.type === FRAME.request
+    if (isCall && this.#claimOrigin()) this.#inbox.refuse(frame, this)
   }
 
   respond(call: Call, value: unknown): void {
@@ -75,37 +84,25 @@ export class InboundLink extends Link implements Caller {
       this.send(FRAME.failure, call.frame.number, reason, reason === 'threw' ? describe(error) : '')
   }
 
-  onQueued({ frame: { topic } }: Call): void {
-    const throttle = this.#throttles.get(topic)
-    if (throttle !== undefined) throttle.calls += 1
-    else this.#throttles.set(topic, { calls: 1, grant: 0, isAnnounced: false })
+  onQueued({ frame }: Call): void {
+    this.#throttles.onQueued(frame.topic)
     this.flushSoon()
   }
 
   onDequeued({ frame, cost }: Call): void {
-    const throttle = this.#throttles.get(frame.topic)
-    if (throttle === undefined) return
-    throttle.calls -= 1
-    throttle.grant += cost
+    this.#throttles.onDequeued(frame.topic, cost)
     this.flushSoon()
   }
 
   onSaturated(topic: string): void {
-    this.send(FRAME.saturated, 0, topic)
+    this.#throttles.onSaturated(topic)
+    this.flushSoon()
   }
 
-  override flush(): void {
-    for (const [topic, throttle] of this.#throttles) {
-      if (throttle.calls === 0) {
-        this.#throttles.delete(topic)
-        if (throttle.isAnnounced) this.send(FRAME.resume, 0, topic)
-      } else if (throttle.grant > 0 || !throttle.isAnnounced) {
-        this.send(FRAME.throttle, throttle.isAnnounced ? throttle.grant : 0, topic)
-        throttle.grant = 0
-        throttle.isAnnounced = true
-      }
-    }
-    super.flush()
+  protected onAuthenticated({ type }: Frame): void {
+    if (this.state === 'connecting') this.state = 'open'
+    this.#events.onAuthenticated(this)
+    if (type !== FRAME.hello) this.#events.onWatch(this)
   }
 
   protected handle(frame: Frame): void {
@@ -113,17 +110,20 @@ export class InboundLink extends Link implements Caller {
       case FRAME.message:
       case FRAME.request:
       case FRAME.gap:
-        // The sender has given up this link, and has reported its last messages as lost.
-        if (this.#serial < this.origin.newestLink) return this.close('the link was replaced')
-        this.origin.newestLink = this.#serial
-        return this.#inbox.receive(frame, this)
+        if (this.#claimOrigin()) this.#inbox.receive(frame, this)
+        return
       case FRAME.cancel:
-        this.requests.get(frame.number)?.abort('the caller has given up')
-        return this.#inbox.pumpSoon()
+        return this.#cancel(this.requests.get(frame.number), 'the caller has given up')
       case FRAME.confirm:
-        this.confirmedVersion = frame.number
-        return this.#events.onConfirmed(this)
+        return this.#events.onConfirmed(this, frame.number)
+      case FRAME.watch:
+        return this.#events.onWatch(this)
     }
+  }
+
+  protected override fillControl(batch: Batch): void {
+    this.announcer?.fill(batch)
+    this.#throttles.fill(batch)
   }
 
   protected fill(batch: Batch): void {
@@ -131,15 +131,28 @@ export class InboundLink extends Link implements Caller {
   }
 
   protected onProgress(): void {
-    if (this.#throttles.size > 0) this.#inbox.pumpSoon()
+    this.#inbox.onResponsesSent(this.origin)
   }
 
   protected onClosed(reason: string): void {
     this.responses.rewind()
     this.responses.remove(() => true)
     this.#events.onClosed(this)
-    for (const call of this.requests.values()) call.abort(reason)
-    this.#inbox.pumpSoon()
+    for (const call of this.requests.values()) this.#cancel(call, reason)
+    this.#inbox.onResponsesSent(this.origin)
+  }
+
+  /** Returns false if the sender has given up this link, and has reported its last messages as lost. */
+  #claimOrigin(): boolean {
+    if (this.#serial < this.origin.newestLink) this.close('the link was replaced')
+    else this.origin.newestLink = this.#serial
+    return !this.isClosed
+  }
+
+  #cancel(call: Call | undefined, reason: string): void {
+    if (call === undefined) return
+    this.context.inContext(() => call.abort(reason))
+    this.#inbox.onAborted(call)
   }
 }
 

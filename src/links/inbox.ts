@@ -1,179 +1,120 @@
 /**
  * Calls the handlers of received messages and requests, in the order of each sender and topic.
  *
- * A topic whose handlers are saturated gets a backlog, and its sender is throttled. Other topics
- * continue. If the handlers make no progress, the requests in the backlog fail with `full`, so
- * handlers that call each other cannot deadlock.
+ * A topic whose handlers are saturated gets a backlog, and its sender is throttled. Backlogs take
+ * turns by sender, and then by topic. If the handlers make no progress, the requests in the backlog
+ * fail with `full`, so handlers that call each other cannot deadlock.
  */
-import { Received } from '../actors/payload.ts'
 import { HandlerCut } from '../errors/errors.ts'
 import { Fifo } from '../util/fifo.ts'
 import { IdMap, nextId } from '../util/id-map.ts'
+import { Call, type Caller, Lane, type Origin, ReceivedMessage } from './call.ts'
 import type { LinkContext } from './context.ts'
-import { EMPTY, FRAME, FRAME_COST_BYTES, type Frame, MAX_HELD_BYTES, STALL_TICKS } from './protocol.ts'
-import type { Message, MessageHandler } from './types.ts'
+import {
+  EMPTY,
+  FRAME,
+  type Frame,
+  HELD_RESERVE_BYTES,
+  MAX_HELD_BYTES,
+  MAX_PART_BYTES,
+  STALL_TICKS,
+} from './protocol.ts'
+import type { MessageHandler } from './types.ts'
 
-/** Handlers whose promises are pending, and their payloads, per sender and topic. */
-const MAX_RUNNING_CALLS = 1_024
-const MAX_RUNNING_BYTES = 32 * 2 ** 20
-/** After handlers have run this long, the event loop gets a turn, and then the topics take turns. */
+/** Handlers whose promises are pending, and their payloads: for one topic of a sender, and for all its topics. */
+const MAX_RUNNING_HANDLERS = { topic: 1_024, sender: 16_384 } as const
+const MAX_RUNNING_BYTES = { topic: 32 * 2 ** 20, sender: 64 * 2 ** 20 } as const
+/** After handlers have run this long, the event loop gets a turn, and then the backlogs take turns. */
 const TIME_SLICE_MS = 10
 
-/** A process that sends to this one. It outlives its links, so that the order holds across them. */
-export class Origin {
-  readonly name: string
-  readonly id: number
-  /** The topics that have running handlers or a backlog. */
-  readonly lanes = new Map<string, Lane>()
-  heldBytes = 0
-  /** The serial number of the newest link that has carried its frames. */
-  newestLink = 0
-
-  constructor(name: string, id: number) {
-    this.name = name
-    this.id = id
-  }
-}
-
-/** The link that a call has arrived on. */
-export interface Caller {
-  readonly origin: Origin
-  /** Its requests that are in a backlog or running. */
-  readonly requests: IdMap<Call>
-  /** Whether so many responses wait that no further request of the topic should run. */
-  isCongested(topic: string): boolean
-  /** Throws if the value cannot be sent. */
-  respond(call: Call, value: unknown): void
-  fail(call: Call, reason: 'no-subscriber' | 'full' | 'threw', error?: unknown): void
-  onQueued(call: Call): void
-  onDequeued(call: Call): void
-  onSaturated(topic: string): void
-}
-
-/** A message, a request or a gap on its way to the application. */
-export class Call {
-  readonly frame: Frame
-  readonly caller: Caller
-  readonly cost: number
-  /** Handlers whose promises are pending. */
-  running = 0
-  /** Its key among the running calls. */
-  id = 0
-  isDone = false
-  #controller: AbortController | undefined
-
-  constructor(frame: Frame, caller: Caller) {
-    this.frame = frame
-    this.caller = caller
-    this.cost = FRAME_COST_BYTES + frame.payload.length
-  }
-
-  get isRequest(): boolean {
-    return this.frame.type === FRAME.request
-  }
-
-  get isAborted(): boolean {
-    return this.#controller?.signal.aborted ?? false
-  }
-
-  /** Created on demand, since most handlers never read it. */
-  get signal(): AbortSignal {
-    this.#controller ??= new AbortController()
-    return this.#controller.signal
-  }
-
-  abort(reason: string): void {
-    this.#controller ??= new AbortController()
-    this.#controller.abort(new DOMException(reason, 'AbortError'))
-  }
-}
-
-class ReceivedMessage extends Received implements Message {
-  override readonly topic: string
-  readonly source: string
-  readonly isRequest: boolean
-  override readonly payload: Uint8Array
-  readonly #call: Call
-
-  constructor(call: Call) {
-    super()
-    this.topic = call.frame.topic
-    this.source = call.caller.origin.name
-    this.isRequest = call.isRequest
-    this.payload = call.frame.payload
-    this.#call = call
-  }
-
-  get signal(): AbortSignal {
-    return this.#call.signal
-  }
-}
-
-class Lane {
-  readonly backlog = new Fifo<Call>()
-  runningCalls = 0
-  runningBytes = 0
-  /** Ticks with a backlog in which no handler has started or finished. */
-  idleTicks = 0
+/** The subscriptions of this process. */
+export interface HandlerTable {
+  readonly size: number
+  has(topic: string): boolean
+  /** The handlers of a topic, oldest first. Later subscriptions do not change the array. */
+  handlersOf(topic: string): readonly MessageHandler[] | undefined
 }
 
 export class Inbox {
   readonly #context: LinkContext
-  readonly #handlers: ReadonlyMap<string, readonly MessageHandler[]>
-  readonly #backlogged = new Set<Lane>()
+  readonly #table: HandlerTable
+  readonly #backlogged = new Map<Lane, Origin>()
+  /** The senders whose backlogs may be able to move, in the order of their turns. */
+  readonly #ready = new Fifo<Origin>()
   readonly #running = new IdMap<Call>()
   #lastId = 0
   /** Undefined until a handler is called in this turn. */
   #sliceEndsAt: number | undefined
   #willPump = false
 
-  constructor(context: LinkContext, handlers: ReadonlyMap<string, readonly MessageHandler[]>) {
+  constructor(context: LinkContext, table: HandlerTable) {
     this.#context = context
-    this.#handlers = handlers
+    this.#table = table
   }
 
   /** The calls that are running or in a backlog. */
   get calls(): Call[] {
-    return [...this.#running.values(), ...[...this.#backlogged].flatMap(({ backlog }) => [...backlog])]
+    return [...this.#running.values(), ...[...this.#backlogged.keys()].flatMap(({ backlog }) => [...backlog])]
   }
 
   get isIdle(): boolean {
     return this.#running.size === 0 && this.#backlogged.size === 0
   }
 
-  receive(frame: Frame, caller: Caller): void {
-    const { lanes } = caller.origin
-    const call = new Call(frame, caller)
-    if (frame.type === FRAME.gap && frame.topic === '') {
-      // The gap also lies behind the messages that are still in a backlog.
-      for (const [topic, lane] of lanes) if (lane.backlog.length > 0) this.#enqueueGap(topic, caller)
-    }
-    const lane = lanes.size === 0 ? undefined : lanes.get(frame.topic)
-    if (!lane?.backlog.length && this.#mayRun(call, lane)) return this.#run(call)
-    const isFull =
-      caller.origin.heldBytes > MAX_HELD_BYTES.peer || this.#context.memory.heldBytes > MAX_HELD_BYTES.process
-    if (!isFull) this.#enqueue(call)
-    else if (call.isRequest) caller.fail(call, 'full')
-    else this.#enqueueGap(frame.topic, caller)
+  /** The limit of the process spares a sender that holds little, so that others cannot lock it out. */
+  hasRoomFor({ heldBytes }: Origin, bytes: number): boolean {
+    const reserve = heldBytes + bytes <= MAX_PART_BYTES ? HELD_RESERVE_BYTES : 0
+    return (
+      heldBytes + bytes <= MAX_HELD_BYTES.peer &&
+      this.#context.memory.heldBytes + bytes <= MAX_HELD_BYTES.process + reserve
+    )
   }
 
-  /** Something has changed that may let a backlog move. */
-  pumpSoon(): void {
-    if (this.#backlogged.size > 0) this.#schedulePump()
+  receive(frame: Frame, caller: Caller): void {
+    const { origin } = caller
+    if (frame.type === FRAME.gap) return this.#receiveGap(frame.topic, caller)
+    const call = new Call(frame, caller)
+    const lane = origin.lanes.size === 0 ? undefined : origin.lanes.get(frame.topic)
+    const isNext = !lane?.backlog.length
+    if (isNext && !this.#table.has(frame.topic)) this.#run(call)
+    else if (!this.hasRoomFor(origin, call.size)) this.refuse(frame, caller)
+    else if (isNext && !isSaturated(origin) && this.#mayRun(call, lane) && this.#hasTime()) this.#run(call)
+    else this.#enqueue(call)
+  }
+
+  /** There is no memory for a call. A request fails before its handler runs, and a message is reported. */
+  refuse(frame: Frame, caller: Caller): void {
+    const isSubscribed = this.#table.has(frame.topic)
+    this.#context.counters.add('links.refused')
+    if (frame.type === FRAME.request)
+      caller.fail(new Call(frame, caller), isSubscribed ? 'full' : 'no-subscriber')
+    else if (isSubscribed && !this.#enqueueGap(frame.topic, caller)) {
+      caller.origin.hasGap = true
+      this.#schedule(caller.origin)
+    }
+  }
+
+  onResponsesSent(origin: Origin): void {
+    if (origin.congested.size === 0) return
+    for (const lane of origin.congested) this.#schedule(origin, lane)
+    origin.congested.clear()
+  }
+
+  /** An aborted request leaves its backlog without waiting for a handler. */
+  onAborted({ caller: { origin }, frame }: Call): void {
+    this.#schedule(origin, origin.lanes.get(frame.topic))
   }
 
   tick(): void {
-    for (const lane of this.#backlogged) {
-      if (!this.#isSaturated(lane) || ++lane.idleTicks < STALL_TICKS) continue
-      const last = lane.backlog.at(lane.backlog.length - 1)
-      last.caller.onSaturated(last.frame.topic)
-      lane.backlog.keep((call) => {
-        if (!call.isRequest) return true
-        this.#dequeued(call)
-        call.caller.fail(call, 'full')
-        return false
-      })
-      if (lane.backlog.length === 0) this.#backlogged.delete(lane)
+    for (const origin of new Set(this.#backlogged.values())) if (isSaturated(origin)) origin.idleTicks += 1
+    for (const [lane, origin] of this.#backlogged) {
+      // Memory may be free again because handlers of other topics have finished.
+      if (this.#isSaturated(origin, lane)) lane.idleTicks += 1
+      else {
+        lane.idleTicks = 0
+        this.#schedule(origin, lane)
+      }
+      if (Math.max(lane.idleTicks, origin.idleTicks) >= STALL_TICKS) this.#failRequests(lane)
     }
   }
 
@@ -187,14 +128,23 @@ export class Inbox {
 
   /** Drops the backlogs. */
   close(): void {
-    for (const { backlog } of this.#backlogged) backlog.clear()
+    for (const { backlog } of this.#backlogged.keys()) backlog.clear()
     this.#backlogged.clear()
   }
 
+  #receiveGap(topic: string, caller: Caller): void {
+    // A gap on any topic also lies behind the messages that are still in a backlog.
+    if (topic === '') for (const other of caller.origin.lanes.keys()) this.#enqueueGap(other, caller)
+    if (!this.#enqueueGap(topic, caller)) this.#reportGap(caller.origin)
+  }
+
   #mayRun(call: Call, lane: Lane | undefined): boolean {
-    if (call.frame.type === FRAME.gap || call.isAborted) return true
-    if (lane !== undefined && this.#isSaturated(lane)) return false
-    if (call.isRequest && call.caller.isCongested(call.frame.topic)) return false
+    if (lane !== undefined && this.#isSaturated(call.caller.origin, lane)) return false
+    return !(call.isRequest && call.caller.isCongested(call.frame.topic))
+  }
+
+  /** Whether the time slice of this turn lasts. The first call starts it. */
+  #hasTime(): boolean {
     const now = this.#context.environment.now()
     if (this.#sliceEndsAt !== undefined) return now < this.#sliceEndsAt
     this.#sliceEndsAt = now + TIME_SLICE_MS
@@ -203,9 +153,24 @@ export class Inbox {
   }
 
   /** When memory is short, each topic runs one handler at a time. */
-  #isSaturated({ runningCalls, runningBytes }: Lane): boolean {
-    if (runningCalls >= MAX_RUNNING_CALLS || runningBytes >= MAX_RUNNING_BYTES) return true
-    return runningCalls > 0 && this.#context.memory.heldBytes > MAX_HELD_BYTES.process / 2
+  #isSaturated(origin: Origin, { runningHandlers, runningBytes }: Lane): boolean {
+    if (runningHandlers >= MAX_RUNNING_HANDLERS.topic || runningBytes >= MAX_RUNNING_BYTES.topic) return true
+    if (runningHandlers === 0) return false
+    const isShort =
+      this.#context.memory.heldBytes > MAX_HELD_BYTES.process / 2 && origin.heldBytes > MAX_PART_BYTES
+    return isShort || origin.runningBytes >= MAX_RUNNING_BYTES.sender
+  }
+
+  /** Gives a sender a turn, and one of its lanes. A lane that cannot move gets none until it is named here. */
+  #schedule(origin: Origin, lane?: Lane): void {
+    if (lane !== undefined && !lane.isReady && lane.backlog.length > 0) {
+      lane.isReady = true
+      origin.ready.push(lane)
+    }
+    if (origin.isReady || (origin.ready.length === 0 && !origin.hasGap)) return
+    origin.isReady = true
+    this.#ready.push(origin)
+    this.#schedulePump()
   }
 
   #schedulePump(): void {
@@ -217,67 +182,114 @@ export class Inbox {
   readonly #pump = (): void => {
     this.#willPump = false
     this.#sliceEndsAt = undefined
-    // A lane that is added again is visited again, after all others.
-    for (const lane of this.#backlogged) {
-      const call = lane.backlog.first
-      if (call === undefined || !this.#mayRun(call, lane)) continue
-      lane.backlog.shift()
-      this.#backlogged.delete(lane)
-      if (lane.backlog.length > 0) this.#backlogged.add(lane)
-      this.#dequeued(call)
-      if (!call.isAborted) this.#run(call)
-      this.#forgetIfIdle(call, lane)
+    for (
+      let origin = this.#ready.first;
+      origin !== undefined && this.#hasTime();
+      origin = this.#ready.first
+    ) {
+      this.#ready.shift()
+      origin.isReady = false
+      if (origin.hasGap) this.#reportGap(origin)
+      const lane = isSaturated(origin) ? undefined : origin.ready.shift()
+      if (lane !== undefined) this.#schedule(origin, this.#advance(lane) ? lane : undefined)
     }
+  }
+
+  /** Runs the first call of a backlog. Returns whether it could. */
+  #advance(lane: Lane): boolean {
+    const call = lane.backlog.first
+    lane.isReady = false
+    if (call === undefined) return false
+    const { origin } = call.caller
+    if (!call.isGap && !call.isAborted && !this.#mayRun(call, lane)) {
+      if (!this.#isSaturated(origin, lane)) origin.congested.add(lane)
+      return false
+    }
+    lane.backlog.shift()
+    if (lane.backlog.length === 0) this.#backlogged.delete(lane)
+    this.#dequeued(call)
+    if (call.isGap) this.#reportGap(origin)
+    else if (!call.isAborted) this.#run(call)
+    this.#forgetIfIdle(call, lane)
+    return true
+  }
+
+  #failRequests(lane: Lane): void {
+    const last = lane.backlog.at(lane.backlog.length - 1)
+    last.caller.onSaturated(last.frame.topic)
+    lane.backlog.keep((call) => {
+      if (!call.isRequest) return true
+      this.#dequeued(call)
+      call.caller.fail(call, 'full')
+      return false
+    })
+    if (lane.backlog.length === 0) this.#backlogged.delete(lane)
+    this.#forgetIfIdle(last, lane)
+    // A saturated sender gets no turn, in which its forgotten lanes would leave the queue.
+    const { ready, lanes } = last.caller.origin
+    if (ready.length > 2 * lanes.size) ready.keep((one) => one.runningHandlers + one.backlog.length > 0)
   }
 
   #enqueue(call: Call): void {
     const lane = this.#laneOf(call)
     lane.backlog.push(call)
-    this.#backlogged.add(lane)
-    this.#hold(call, call.cost)
+    this.#backlogged.set(lane, call.caller.origin)
+    this.#hold(call, call.size)
+    this.#setPending(call, true)
     call.caller.onQueued(call)
+    this.#schedule(call.caller.origin, lane)
   }
 
-  #enqueueGap(topic: string, caller: Caller): void {
-    const gap = new Call({ type: FRAME.gap, number: 0, topic, payload: EMPTY }, caller)
-    const { backlog } = this.#laneOf(gap)
-    if (backlog.length === 0 || backlog.at(backlog.length - 1).frame.type !== FRAME.gap) this.#enqueue(gap)
-    this.#schedulePump()
+  /** Notes a gap behind the backlog of a topic. Returns false if there is none. */
+  #enqueueGap(topic: string, caller: Caller): boolean {
+    const backlog = caller.origin.lanes.get(topic)?.backlog
+    if (backlog === undefined || backlog.length === 0) return false
+    if (!backlog.at(backlog.length - 1).isGap)
+      this.#enqueue(new Call({ type: FRAME.gap, number: 0, topic, payload: EMPTY }, caller))
+    return true
   }
 
   #dequeued(call: Call): void {
-    this.#hold(call, -call.cost)
+    this.#hold(call, -call.size)
+    this.#setPending(call, false)
     call.caller.onDequeued(call)
   }
 
-  /** A request is registered with its link while it is held, so that it can be cancelled. */
-  #hold(call: Call, bytes: number): void {
-    const { caller, frame } = call
+  #hold({ caller }: Call, bytes: number): void {
     caller.origin.heldBytes += bytes
     this.#context.memory.heldBytes += bytes
-    call.isDone = bytes < 0
+  }
+
+  /** A pending request is registered with its link, so that it can be cancelled. */
+  #setPending(call: Call, isPending: boolean): void {
+    call.isDone = !isPending
     if (!call.isRequest) return
-    if (bytes > 0) caller.requests.set(frame.number, call)
-    else caller.requests.delete(frame.number)
+    if (isPending) call.caller.requests.set(call.frame.number, call)
+    else call.caller.requests.delete(call.frame.number)
+  }
+
+  #reportGap(origin: Origin): void {
+    origin.hasGap = false
+    if (this.#table.size === 0) return
+    this.#context.counters.add('links.messages.gaps')
+    this.#context.environment.messagesLost(origin.name)
   }
 
   #run(call: Call): void {
-    const { environment, counters } = this.#context
-    if (call.frame.type === FRAME.gap) {
-      if (this.#handlers.size === 0) return
-      counters.add('links.messages.gaps')
-      return environment.messagesLost(call.caller.origin.name)
-    }
-    const handlers = this.#handlers.get(call.frame.topic)
-    counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
-    if (handlers === undefined) return call.isRequest ? call.caller.fail(call, 'no-subscriber') : undefined
-    const message = new ReceivedMessage(call)
-    if (call.isRequest) this.#invoke(handlers[0], message, call)
-    else for (const handler of handlers) this.#invoke(handler, message, call)
+    const { caller, frame } = call
+    if (caller.origin.hasGap) this.#reportGap(caller.origin)
+    const handlers = this.#table.handlersOf(frame.topic)
+    this.#context.counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
+    if (handlers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
+    const last = call.isRequest ? 0 : handlers.length - 1
+    // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
+    for (let i = 0; i <= last; i++)
+      this.#invoke(handlers[i], call, i === last ? frame.payload : frame.payload.slice())
   }
 
-  #invoke(handler: MessageHandler, message: Message, call: Call): void {
+  #invoke(handler: MessageHandler, call: Call, payload: Uint8Array): void {
     try {
+      const message = new ReceivedMessage(call, payload)
       const value = this.#context.inContext(() => handler(message))
       if (isThenable(value)) void this.#await(value, call)
       else if (call.isRequest) call.caller.respond(call, value)
@@ -288,32 +300,38 @@ export class Inbox {
 
   async #await(promise: PromiseLike<unknown>, call: Call): Promise<void> {
     const lane = this.#laneOf(call)
-    if (call.running++ === 0) this.#countRunning(call, lane, 1)
+    this.#countRunning(call, lane, 1)
     try {
       const value = await promise
       if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {
       this.#onThrown(call, error)
     }
-    if (--call.running > 0) return
     this.#countRunning(call, lane, -1)
     this.#forgetIfIdle(call, lane)
-    this.pumpSoon()
+    this.#schedule(call.caller.origin, lane)
   }
 
   #countRunning(call: Call, lane: Lane, change: 1 | -1): void {
-    lane.idleTicks = 0
-    lane.runningCalls += change
-    lane.runningBytes += change * call.cost
-    this.#hold(call, change * call.cost)
-    if (change < 0) return this.#running.delete(call.id)
-    call.id = this.#lastId = nextId(this.#lastId)
-    this.#running.set(call.id, call)
+    lane.count(change, call.size)
+    call.caller.origin.count(change, call.size)
+    this.#hold(call, change * call.size)
+    call.running += change
+    if (call.running === 0) {
+      this.#setPending(call, false)
+      this.#running.delete(call.id)
+    } else if (call.running === 1 && change > 0) {
+      this.#setPending(call, true)
+      call.id = this.#lastId = nextId(this.#lastId)
+      this.#running.set(call.id, call)
+    }
   }
 
   #onThrown(call: Call, error: unknown): void {
     if (call.isRequest) call.caller.fail(call, 'threw', error)
-    else this.#context.environment.handlerFailed(call.frame.topic, 'threw', error)
+    // A handler that stops because its signal has aborted has not failed.
+    if (call.isAborted && error instanceof Error && error.name === 'AbortError') return
+    this.#context.environment.handlerFailed(call.frame.topic, 'threw', error, call.isRequest)
   }
 
   #laneOf({ caller: { origin }, frame: { topic } }: Call): Lane {
@@ -326,8 +344,12 @@ export class Inbox {
   }
 
   #forgetIfIdle({ caller, frame }: Call, lane: Lane): void {
-    if (lane.runningCalls === 0 && lane.backlog.length === 0) caller.origin.lanes.delete(frame.topic)
+    if (lane.runningHandlers === 0 && lane.backlog.length === 0) caller.origin.lanes.delete(frame.topic)
   }
+}
+
+function isSaturated({ runningHandlers }: Origin): boolean {
+  return runningHandlers >= MAX_RUNNING_HANDLERS.sender
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

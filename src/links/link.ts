@@ -9,11 +9,21 @@ import type { LinkContext } from './context.ts'
 import { FrameReader, type FrameSink } from './frame-reader.ts'
 import type { Role } from './noise.ts'
 import { Batch, Outgoing } from './outbox.ts'
-import { encodeFrame, FRAME, type Frame, MAX_QUEUED_BYTES, WINDOW_BYTES } from './protocol.ts'
+import {
+  encodeControl,
+  encodeFrame,
+  FRAME,
+  type Frame,
+  MAX_HELD_BYTES,
+  MAX_QUEUED_BYTES,
+  WINDOW_BYTES,
+} from './protocol.ts'
 import { Session, type SessionTerms } from './session.ts'
 
 /** The peer works on one write while the next one is encrypted. */
 const BATCH_BYTES = 256 * 1024
+/** The control frames that a peer may leave unread while the process has reached its limit. */
+const MAX_CONTROL_BYTES_WHEN_SHORT = 8 * 2 ** 20
 
 /** The byte stream under a link. */
 export interface Wire {
@@ -34,6 +44,7 @@ export abstract class Link implements FrameSink {
   protected confirmed = 0
   readonly #reader: FrameReader
   #isStarted = false
+  #hasReceivedFrame = false
   #session: Session | undefined
   /** Control frames go before the frames of topics. */
   readonly #control = new Fifo<Outgoing>()
@@ -51,11 +62,20 @@ export abstract class Link implements FrameSink {
 
   /** Handles a frame other than `credit` and `sync`. */
   protected abstract handle(frame: Frame): void
+  /**
+   * Called before the first frame is handled. Only a frame proves that the peer has the keys, since
+   * the opener and the first handshake message can be replayed.
+   */
+  protected abstract onAuthenticated(first: Frame): void
+  abstract onSkipped(frame: Frame): void
   /** Adds frames of topics to a batch. */
   protected abstract fill(batch: Batch): void
   /** Called after frames were sent or confirmed. */
   protected abstract onProgress(): void
   protected abstract onClosed(reason: string): void
+
+  /** Adds the control frames that are made only when they can be sent. */
+  protected fillControl(_batch: Batch): void {}
 
   get isEncrypted(): boolean {
     return this.#session !== undefined
@@ -69,6 +89,7 @@ export abstract class Link implements FrameSink {
   /** Starts the link after the greeting. Without `terms` it is not encrypted. */
   start(role: Role, terms?: SessionTerms): void {
     this.#isStarted = true
+    this.flushSoon()
     if (terms === undefined) return
     const seed = this.context.environment.randomKey()
     this.#session = new Session(role, terms, seed, (records) => {
@@ -85,10 +106,28 @@ export abstract class Link implements FrameSink {
     if (this.#reader.cost >= WINDOW_BYTES / 4) this.sendCredit()
   }
 
+  tick(): void {
+    this.#reader.tick()
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    return this.context.memory.heldBytes + bytes <= MAX_HELD_BYTES.process
+  }
+
+  onViolation(reason: string): void {
+    this.context.counters.add('links.violations')
+    this.close(reason)
+  }
+
   onFrame(frame: Frame): void {
+    if (!this.#hasReceivedFrame) {
+      this.#hasReceivedFrame = true
+      this.onAuthenticated(frame)
+      if (this.isClosed) return
+    }
     if (frame.type === FRAME.sync) return this.sendCredit()
     if (frame.type !== FRAME.credit) return this.handle(frame)
-    if (frame.number > this.sent - this.confirmed) return this.close('the peer has confirmed too much')
+    if (frame.number > this.sent - this.confirmed) return this.onViolation('the peer has confirmed too much')
     if (this.sent - this.confirmed >= WINDOW_BYTES) this.flushSoon()
     this.confirmed += frame.number
     this.onProgress()
@@ -99,7 +138,7 @@ export abstract class Link implements FrameSink {
     if (this.isClosed) return
     const item = new Outgoing(encodeFrame(type, number, topic, payload), topic)
     this.#control.push(item)
-    this.#countControl(item.cost)
+    this.#countControl(item.size)
     this.flushSoon()
   }
 
@@ -129,7 +168,7 @@ export abstract class Link implements FrameSink {
       while (!this.isClosed && this.#writeBatch());
     }
     const isShort = this.context.memory.queuedBytes > MAX_QUEUED_BYTES.process
-    if (this.#controlBytes > (isShort ? WINDOW_BYTES : MAX_QUEUED_BYTES.peer))
+    if (this.#controlBytes > (isShort ? MAX_CONTROL_BYTES_WHEN_SHORT : MAX_QUEUED_BYTES.peer))
       this.close('the peer does not read')
     if (!this.isClosed) this.onProgress()
   }
@@ -151,15 +190,16 @@ export abstract class Link implements FrameSink {
     const batch = new Batch(Math.min(BATCH_BYTES, WINDOW_BYTES - (this.sent - this.confirmed)))
     for (let item = this.#control.first; item !== undefined && !batch.isFull; item = this.#control.first) {
       this.#control.shift()
-      this.#countControl(-item.cost)
+      this.#countControl(-item.size)
       batch.add(item.frame, item.cost)
     }
+    if (!batch.isFull) this.fillControl(batch)
     const controlCost = batch.cost
     if (!batch.isFull) this.fill(batch)
     this.sent += batch.cost
     if (batch.cost > controlCost) this.#dataThrough = this.sent
     if (this.#reader.cost > 0 && (batch.cost > 0 || this.#isCreditDue)) {
-      batch.add(encodeFrame(FRAME.credit, this.#reader.cost), 0)
+      batch.add(encodeControl(FRAME.credit, this.#reader.cost), 0)
       this.#reader.cost = 0
     }
     this.#isCreditDue = false
@@ -168,7 +208,9 @@ export abstract class Link implements FrameSink {
     const isCopied = this.#session !== undefined || this.#write(batch.pieces)
     for (const item of batch.finishedLarge) {
       item.isPinned ||= !isCopied
-      if (item.outboxes === 0 && !item.isPinned) this.context.environment.free?.([item.frame])
+      if (item.outboxes > 0) continue
+      if (!item.isPinned) this.context.environment.free?.([item.frame])
+      item.dropFrame()
     }
     return batch.isFull
   }
@@ -187,7 +229,7 @@ export abstract class Link implements FrameSink {
     try {
       records = session.read(chunk)
     } catch {
-      return this.close('a record is not authentic')
+      return this.onViolation('a record is not authentic')
     }
     for (const plain of records) this.#reader.read(plain)
     this.context.environment.free?.(records)

@@ -3,26 +3,36 @@
  * and the topics of the peer.
  *
  *     connecting --topics--> open --retire--> retiring --all was read--> retired --last response--> closed
+ *
+ * A link that does not need the topics opens with the peer's `hello` already.
  */
 import type { RemoteError } from '../errors/links.ts'
 import { IdMap } from '../util/id-map.ts'
+import { printable } from '../util/printable.ts'
 import { readProcesses } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import { Link } from './link.ts'
 import type { Batch, Outbox, Outgoing } from './outbox.ts'
-import { encodeFrame, FRAME, FRAME_COST_BYTES, type Frame, MAX_TOPICS } from './protocol.ts'
+import { FRAME, type Frame, MAX_ERROR_LENGTH, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
 const MAX_SESSION_BYTES = 2 ** 36
+/** So few topics are always requested, which spares a later `publish()` from sending to a non-subscriber. */
+const MAX_EAGER_TOPICS = 256
+/** JSON escapes a character in at most six bytes. */
+const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
 
 /** The peer that a link sends for. Nothing is called after `onRetired` or `onClosed`. */
 export interface LinkOwner {
   readonly outbox: Outbox
   /** Messages were lost, and the receiver has not been told. */
   hasGap: boolean
-  /** The receiver has sent all its topics. */
-  onOpen(topics: ReadonlySet<string>): void
+  /** The receiver has proved that it has the keys. */
+  onAuthenticated(): void
+  onOpen(): void
+  /** The receiver has sent all its topics. The set follows their changes. */
+  onTopics(topics: ReadonlySet<string>): void
   onOverdue(): void
   onProcesses(ids: readonly number[]): void
   /** The next link may start, since the receiver has read everything that this one has sent. */
@@ -34,10 +44,14 @@ export class OutboundLink extends Link implements Carrier {
   state: 'connecting' | 'open' | 'retiring' | 'retired' = 'connecting'
   /** Ticks since the dial, while it is connecting. */
   ticks = 0
-  readonly topics = new Set<string>()
+  /** Whether the peer has sent all its topics. */
+  hasTopics = false
   /** The requests that were sent here and wait for their responses. */
   readonly requests = new IdMap<Request>()
   readonly #owner: LinkOwner
+  readonly #topics = new Set<string>()
+  #topicsAtHello = 0
+  #isWatching = false
   /** The value of `sent` after the last message or gap. */
   #messagesThrough = 0
   #batch: Batch | undefined
@@ -45,6 +59,21 @@ export class OutboundLink extends Link implements Carrier {
   constructor(context: LinkContext, owner: LinkOwner) {
     super(context)
     this.#owner = owner
+    this.send(FRAME.hello)
+  }
+
+  get topicCount(): number {
+    return this.hasTopics ? this.#topics.size : this.#topicsAtHello
+  }
+
+  /** Asks for the topics of the peer. A link that is still connecting waits for them. */
+  watchTopics(): void {
+    if (!this.#isWatching) this.send(FRAME.watch)
+    this.#isWatching = true
+  }
+
+  onSkipped({ type, number }: Frame): void {
+    if (type === FRAME.response) this.requests.get(number)?.failRemotely('full', true)
   }
 
   /** Moves to a new link without losing anything. */
@@ -61,6 +90,10 @@ export class OutboundLink extends Link implements Carrier {
     if (this.state === 'retired') this.flushSoon()
   }
 
+  protected onAuthenticated(): void {
+    if (this.state !== 'retired') this.#owner.onAuthenticated()
+  }
+
   protected handle({ type, number, topic, payload }: Frame): void {
     if (type === FRAME.response) return this.requests.get(number)?.respond(payload)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
@@ -68,20 +101,21 @@ export class OutboundLink extends Link implements Carrier {
     if (this.state === 'retired') return
     const { outbox } = this.#owner
     switch (type) {
+      case FRAME.hello:
+        return this.#onHello(number)
       case FRAME.subscribe:
-        if (this.topics.add(topic).size > MAX_TOPICS) this.close('the peer has too many topics')
+        if (this.#topics.add(topic).size > MAX_PEER_TOPICS) this.onViolation('the peer has too many topics')
         return
       case FRAME.unsubscribe:
-        this.topics.delete(topic)
-        return outbox.resume(topic)
+        this.#topics.delete(topic)
+        outbox.resume(topic)
+        return this.flushSoon()
       case FRAME.topics:
-        if (this.state !== 'connecting') return
-        this.state = 'open'
-        return this.#owner.onOpen(this.topics)
+        return this.#onTopics()
       case FRAME.overdue:
         return this.#owner.onOverdue()
       case FRAME.throttle:
-        if (this.topics.has(topic)) outbox.throttle(topic, number)
+        if (!outbox.throttle(topic, number)) return this.onViolation('the peer throttles too many topics')
         return this.flushSoon()
       case FRAME.resume:
         outbox.resume(topic)
@@ -100,7 +134,7 @@ export class OutboundLink extends Link implements Carrier {
     if (this.state !== 'open') return
     if (this.#owner.hasGap) {
       this.#owner.hasGap = false
-      batch.add(encodeFrame(FRAME.gap), FRAME_COST_BYTES)
+      batch.addControl(FRAME.gap)
       this.#messagesThrough = this.sent + batch.cost
     }
     this.#batch = batch
@@ -128,8 +162,29 @@ export class OutboundLink extends Link implements Carrier {
   readonly #onSent = (item: Outgoing): void => {
     if (item instanceof Request) {
       item.carrier = this
+      if (!item.isLarge) item.dropFrame()
       this.requests.set(item.id, item)
     } else this.#messagesThrough = this.sent + (this.#batch?.cost ?? 0)
+  }
+
+  #onHello(topics: number): void {
+    this.#topicsAtHello = Math.min(topics, MAX_TOPICS)
+    if (this.state !== 'connecting' || this.#isWatching) return
+    if (topics <= MAX_EAGER_TOPICS) this.watchTopics()
+    this.#open()
+  }
+
+  #onTopics(): void {
+    if (this.hasTopics || this.state === 'retiring') return
+    this.hasTopics = true
+    this.#owner.onTopics(this.#topics)
+    if (this.state === 'connecting') this.#open()
+  }
+
+  #open(): void {
+    this.state = 'open'
+    this.flushSoon()
+    this.#owner.onOpen()
   }
 
   #onFailure(id: number, reason: string, payload: Uint8Array): void {
@@ -140,11 +195,14 @@ export class OutboundLink extends Link implements Carrier {
   }
 }
 
+/** The peer's text ends up in logs, so it is cut and escaped here. */
 function readError(payload: Uint8Array): RemoteError {
+  const clean = (text: string): string => printable(text.slice(0, MAX_ERROR_LENGTH))
   try {
-    const { message, code } = JSON.parse(Buffer.from(payload).toString())
-    const hasCode = typeof code === 'string' || typeof code === 'number'
-    return Object.assign(new Error(String(message)), hasCode && { code })
+    const { message, code } = JSON.parse(Buffer.from(payload.subarray(0, MAX_ERROR_BYTES)).toString())
+    const error = new Error(clean(String(message)))
+    if (typeof code === 'string') return Object.assign(error, { code: clean(code) })
+    return typeof code === 'number' ? Object.assign(error, { code }) : error
   } catch {
     return new Error('the error cannot be read')
   }

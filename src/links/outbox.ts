@@ -5,24 +5,31 @@
 import { Fifo } from '../util/fifo.ts'
 import type { LinkContext } from './context.ts'
 import {
+  encodeControl,
   encodeFrame,
   encodePartHeader,
   FRAME,
   FRAME_COST_BYTES,
   MAX_PART_BYTES,
+  MAX_PEER_TOPICS,
   MAX_QUEUED_BYTES,
+  OVERHEAD_BYTES,
   payloadStart,
   STALL_TICKS,
 } from './protocol.ts'
 
 /** Above this, `publish()` waits. */
 const HIGH_WATER_BYTES = 2 ** 20
+const NO_FRAME = Buffer.alloc(0)
 
 /** An encoded frame. A published message is in the outboxes of all its receivers. */
 export class Outgoing {
-  readonly frame: Buffer
+  frame: Buffer
   readonly topic: string
+  /** What it costs in the window. */
   readonly cost: number
+  /** What it counts toward the limits of memory. */
+  readonly size: number
   /** Whether it is only for peers that are known to subscribe. */
   readonly isBroadcast: boolean
   outboxes = 0
@@ -31,11 +38,21 @@ export class Outgoing {
   /** A cancelled frame is skipped when its turn comes. */
   isCancelled = false
 
-  constructor(frame: Buffer, topic: string, isBroadcast = false) {
+  constructor(frame: Buffer, topic: string, isBroadcast = false, overhead: number = OVERHEAD_BYTES.frame) {
     this.isBroadcast = isBroadcast
     this.frame = frame
     this.topic = topic
     this.cost = FRAME_COST_BYTES + frame.length - payloadStart(frame)
+    this.size = overhead + frame.length
+  }
+
+  get isLarge(): boolean {
+    return this.cost > FRAME_COST_BYTES + MAX_PART_BYTES
+  }
+
+  /** A request that was sent stays in memory until its response, but its payload need not. */
+  dropFrame(): void {
+    this.frame = NO_FRAME
   }
 }
 
@@ -59,6 +76,10 @@ export class Batch {
     this.pieces.push(bytes)
     this.cost += cost
   }
+
+  addControl(type: number, number?: number, topic?: string): void {
+    this.add(encodeControl(type, number, topic), FRAME_COST_BYTES)
+  }
 }
 
 class Lane {
@@ -70,6 +91,8 @@ class Lane {
   /** Ticks since the last grant. */
   idleTicks = 0
   room: Promise<void> | undefined
+  /** Whether it waits for a turn. */
+  isScheduled = false
 
   constructor(topic: string) {
     this.topic = topic
@@ -78,10 +101,19 @@ class Lane {
 
 export class Outbox {
   bytes = 0
+  /** A frame was cancelled while it was queued here. */
+  hasCancelled = false
   readonly #memory: LinkContext['memory']
-  /** The lanes that have frames or are throttled. The first one is served next. */
+  /** The lanes that have frames or are throttled. */
   readonly #lanes = new Map<string, Lane>()
+  /** The lanes that may be able to send, in the order of their turns. */
+  readonly #turns = new Fifo<Lane>()
+  /** The lanes whose next frame is large, while another large frame is being sent. */
+  readonly #largeTurns = new Fifo<Lane>()
   readonly #throttled = new Set<Lane>()
+  #throttledBytes = 0
+  /** Whether a publisher waits for the lanes that are not throttled. */
+  #isAboveHighWater = false
   /** The lanes whose publishers wait, and how to release them. */
   readonly #waiting = new Map<Lane, () => void>()
   /** The lane whose first frame is being sent in parts, and the offset of the next part. */
@@ -113,10 +145,11 @@ export class Outbox {
 
   push(item: Outgoing): void {
     const lane = this.#laneOf(item.topic)
+    if (lane.bytes === 0) this.#countLane(lane, OVERHEAD_BYTES.lane)
     lane.queue.push(item)
-    lane.bytes += item.cost
-    this.bytes += item.cost
-    if (item.outboxes++ === 0) this.#memory.queuedBytes += item.cost
+    this.#count(lane, item.size)
+    if (item.outboxes++ === 0) this.#memory.queuedBytes += item.size
+    this.#schedule(lane)
   }
 
   /** Notes a dropped message behind the frames of its topic. Returns false if there are none. */
@@ -130,27 +163,26 @@ export class Outbox {
 
   /** Fills the batch. `onSent` is called for each frame whose last byte is in it. */
   take(batch: Batch, onSent: (item: Outgoing) => void): void {
-    for (let hasMoved = true; hasMoved && this.bytes > 0; ) {
-      hasMoved = false
-      for (const lane of this.#lanes.values()) {
-        if (batch.isFull) break
-        const large = this.#large
-        if (!this.#serve(lane, batch, onSent)) continue
-        hasMoved = true
-        this.#idleTicks = 0
-        this.#lanes.delete(lane.topic)
-        if (lane.bytes > 0 || this.#throttled.has(lane)) this.#lanes.set(lane.topic, lane)
-        // Lanes that were skipped get the next turn for a large frame.
-        if (large !== this.#large) break
+    for (let lane = this.#turns.first; lane !== undefined && !batch.isFull; lane = this.#turns.first) {
+      const { cost } = batch
+      this.#turns.shift()
+      if (!this.#serve(lane, batch, onSent)) this.#largeTurns.push(lane)
+      else {
+        lane.isScheduled = false
+        this.#schedule(lane)
       }
+      if (batch.cost > cost) this.#idleTicks = 0
+      this.#forgetIfEmpty(lane)
+      this.#releasePublisher(lane)
     }
-    this.#releasePublishers()
+    if (this.#isAboveHighWater && this.#unthrottledBytes <= HIGH_WATER_BYTES) this.#releasePublishers()
   }
 
-  /** Removes and returns the frames that match, in the order of each topic. */
-  remove(matches: (item: Outgoing) => boolean): Outgoing[] {
+  /** Removes and returns the frames that match, of one topic or of all, in the order of each topic. */
+  remove(matches: (item: Outgoing) => boolean, topic?: string): Outgoing[] {
     const removed: Outgoing[] = []
-    for (const lane of this.#lanes.values()) {
+    for (const lane of topic === undefined ? this.#lanes.values() : [this.#lanes.get(topic)]) {
+      if (lane === undefined) continue
       const begun = lane === this.#large ? lane.queue.first : undefined
       lane.queue.keep((item) => {
         if (item === begun || !matches(item)) return true
@@ -158,8 +190,13 @@ export class Outbox {
         this.#release(lane, item)
         return false
       })
-      if (lane.bytes === 0 && !this.#throttled.has(lane)) this.#lanes.delete(lane.topic)
+      this.#forgetIfEmpty(lane)
+      this.#releasePublisher(lane)
     }
+    if (topic !== undefined) return removed
+    // Without a link no lane gets its turn, and the forgotten ones would pile up.
+    for (const turns of [this.#turns, this.#largeTurns])
+      turns.keep((lane) => this.#lanes.get(lane.topic) === lane)
     this.#releasePublishers()
     return removed
   }
@@ -172,22 +209,34 @@ export class Outbox {
   rewind(): void {
     const begun = this.#large?.queue.first
     if (begun !== undefined) begun.isPinned = true
-    this.#large = undefined
+    this.#endLarge()
     for (const { topic } of this.#throttled) this.resume(topic)
   }
 
-  throttle(topic: string, grant: number): void {
+  /** Returns false, and changes nothing, if more topics are throttled than the peer can have. */
+  throttle(topic: string, grant: number): boolean {
+    if (this.#throttled.size >= MAX_PEER_TOPICS && !this.#lanes.has(topic)) return false
     const lane = this.#laneOf(topic)
-    lane.allowance = grant + (this.#throttled.has(lane) ? lane.allowance : 0)
+    if (this.#throttled.has(lane)) lane.allowance += grant
+    else {
+      lane.allowance = grant
+      this.#throttled.add(lane)
+      this.#throttledBytes += lane.bytes
+    }
     lane.idleTicks = 0
-    this.#throttled.add(lane)
+    this.#schedule(lane)
+    this.#releasePublisher(lane)
+    return true
   }
 
   resume(topic: string): void {
     const lane = this.#lanes.get(topic)
     if (lane === undefined || !this.#throttled.delete(lane)) return
+    this.#throttledBytes -= lane.bytes
     lane.allowance = Number.POSITIVE_INFINITY
-    if (lane.bytes === 0) this.#lanes.delete(topic)
+    this.#schedule(lane)
+    this.#forgetIfEmpty(lane)
+    this.#releasePublisher(lane)
   }
 
   /** Undefined if there is room for more messages of a topic. Otherwise resolves when there is. */
@@ -200,6 +249,8 @@ export class Outbox {
   }
 
   tick(): void {
+    if (this.hasCancelled) this.remove(({ isCancelled }) => isCancelled)
+    this.hasCancelled = false
     this.#idleTicks = this.#unthrottledBytes > 0 ? this.#idleTicks + 1 : 0
     for (const lane of this.#throttled) lane.idleTicks += 1
     this.#releasePublishers()
@@ -209,50 +260,64 @@ export class Outbox {
   #holdsUp(lane: Lane): boolean {
     if (this.#throttled.has(lane))
       return lane.idleTicks < STALL_TICKS && lane.bytes > HIGH_WATER_BYTES / this.#throttled.size
-    return this.#idleTicks < STALL_TICKS && this.#unthrottledBytes > HIGH_WATER_BYTES
+    const holdsUp = this.#idleTicks < STALL_TICKS && this.#unthrottledBytes > HIGH_WATER_BYTES
+    this.#isAboveHighWater ||= holdsUp
+    return holdsUp
   }
 
   get #unthrottledBytes(): number {
-    let { bytes } = this
-    for (const lane of this.#throttled) bytes -= lane.bytes
-    return bytes
+    return this.bytes - this.#throttledBytes
   }
 
   #releasePublishers(): void {
-    if (this.#waiting.size === 0) return
-    for (const [lane, resolve] of this.#waiting) {
-      if (this.#holdsUp(lane)) continue
-      this.#waiting.delete(lane)
-      lane.room = undefined
-      resolve()
-    }
+    this.#isAboveHighWater = false
+    for (const lane of this.#waiting.keys()) this.#releasePublisher(lane)
   }
 
-  /** Gives a lane its turn of about one part. Returns whether it could use it. */
+  #releasePublisher(lane: Lane): void {
+    if (lane.room === undefined || this.#holdsUp(lane)) return
+    this.#waiting.get(lane)?.()
+    this.#waiting.delete(lane)
+    lane.room = undefined
+  }
+
+  #schedule(lane: Lane): void {
+    if (lane.isScheduled || lane.bytes === 0 || (lane.allowance <= 0 && lane !== this.#large)) return
+    lane.isScheduled = true
+    this.#turns.push(lane)
+  }
+
+  /** Gives a lane its turn of about one part. Returns false if it must wait for another large frame. */
   #serve(lane: Lane, batch: Batch, onSent: (item: Outgoing) => void): boolean {
     const { cost } = batch
-    const { bytes } = lane
     while (batch.cost - cost < MAX_PART_BYTES) {
       const item = lane.queue.first
       if (item === undefined) break
       if (lane === this.#large) {
-        if (!this.#addPart(item, batch)) return true
+        if (!this.#addPart(item, batch)) break
         batch.finishedLarge.push(item)
         this.#finish(lane, item, onSent)
-        return true
+        break
       }
       if (item.isCancelled) this.#finish(lane, item, onSent)
       else if (lane.allowance <= 0) break
-      else if (item.cost <= FRAME_COST_BYTES + MAX_PART_BYTES) {
+      else if (!item.isLarge) {
         batch.add(item.frame, item.cost)
         this.#finish(lane, item, onSent)
       } else if (this.#large === undefined) {
         this.#large = lane
         this.#offset = payloadStart(item.frame)
         batch.add(item.frame.subarray(0, this.#offset), FRAME_COST_BYTES)
-      } else break
+      } else return false
     }
-    return lane.bytes < bytes
+    return true
+  }
+
+  /** The lanes that have waited get their turns before the one that has sent the large frame. */
+  #endLarge(): void {
+    this.#large = undefined
+    for (const lane of this.#largeTurns) this.#turns.push(lane)
+    this.#largeTurns.clear()
   }
 
   /** Returns whether it was the last part. */
@@ -261,7 +326,7 @@ export class Outbox {
     batch.add(encodePartHeader(part.length), FRAME_COST_BYTES)
     batch.add(part, part.length)
     this.#offset += part.length
-    if (isCancelled || this.#offset === frame.length) this.#large = undefined
+    if (isCancelled || this.#offset === frame.length) this.#endLarge()
     return this.#large === undefined
   }
 
@@ -274,9 +339,27 @@ export class Outbox {
   }
 
   #release(lane: Lane, item: Outgoing): void {
-    lane.bytes -= item.cost
-    this.bytes -= item.cost
-    if (--item.outboxes === 0) this.#memory.queuedBytes -= item.cost
+    this.#count(lane, -item.size)
+    if (lane.bytes === OVERHEAD_BYTES.lane) this.#countLane(lane, -OVERHEAD_BYTES.lane)
+    if (--item.outboxes === 0) this.#memory.queuedBytes -= item.size
+  }
+
+  #count(lane: Lane, bytes: number): void {
+    lane.bytes += bytes
+    this.bytes += bytes
+    if (lane.allowance !== Number.POSITIVE_INFINITY) this.#throttledBytes += bytes
+  }
+
+  /** A lane belongs to one peer, so it also counts toward the process if its frames are shared. */
+  #countLane(lane: Lane, bytes: number): void {
+    this.#count(lane, bytes)
+    this.#memory.queuedBytes += bytes
+  }
+
+  #forgetIfEmpty(lane: Lane): void {
+    // A forgotten lane can still have a turn, and its topic a new lane.
+    if (lane.bytes === 0 && !this.#throttled.has(lane) && this.#lanes.get(lane.topic) === lane)
+      this.#lanes.delete(lane.topic)
   }
 
   #laneOf(topic: string): Lane {

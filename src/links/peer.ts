@@ -55,6 +55,10 @@ export class Peer implements LinkOwner {
   #link: OutboundLink | undefined
   /** Links that only wait for responses. */
   #retired: OutboundLink[] = []
+  /** Broadcasts go only to subscribers, and requests to a process of a share that subscribes. */
+  #needsTopics: boolean
+  /** The processes in a greeting that the handshake has yet to authenticate. */
+  #greeted: readonly number[] = []
   #retryAt = 0
   #graceEndsAt = 0
   #retries = 0
@@ -64,6 +68,7 @@ export class Peer implements LinkOwner {
     this.#dialer = dialer
     this.#group = group
     this.processId = processId
+    this.#needsTopics = processId !== SOLE_PROCESS
     this.outbox = new Outbox(context.memory)
   }
 
@@ -78,7 +83,12 @@ export class Peer implements LinkOwner {
 
   /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
   publish(message: Outgoing, isFiltered = message.isBroadcast): Promise<void> | undefined {
-    if (isFiltered && this.#link?.state === 'open' && this.#skips(message)) return undefined
+    const link = this.#link
+    if (isFiltered && !this.#group.isLocal) {
+      this.#needsTopics = true
+      link?.watchTopics()
+    }
+    if (isFiltered && link?.state === 'open' && link.hasTopics && this.#skips(message)) return undefined
     if (this.presence === 'gone') this.hasGap = true
     else if (this.outbox.hasRoomFor(message.topic)) this.outbox.push(message)
     else {
@@ -91,6 +101,7 @@ export class Peer implements LinkOwner {
 
   request(request: Request): void {
     if (!this.outbox.hasRoomFor(request.topic)) return request.fail('full')
+    request.outbox = this.outbox
     this.outbox.push(request)
     this.#retryAt = 0
     this.advance()
@@ -136,6 +147,8 @@ export class Peer implements LinkOwner {
   tick(): void {
     const link = this.#link
     this.outbox.tick()
+    link?.tick()
+    for (const retired of this.#retired) retired.tick()
     if (this.#retired.length > 0) this.#retired = this.#retired.filter(({ isClosed }) => !isClosed)
     if (link?.state === 'connecting' && ++link.ticks > HANDSHAKE_TIMEOUT_TICKS)
       link.close('the handshake timed out')
@@ -148,15 +161,23 @@ export class Peer implements LinkOwner {
     for (const item of from.outbox) if (!(item instanceof Request)) this.publish(item)
   }
 
-  onOpen(topics: ReadonlySet<string>): void {
-    const before = this.topics
-    if (before !== undefined && [...topics].some((topic) => !before.has(topic))) this.onOverdue()
-    this.topics = topics
+  onAuthenticated(): void {
+    this.#group.onProcesses(this, this.#greeted)
+    this.#greeted = []
+  }
+
+  onOpen(): void {
     this.error = undefined
     this.#graceEndsAt = this.#retries = 0
     if (this.#link !== undefined) this.#dialer.finished(this.#link)
-    this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
     this.#group.onOutcome()
+  }
+
+  onTopics(topics: ReadonlySet<string>): void {
+    const before = this.topics
+    if (before !== undefined && [...topics].some((topic) => !before.has(topic))) this.onOverdue()
+    this.topics = topics
+    this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
   }
 
   onOverdue(): void {
@@ -205,7 +226,7 @@ export class Peer implements LinkOwner {
       process: this.processId,
       state,
       encrypted: link?.isEncrypted ?? false,
-      topics: link?.topics.size ?? 0,
+      topics: link?.topicCount ?? 0,
       queuedBytes: link === this.#link ? this.outbox.bytes : 0,
       pending: link?.requests.size ?? 0,
       sentBytes: link?.sentBytes ?? 0,
@@ -231,14 +252,18 @@ export class Peer implements LinkOwner {
   #dial(member: Member): void {
     const link = new OutboundLink(this.#context, this)
     this.#link = link
+    this.#greeted = []
+    if (this.#needsTopics || this.hasSkipped) link.watchTopics()
     this.#dialer.dial({
       link,
       member,
       process: this.processId,
-      onGreeting: ({ isAccepted, processes }) => {
+      onGreeting: ({ isAccepted, processes }, isEncrypted) => {
         if (!isAccepted && this.#graceEndsAt === 0 && this.error === undefined)
           this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
-        this.#group.onProcesses(this, processes)
+        // No handshake follows a refusal, so its list is only a hint: see `Destination.onProcesses()`.
+        if (isAccepted && isEncrypted) this.#greeted = processes
+        else this.#group.onProcesses(this, processes)
       },
     })
   }

@@ -20,6 +20,8 @@ export const FRAME = {
   credit: 2,
   /** Asks for credit now. */
   sync: 3,
+  /** The first frame, since 0.5. From the acceptor, `number` is the count of its topics. */
+  hello: 4,
 
   // From the process that has dialled
   message: 10,
@@ -30,6 +32,8 @@ export const FRAME = {
   gap: 13,
   /** Confirms the `topics` frame with this `number`. */
   confirm: 14,
+  /** Asks for the topics and their changes. A dialer that sends no `hello` gets them unasked. */
+  watch: 15,
 
   // From the process that has accepted
   response: 20,
@@ -58,16 +62,24 @@ const MiB = 2 ** 20
 export const HEADER_BYTES = 10
 export const MAX_TOPIC_BYTES = 255
 export const MAX_TOPICS = 100_000
+/** Changes are merged before they are sent, so a peer can briefly list more topics than it has. */
+export const MAX_PEER_TOPICS = 2 * MAX_TOPICS
 export const MAX_PAYLOAD_BYTES = 16 * MiB
+/** The message and the code of a handler's error are cut to this many characters. */
+export const MAX_ERROR_LENGTH = 1_000
 export const MAX_PART_BYTES = 64 * 1024
-/** Windows and queues count this for each frame besides its payload, since small frames take memory too. */
+/** Windows and grants count this for each frame besides its payload. Both ends must agree on it. */
 export const FRAME_COST_BYTES = 64
+/** The memory of the objects around a payload, which the limits of queued and held bytes count too. */
+export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640 } as const
 /** The cost of the frames that the peer's main thread has not read, per link and direction. */
 export const WINDOW_BYTES = MiB
 /** Queued for one topic of one peer, for one peer, and in the whole process. */
 export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
 /** Received from one process and from all, and not handled yet. */
 export const MAX_HELD_BYTES = { peer: 128 * MiB, process: 512 * MiB } as const
+/** Beyond the limit of the process, this much is left for senders that hold less than one part. */
+export const HELD_RESERVE_BYTES = 64 * MiB
 
 /** Slow timeouts count ticks, so that they do not expire while this process is blocked itself. */
 export const TICK_INTERVAL_MS = 500
@@ -90,22 +102,31 @@ export function supportsLinks({ delegate }: Pick<Member, 'delegate'>): boolean {
   return hasLinksMark(delegate.min, delegate.max)
 }
 
-/** Copies the payload, so the caller may change it afterwards. */
+/**
+ * Encodes a frame for a queue, and copies the payload, so the caller may change it afterwards. The
+ * frame has its own memory: one from Node's pool would keep up to 64 KiB alive while it waits.
+ */
 export function encodeFrame(
   type: number,
   number = 0,
   topic = '',
   payload: Uint8Array | string = EMPTY,
   length = Buffer.byteLength(payload),
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafeSlow,
 ): Buffer {
   const name = topic === '' ? EMPTY : encodeTopic(topic)
   const start = HEADER_BYTES + name.length
-  const frame = Buffer.allocUnsafe(start + length)
+  const frame = allocate(start + length)
   writeHeader(frame, type, length, number, name.length)
   for (let i = 0; i < name.length; i++) frame[HEADER_BYTES + i] = name[i]
   if (typeof payload === 'string') frame.write(payload, start)
   else if (length > 0) frame.set(payload, start)
   return frame
+}
+
+/** Encodes a frame without a payload that is written at once. */
+export function encodeControl(type: number, number = 0, topic = ''): Buffer {
+  return encodeFrame(type, number, topic, EMPTY, 0, Buffer.allocUnsafe)
 }
 
 export function encodePartHeader(length: number): Buffer {

@@ -1,20 +1,17 @@
-/** The receiving half of links: subscriptions, and the links that other processes have dialled. */
+/** The receiving half of links: the links that other processes have dialled. */
 import type { FromRelay } from '../actors/mail.ts'
-import { InvalidArgument } from '../errors/errors.ts'
-import { BoundedSet } from '../util/bounded-map.ts'
 import { writeProcesses } from '../wire/messages/link-opener.ts'
+import { Origin } from './call.ts'
 import type { LinkContext } from './context.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
-import { Inbox, Origin } from './inbox.ts'
+import { Inbox } from './inbox.ts'
 import type { Link, Wire } from './link.ts'
-import { checkTopic, FRAME, HANDSHAKE_TIMEOUT_TICKS, MAX_TOPICS } from './protocol.ts'
+import { FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+import { Subscriptions } from './subscriptions.ts'
 import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
 
-const READY_TIMEOUT_MS = 1_000
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const
-
-const MAX_OVERDUE_SENDERS = 4_096
 
 type Mail<Type> = Extract<FromRelay, { type: Type }>
 
@@ -22,25 +19,18 @@ export class Receiver implements InboundEvents {
   readonly inbox: Inbox
   readonly links = new Set<InboundLink>()
   readonly #context: LinkContext
-  readonly #handlers = new Map<string, readonly MessageHandler[]>()
+  readonly #subscriptions: Subscriptions
   /** The links that gossip relays, by stream. */
   readonly #relayed = new Map<number, InboundLink>()
   readonly #handshakes = new Set<InboundLink>()
   readonly #origins = new Map<string, Origin>()
   #lastSerial = 0
   #isRefusing = false
-  /** The version of the subscriptions, and the `ready` promises that wait for a version. */
-  #version = 0
-  #nextReady: Promise<void> | undefined
-  readonly #readies = new Map<number, () => void>()
-  /** With `share`: senders that have links to other processes of the member, but not yet to this one. */
-  #expected = new Set<number>()
-  /** Senders that may have missed a subscription. Their next links are told. */
-  readonly #overdue = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
 
   constructor(context: LinkContext) {
     this.#context = context
-    this.inbox = new Inbox(context, this.#handlers)
+    this.#subscriptions = new Subscriptions(context)
+    this.inbox = new Inbox(context, this.#subscriptions)
   }
 
   get isActive(): boolean {
@@ -52,25 +42,11 @@ export class Receiver implements InboundEvents {
   }
 
   isSubscribed(topic: string): boolean {
-    return this.#handlers.has(topic)
+    return this.#subscriptions.has(topic)
   }
 
   subscribe(topic: string, handler: MessageHandler): Subscription {
-    checkTopic('subscribe', topic)
-    if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
-    const others = this.#handlers.get(topic) ?? []
-    if (others.length === 0 && this.#handlers.size >= MAX_TOPICS)
-      throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
-    const ready = this.#confirmSoon()
-    for (const link of this.#handshakes) link.isOverdue = true
-    this.#handlers.set(topic, [...others, handler])
-    if (others.length === 0) this.#broadcast(FRAME.subscribe, 0, topic)
-    let isClosed = false
-    const close = (): void => {
-      if (!isClosed) this.#unsubscribe(topic, handler)
-      isClosed = true
-    }
-    return { ready, close }
+    return this.#subscriptions.add(topic, handler)
   }
 
   receive(mail: Exclude<FromRelay, { type: 'link-retire' }>): void {
@@ -101,6 +77,7 @@ export class Receiver implements InboundEvents {
   /** Retires the links of other processes, and closes new ones. */
   stopAccepting(): void {
     this.#isRefusing = true
+    this.#subscriptions.stopWaiting()
     for (const link of this.#relayed.values()) link.retire()
   }
 
@@ -111,6 +88,7 @@ export class Receiver implements InboundEvents {
   tick(): void {
     for (const link of this.#handshakes)
       if (++link.ticks > HANDSHAKE_TIMEOUT_TICKS) link.close('the handshake timed out')
+    for (const link of this.links) link.tick()
     this.inbox.tick()
     const linked = new Set([...this.links].map(({ origin }) => origin))
     for (const [key, origin] of this.#origins)
@@ -126,7 +104,7 @@ export class Receiver implements InboundEvents {
       link.flush()
       link.close('the cluster was shut down')
     }
-    for (const resolve of this.#readies.values()) resolve()
+    this.#subscriptions.close()
   }
 
   describe(): LinkInfo[] {
@@ -134,9 +112,9 @@ export class Receiver implements InboundEvents {
       member: link.origin.name,
       direction: 'inbound',
       process: 0,
-      state: link.isRetiring ? 'closing' : link.confirmedVersion === undefined ? 'connecting' : 'open',
+      state: link.state,
       encrypted: link.isEncrypted,
-      topics: this.#handlers.size,
+      topics: this.#subscriptions.size,
       queuedBytes: link.responses.bytes,
       pending: link.requests.size,
       sentBytes: link.sentBytes,
@@ -145,72 +123,28 @@ export class Receiver implements InboundEvents {
     }))
   }
 
-  onConfirmed(link: InboundLink): void {
+  onAuthenticated(link: InboundLink): void {
     this.#handshakes.delete(link)
-    for (const [version, resolve] of this.#readies) if (this.#isConfirmed(version)) resolve()
+  }
+
+  onWatch(link: InboundLink): void {
+    this.#subscriptions.onWatch(link)
+  }
+
+  onConfirmed(link: InboundLink, version: number): void {
+    this.#subscriptions.onConfirmed(link, version)
   }
 
   onClosed(link: InboundLink): void {
     this.links.delete(link)
-    const isBehind = this.#nextReady !== undefined || !hasConfirmed(link, this.#version)
-    if (link.confirmedVersion === undefined ? link.isOverdue : isBehind) this.#overdue.add(link.origin.id)
-    this.onConfirmed(link)
-  }
-
-  #unsubscribe(topic: string, handler: MessageHandler): void {
-    const handlers = [...(this.#handlers.get(topic) ?? [])]
-    handlers.splice(handlers.lastIndexOf(handler), 1)
-    if (handlers.length > 0) this.#handlers.set(topic, handlers)
-    else if (this.#handlers.delete(topic)) this.#broadcast(FRAME.unsubscribe, 0, topic)
-  }
-
-  /** All subscriptions of one turn are confirmed together. */
-  #confirmSoon(): Promise<void> {
-    if (this.links.size === 0 && this.#expected.size === 0) return Promise.resolve()
-    this.#nextReady ??= new Promise((resolve) =>
-      this.#context.environment.defer(() => this.#confirm(resolve)),
-    )
-    return this.#nextReady
-  }
-
-  #confirm(resolve: () => void): void {
-    const { environment } = this.#context
-    const version = ++this.#version
-    this.#nextReady = undefined
-    this.#broadcast(FRAME.topics, version)
-    if (this.#isRefusing || this.#isConfirmed(version)) return resolve()
-    const finish = (): void => {
-      cancel()
-      this.#readies.delete(version)
-      resolve()
-    }
-    const expire = (): void => {
-      // These publishers may still skip messages of the new topics. They report that as a gap.
-      for (const link of this.links) if (!hasConfirmed(link, version)) link.send(FRAME.overdue)
-      for (const sender of this.#expected) this.#overdue.add(sender)
-      this.#expected.clear()
-      finish()
-    }
-    const cancel = environment.timer(READY_TIMEOUT_MS, () => environment.defer(expire))
-    this.#readies.set(version, finish)
-  }
-
-  #isConfirmed(version: number): boolean {
-    for (const link of this.links) if (!hasConfirmed(link, version)) return false
-    return this.#expected.size === 0
-  }
-
-  #broadcast(type: number, number: number, topic?: string, payload?: Uint8Array): void {
-    for (const link of this.links) link.send(type, number, topic, payload)
+    this.#handshakes.delete(link)
+    this.#subscriptions.onClosed(link)
   }
 
   #onProcesses({ processes, senders }: Mail<'link-processes'>): void {
-    this.#broadcast(FRAME.processes, 0, '', writeProcesses(processes))
-    if (senders === undefined) return
-    // A new process can subscribe before this list arrives. Then `ready` has not waited for them.
-    const isLate = this.#handlers.size > 0 && this.#lastSerial === 0
-    if (isLate) for (const sender of senders) this.#overdue.add(sender)
-    else this.#expected = new Set(senders)
+    const payload = writeProcesses(processes)
+    for (const link of this.links) link.send(FRAME.processes, 0, '', payload)
+    if (senders !== undefined) this.#subscriptions.expect(senders, this.#lastSerial === 0)
   }
 
   #acceptRelayed({ stream, source, sender, secret, greeting }: Mail<'link-accepted'>): void {
@@ -230,9 +164,6 @@ export class Receiver implements InboundEvents {
       },
     }
     link.start('responder', secret && { secret, greeting, dialer: source, acceptor: nodeName })
-    this.#expected.delete(sender)
-    link.isOverdue = this.#overdue.delete(sender)
-    if (link.isOverdue) link.send(FRAME.overdue)
   }
 
   #limitHandshakes(source: string): void {
@@ -252,8 +183,9 @@ export class Receiver implements InboundEvents {
     this.#handshakes.add(link)
     this.#checkSender(link)
     this.#context.keepTicking()
-    for (const topic of this.#handlers.keys()) link.send(FRAME.subscribe, 0, topic)
-    link.send(FRAME.topics, this.#version)
+    link.send(FRAME.hello, this.#subscriptions.size)
+    // A dialer of 0.4 sends nothing until it has the topics, except the credit that this asks for.
+    link.send(FRAME.sync)
     return link
   }
 
@@ -273,8 +205,4 @@ function wireTo(link: Link): Wire {
     },
     destroy: () => link.close('the link was closed'),
   }
-}
-
-function hasConfirmed({ confirmedVersion = -1 }: InboundLink, version: number): boolean {
-  return confirmedVersion >= version
 }

@@ -1,9 +1,11 @@
 /** A request of this process, from the call until it is settled. */
 import { Received } from '../actors/payload.ts'
 import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
+import { onAbort } from '../util/abort-signals.ts'
 import type { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import { type Outbox, Outgoing } from './outbox.ts'
+import { OVERHEAD_BYTES } from './protocol.ts'
 import type { Reply } from './types.ts'
 
 class ReceivedReply extends Received implements Reply {
@@ -39,13 +41,15 @@ export class Request extends Outgoing {
   readonly startedAt: number
   /** Undefined until its last byte is sent. Until then, no handler can have received it. */
   carrier: Carrier | undefined
+  /** The queue that it was last added to. */
+  outbox: Outbox | undefined
   readonly #context: LinkContext
   readonly #pending: IdMap<Request>
-  readonly #onAbort: (() => void) | undefined
+  readonly #ignoreSignal: (() => void) | undefined
 
   /** The request is in `pending` until it is settled. */
   constructor(context: LinkContext, pending: IdMap<Request>, id: number, frame: Buffer, call: RequestCall) {
-    super(frame, call.topic)
+    super(frame, call.topic, false, OVERHEAD_BYTES.request)
     this.id = id
     this.call = call
     this.startedAt = context.environment.now()
@@ -53,10 +57,7 @@ export class Request extends Outgoing {
     this.#pending = pending
     pending.set(id, this)
     const { signal } = call
-    if (signal !== undefined) {
-      this.#onAbort = () => this.abort(signal.reason)
-      signal.addEventListener('abort', this.#onAbort)
-    }
+    this.#ignoreSignal = signal && onAbort(signal, () => this.abort(signal.reason))
     context.wakeAt(this.deadline)
   }
 
@@ -94,7 +95,8 @@ export class Request extends Outgoing {
     if (this.isCancelled) return false
     this.isCancelled = true
     this.#pending.delete(this.id)
-    if (this.#onAbort !== undefined) this.call.signal?.removeEventListener('abort', this.#onAbort)
+    this.#ignoreSignal?.()
+    if (this.outboxes > 0 && this.outbox !== undefined) this.outbox.hasCancelled = true
     this.carrier?.onSettled(this.id, isAbandoned)
     return true
   }
@@ -102,6 +104,6 @@ export class Request extends Outgoing {
 
 /** Removes and returns the requests in a queue, or those of one topic. */
 export function removeRequests(outbox: Outbox, topic?: string): Request[] {
-  const removed = outbox.remove((item) => item instanceof Request && item.topic === (topic ?? item.topic))
+  const removed = outbox.remove((item) => item instanceof Request, topic)
   return removed.filter((item) => item instanceof Request)
 }

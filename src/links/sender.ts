@@ -16,6 +16,8 @@ import type { Reply, RequestOptions } from './types.ts'
 const DEFAULT_TIMEOUT_MS = 5_000
 /** A loop that awaits `publish()` would never let a socket be read, so it yields after either limit. */
 const MAX_PER_TURN = { messages: 1_024, bytes: 2 ** 20 } as const
+/** Each wake visits all pending requests, so a timeout can be late by 1 ms for every 250, up to the limit. */
+const TIMEOUT_SLACK = { requestsPerMs: 250, maxMs: 80 } as const
 const RESOLVED = Promise.resolve()
 
 export class Sender {
@@ -110,9 +112,10 @@ export class Sender {
   }
 
   wake(now: number): void {
+    const earliest = now + Math.min(TIMEOUT_SLACK.maxMs, this.requests.size / TIMEOUT_SLACK.requestsPerMs)
     for (const request of this.requests.values()) {
       if (now >= request.deadline) request.fail('timeout')
-      else this.#context.wakeAt(request.deadline)
+      else this.#context.wakeAt(Math.max(earliest, request.deadline))
     }
     for (const destination of this.#destinations.values()) destination.wake(now)
   }

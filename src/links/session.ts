@@ -9,6 +9,8 @@ import { type Cipher, Handshake, type Role, TAG_BYTES } from './noise.ts'
 
 const MAX_RECORD_BYTES = 0xffff
 const MAX_PLAINTEXT_BYTES = MAX_RECORD_BYTES - TAG_BYTES
+/** A public key and a tag. */
+const HANDSHAKE_BYTES = 32 + TAG_BYTES
 
 /** A buffer for one record that no session uses now. Allocating one per record keeps the collector busy. */
 let spareBuffer: Uint8Array | undefined
@@ -39,7 +41,9 @@ export class Session {
   #filled = 0
 
   constructor(role: Role, terms: SessionTerms, seed: Uint8Array, write: (pieces: Uint8Array[]) => void) {
-    const names = Buffer.from(JSON.stringify(['folkmoot link 1', terms.dialer, terms.acceptor]))
+    const names = Buffer.from(
+      JSON.stringify(['folkmoot link 1', asDecoded(terms.dialer), asDecoded(terms.acceptor)]),
+    )
     this.#handshake = new Handshake(role, terms.secret, Buffer.concat([names, terms.greeting]), seed)
     this.#write = write
     if (role === 'initiator') this.#writeHandshake(this.#handshake)
@@ -83,6 +87,8 @@ export class Session {
         this.#lengthBytes += 1
         continue
       }
+      if (this.#handshake !== undefined && this.#length !== HANDSHAKE_BYTES)
+        throw new Error('the handshake message has a wrong length')
       let record = chunk.subarray(at, at + this.#length - this.#filled)
       at += record.length
       if (record.length < this.#length) {
@@ -116,4 +122,11 @@ export class Session {
 
 function lengthPrefix(length: number): Uint8Array {
   return Uint8Array.of(length >> 8, length)
+}
+
+/** One end has a name from its options, and the other from the wire, where it has been UTF-8. */
+function asDecoded(name: string): string {
+  return Buffer.from(name)
+    .toString()
+    .replace(/^\ufeff+/, '')
 }

@@ -57,6 +57,9 @@ export const METRIC_HELP = {
 
   'folkmoot.links.open': 'Open links of this process, by direction.',
   'folkmoot.links.broken': 'Outbound links that broke or could not be opened.',
+  'folkmoot.links.violations':
+    'Links closed because the peer sent an invalid frame or a record that is not authentic.',
+  'folkmoot.links.refused': 'Received messages and requests dropped at a limit of memory.',
   'folkmoot.links.sent.bytes': 'Bytes written to links.',
   'folkmoot.links.received.bytes': 'Bytes read from links.',
   'folkmoot.links.queued.bytes': 'Bytes of messages, requests and responses that wait to be sent.',

@@ -100,6 +100,11 @@ export class LinkWorld {
     return this.connections.filter((end) => !end.isClosed)
   }
 
+  /** For tests that measure memory. */
+  forgetClosedConnections(): void {
+    this.connections.splice(0, this.connections.length, ...this.openConnections)
+  }
+
   /** Starts a member with one process, and lists it. */
   add(name: string, options: ClusterOptions = {}): LinkProcess {
     const started = this.addUnlisted(name, options)
@@ -196,7 +201,10 @@ export class Host {
       dial: () => undefined,
       write: (stream, bytes) => this.#streams.get(stream)?.write(bytes),
       end: (stream) => this.#streams.get(stream)?.destroy(),
-      destroy: (stream) => this.#streams.get(stream)?.destroy(),
+      destroy: (stream) => {
+        this.#streams.get(stream)?.destroy()
+        this.#streams.delete(stream)
+      },
       resolve: () => undefined,
       reply: (id, reply) => this.#replies.get(id)?.(reply),
       log: () => undefined,
@@ -333,7 +341,7 @@ export class LinkProcess {
       relay: (mail) => host.tell(mail),
       probe: (name) => this.probed.push(name),
       messagesLost: (source) => this.onLost(source),
-      handlerFailed: (...failure) => this.failures.push(failure),
+      handlerFailed: (topic, reason, error) => this.failures.push([topic, reason, error]),
     })
   }
 

@@ -34,16 +34,19 @@ test('responds to a request from a thread, until the handler is stopped', async 
   await assert.rejects(one.request('two', 'who', '', PATIENT), { reason: 'no-subscriber' })
 })
 
-test('passes a failure to the caller of a request, and reports that of a published message', async (t) => {
+test('passes a failure to the caller of a request, and reports each failure once', async (t) => {
   const [one, two] = await localPair(t)
   two.handle('message', 'fail', { module, export: 'fail' })
   two.handle('message', 'hang', { module, export: 'hang', timeout: 50 })
-  const failed = once(two, 'handler-failed')
+  const reported: string[] = []
+  two.on('handler-failed', ({ name }) => reported.push(name))
   assert.deepEqual(await causeOf(one.request('two', 'hang', '', PATIENT)), ['threw', 'ERR_HANDLER_TIMEOUT'])
   assert.deepEqual(await causeOf(one.request('two', 'fail', '', PATIENT)), ['threw', 'the handler is broken'])
+  const failed = once(two, 'handler-failed')
   await one.publish('fail')
   const [{ kind, name, reason, error }] = await failed
   assert.deepEqual([kind, name, reason, error.message], ['message', 'fail', 'threw', 'the handler is broken'])
+  assert.deepEqual(reported, ['hang', 'fail', 'fail'])
 })
 
 test('rejects running and queued requests when the handler is stopped', async (t) => {

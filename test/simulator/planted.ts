@@ -209,7 +209,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     trial: 'links, leave',
   },
   'a new process of a share misses messages silently': {
-    source: 'src/links/receiver.ts',
+    source: 'src/links/subscriptions.ts',
     changes: [['if (isLate)', 'if (false)']],
     trial: 'links, shared',
   },

@@ -1,29 +1,15 @@
 /** Peers that are not admitted, stall, do not read, or send malformed bytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LinkOpener } from '../../../src/actors/commands.ts'
 import { addMessage } from '../../../src/actors/message-batches.ts'
 import { FrameReader } from '../../../src/links/frame-reader.ts'
 import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/links/protocol.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
-import { writeOffer } from '../../../src/wire/messages/link-opener.ts'
 import { alive } from '../../helpers/actors/gossip-alone.ts'
-import { type End, type Host, LinkWorld } from '../../helpers/link-world.ts'
+import { LinkWorld } from '../../helpers/link-world.ts'
 import { SEED, scaled } from '../../helpers/scale.ts'
-import { MiB, NEW_KEY, never, numbers, pair, WITH_KEY } from './scene.ts'
-
-/** Sends an opener of `from` to `b`, and ignores all that comes back. */
-async function dial(from: Host, ip?: string): Promise<End> {
-  const { world } = from
-  const offer = writeOffer({ receiver: 0, sender: world.connections.length, secret: new Uint8Array(32) })
-  const opener = await from.ask<LinkOpener>({ type: 'link-opener', name: 'b', offer })
-  const end = world.connect(world.hosts.get('b'), { data: () => undefined, closed: () => undefined }, ip)
-  assert.ok(end)
-  end.write(opener.bytes)
-  await world.run(2)
-  return end
-}
+import { dial, MiB, NEW_KEY, never, numbers, pair, WITH_KEY } from './scene.ts'
 
 function header(type: number, length: number): Buffer {
   const bytes = encodePartHeader(length)
@@ -99,6 +85,90 @@ test('bounds stalled handshakes for each member, for the process and in time', a
   assert.deepEqual([connecting(), world.openConnections.length], [0, 2])
 })
 
+test('sends no topic before the peer has proved that it has the key', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a', WITH_KEY), world.add('b', WITH_KEY)]
+  for (const topic of numbers(5_000)) b.record(topic)
+  const recorded: Uint8Array[] = []
+  world.tamper = (bytes, from) => {
+    if (from === world.connections[0]) recorded.push(bytes)
+    return bytes
+  }
+  void a.publish('1', 'once')
+  await world.run(1_000)
+  let received = 0
+  const replay = world.connect(b.host, {
+    data: ({ length }) => (received += length),
+    closed: () => undefined,
+  })
+  // The opener and the handshake message
+  for (const bytes of recorded.slice(0, 2)) {
+    replay?.write(bytes)
+    await world.run(10)
+  }
+  assert.deepEqual([replay?.isClosed, received > 50, received < 200], [false, true, true])
+  assert.equal(b.stats['links.queued.bytes'], 0)
+  const from = world.now
+  await world.outcome(b.record('new').ready)
+  assert.ok(world.now - from < 10)
+})
+
+for (const [name, greeting] of [
+  ['refuses', Uint8Array.of(0x52, 0, 1, 0, 0, 0, 7)],
+  ['accepts', Uint8Array.of(0x4c, 0, 1, 0, 0, 0, 7)],
+] as const) {
+  test(`loses nothing after a wrong greeting that ${name}`, async () => {
+    const world = new LinkWorld()
+    const [a, b] = [world.add('a', WITH_KEY), world.add('b', WITH_KEY)]
+    b.record('news')
+    world.tamper = (bytes, from) =>
+      from === world.connections[0].other && bytes[0] === 0x4c ? greeting : bytes
+    for (const text of numbers(50)) {
+      void a.publish('news', text)
+      await world.run(100)
+    }
+    assert.deepEqual(b.log, numbers(50))
+  })
+}
+
+test('dials a member again after all processes of a wrong greeting have turned out to be gone', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  b.record('news')
+  world.tamper = (bytes, from) => {
+    const isGreeting = world.connections.some(({ other }) => other === from) && world.now < 3_000
+    return isGreeting ? Uint8Array.of(0x52, 0, 1, 0, 0, 0, world.connections.length === 1 ? 7 : 8) : bytes
+  }
+  void a.publish('news', 'first')
+  await world.run(15_000)
+  void a.publish('news', 'second')
+  await world.run(1_000)
+  assert.ok(['first,second', 'lost,second'].includes(b.log.join()), b.log.join())
+})
+
+test('frees the memory of a large payload whose parts do not come, and reports it if they do', async () => {
+  const { world, a, b } = await pair()
+  b.record('news')
+  const end = await dial(a.host)
+  const part = encodeFrame(FRAME.part, 0, '', new Uint8Array(65_536))
+  end.write(encodeFrame(FRAME.hello))
+  end.write(encodeFrame(FRAME.message, 0, 'news', new Uint8Array(2 * 65_536)).subarray(0, 14))
+  await world.run(29_000)
+  assert.equal(b.stats['links.held.bytes'], 2 * 65_536)
+  await world.run(2_000)
+  assert.equal(b.stats['links.held.bytes'], 0)
+  end.write(Buffer.concat([part, part, encodeFrame(FRAME.message, 0, 'news', 'next')]))
+  await world.run(10)
+  assert.deepEqual([b.log, end.isClosed], [['lost', 'next'], false])
+})
+
+test('encrypts the links of members whose names do not survive UTF-8', async () => {
+  for (const name of ['\ufeffa', 'a\ud800']) {
+    const { world, result } = await pair(WITH_KEY)
+    assert.equal(await result(world.add(name, WITH_KEY).request('b', 'echo', 'ok')), 'ok')
+  }
+})
+
 test('gives up a dial that gets no handshake', async () => {
   const { world, a, result } = await pair()
   world.add('blocked').block()
@@ -157,6 +227,7 @@ const VIOLATIONS = {
     encodeFrame(FRAME.part, 0, '', 'xx'),
     encodePartHeader(65_536),
   ],
+  'a confirmation of an unknown version': [encodeFrame(FRAME.confirm, 1_000)],
   'credit for unsent frames': [encodeFrame(FRAME.credit, MiB)],
 }
 
@@ -166,7 +237,7 @@ for (const [name, frames] of Object.entries(VIOLATIONS)) {
     const end = await dial(a.host)
     end.write(Buffer.concat(frames))
     await world.run(10)
-    assert.deepEqual([end.isClosed, b.stats['links.held.bytes']], [true, 0])
+    assert.deepEqual([end.isClosed, b.stats['links.held.bytes'], b.stats['links.violations']], [true, 0, 1])
   })
 }
 
@@ -198,7 +269,11 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
       seen.push(reason)
       reader.stop()
     }
-    const reader: FrameReader = new FrameReader({ onFrame: (frame) => seen.push(frame), close }, memory)
+    const note = (frame: Frame) => seen.push(frame)
+    const reader: FrameReader = new FrameReader(
+      { onFrame: note, onSkipped: note, hasRoomFor: (bytes) => bytes % 2 === 0, onViolation: close },
+      memory,
+    )
     for (let at = 0, end = 0; at < bytes.length; at = end) {
       end = at + chunkBytes()
       reader.read(bytes.subarray(at, end))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Message } from '../../../src/links/types.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { MiB, never, numbers, pair } from './scene.ts'
 
@@ -96,13 +97,28 @@ test('reports the error of a handler, and calls the others', async () => {
   assert.deepEqual([b.log, b.failures], [['text'], [['news', 'threw', error]]])
 })
 
-test('keeps at most 4 KiB alive for a small payload', async () => {
-  const { world, a, b } = await pair()
-  const buffers = new Set<ArrayBufferLike>()
-  b.subscribe('news', ({ payload }) => buffers.add(payload.buffer))
-  for (const text of numbers(1_000)) void a.publish('news', text.padEnd(100), 'b')
-  await world.run(10)
-  assert.ok(buffers.size < 50 && [...buffers].every(({ byteLength }) => byteLength <= 4_096))
+test('gives each handler a payload of its own, which it may change or transfer', async () => {
+  const { world, a, b, result } = await pair()
+  const texts = ['', 'small', 'x'.repeat(5_000), 'y'.repeat(200_000)]
+  const kept: Message[] = []
+  const transfer = ({ payload }: Pick<Message, 'payload'>) => {
+    assert.equal(payload.buffer.byteLength, payload.length)
+    structuredClone(payload, { transfer: [payload.buffer as ArrayBuffer] })
+  }
+  b.subscribe('news', ({ payload }) => payload.fill(0))
+  b.subscribe('news', (message) => kept.push(message))
+  b.subscribe('news', transfer)
+  for (const text of [...texts, ...texts]) void a.publish('news', text, 'b')
+  const replies = [...texts, ...texts].map(async (text) => {
+    const reply = await a.request('b', 'echo', text)
+    const isIntact = reply.text() === text
+    transfer(reply)
+    return isIntact
+  })
+  assert.deepEqual(await world.outcome(Promise.all(replies)), Array(8).fill(true))
+  await world.run(100)
+  assert.deepEqual([kept.map((message) => message.text()), b.failures], [[...texts, ...texts], []])
+  assert.equal(await result(world.add('c').request('b', 'echo', 'new link')), 'new link')
 })
 
 test('lets a slow subscriber set the pace, without loss and without delay for other topics', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RequestFailed } from '../../../src/errors/links.ts'
+import { encodeFrame, FRAME } from '../../../src/links/protocol.ts'
 import type { Message } from '../../../src/links/types.ts'
 import { MiB, never, numbers, pair, tally, WITH_KEY } from './scene.ts'
 
@@ -76,7 +77,32 @@ test('returns the message and the code of a thrown error, but not its stack', as
     b.subscribe(`invalid ${i}`, handler)
     assert.equal(await result(a.request('b', `invalid ${i}`)), 'threw, may have run')
   }
+  assert.deepEqual(
+    b.failures.map(([topic, reason]) => `${topic} ${reason}`),
+    ['throw threw', 'invalid 0 threw', 'invalid 1 threw', 'invalid 2 threw'],
+  )
+  assert.match(Object(b.failures[0][2]).stack, /secretFunction/)
+})
+
+test('reports no failure for a handler that stops because its request was aborted', async () => {
+  const { world, a, b, result } = await pair()
+  b.subscribe('work', ({ signal }) => world.sleep(500).then(() => signal.throwIfAborted()))
+  assert.equal(await result(a.request('b', 'work', '', { timeout: 100 })), 'timeout, may have run')
+  await world.run(1_000)
   assert.deepEqual(b.failures, [])
+})
+
+test('escapes and truncates the error text of a peer', async () => {
+  const { world, a, b } = await pair()
+  b.subscribe('hang', never)
+  const request = a.request('b', 'hang')
+  await world.run(10)
+  const sent = { message: `one\ntwo \x1b[2J${'x'.repeat(5_000)}`, code: '\r\u202e' }
+  world.connections[0].other.write(encodeFrame(FRAME.failure, 2, 'threw', JSON.stringify(sent)))
+  const error = await world.outcome(request)
+  assert.ok(error instanceof RequestFailed)
+  assert.ok(error.message.includes('one\\ntwo \\x1b[2Jxxx') && error.message.length < 1_100)
+  assert.equal(error.cause?.code, '\\r\\u202e')
 })
 
 test('fails immediately, without a dial, for members that cannot respond', async () => {

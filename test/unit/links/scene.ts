@@ -1,9 +1,11 @@
 /** What the tests of links share. */
 import assert from 'node:assert/strict'
+import type { LinkOpener } from '../../../src/actors/commands.ts'
 import { RequestFailed } from '../../../src/errors/links.ts'
 import type { Reply } from '../../../src/links/types.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
-import { LinkWorld } from '../../helpers/link-world.ts'
+import { writeOffer } from '../../../src/wire/messages/link-opener.ts'
+import { type End, type Host, LinkWorld } from '../../helpers/link-world.ts'
 
 export const MiB = 2 ** 20
 export const [KEY, NEW_KEY] = [1, 2].map((byte) => new Uint8Array(32).fill(byte))
@@ -37,4 +39,16 @@ export async function tally(world: LinkWorld, requests: Promise<Reply>[]): Promi
   }
   await world.outcome(Promise.all(requests.map((request) => request.then(count, count))))
   return counts
+}
+
+/** Sends an opener of `from` to `b`, and ignores all that comes back. */
+export async function dial(from: Host, ip?: string): Promise<End> {
+  const { world } = from
+  const offer = writeOffer({ receiver: 0, sender: world.connections.length, secret: new Uint8Array(32) })
+  const opener = await from.ask<LinkOpener>({ type: 'link-opener', name: 'b', offer })
+  const end = world.connect(world.hosts.get('b'), { data: () => undefined, closed: () => undefined }, ip)
+  assert.ok(end)
+  end.write(opener.bytes)
+  await world.run(2)
+  return end
 }

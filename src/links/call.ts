@@ -1,0 +1,134 @@
+/** The records of the inbox: each received call, and the sender and topic that it counts toward. */
+import { Received } from '../actors/payload.ts'
+import { Fifo } from '../util/fifo.ts'
+import type { IdMap } from '../util/id-map.ts'
+import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from './protocol.ts'
+import type { Message } from './types.ts'
+
+/** The running handlers of a topic, or of all topics of a sender. */
+export class Load {
+  runningHandlers = 0
+  runningBytes = 0
+  /** Ticks at its limit in which no handler has started or finished. */
+  idleTicks = 0
+
+  count(change: 1 | -1, bytes: number): void {
+    this.idleTicks = 0
+    this.runningHandlers += change
+    this.runningBytes += change * bytes
+  }
+}
+
+/** One topic of a sender. */
+export class Lane extends Load {
+  readonly backlog = new Fifo<Call>()
+  /** Whether it waits for its turn in `Origin.ready`. */
+  isReady = false
+}
+
+/** A process that sends to this one. It outlives its links, so that the order holds across them. */
+export class Origin extends Load {
+  readonly name: string
+  readonly id: number
+  /** The topics that have running handlers or a backlog. */
+  readonly lanes = new Map<string, Lane>()
+  /** The lanes whose backlog may be able to move, in the order of their turns. */
+  readonly ready = new Fifo<Lane>()
+  /** The lanes that wait until responses have been sent. */
+  readonly congested = new Set<Lane>()
+  /** Whether it waits for its turn among the senders. */
+  isReady = false
+  /** A message was dropped for lack of memory, and the application has not been told. */
+  hasGap = false
+  heldBytes = 0
+  /** The serial number of the newest link that has carried its frames. */
+  newestLink = 0
+
+  constructor(name: string, id: number) {
+    super()
+    this.name = name
+    this.id = id
+  }
+}
+
+/** The link that a call has arrived on. */
+export interface Caller {
+  readonly origin: Origin
+  /** Its requests that are in a backlog or running. */
+  readonly requests: IdMap<Call>
+  /** Whether so many responses wait that no further request of the topic should run. */
+  isCongested(topic: string): boolean
+  /** Throws if the value cannot be sent. */
+  respond(call: Call, value: unknown): void
+  fail(call: Call, reason: 'no-subscriber' | 'full' | 'threw', error?: unknown): void
+  onQueued(call: Call): void
+  onDequeued(call: Call): void
+  onSaturated(topic: string): void
+}
+
+/** A message, a request or a gap, from its arrival until its handlers have finished. */
+export class Call {
+  readonly frame: Frame
+  readonly caller: Caller
+  /** What it costs in a throttle's grant. */
+  readonly cost: number
+  /** What it counts toward the limits of memory. */
+  readonly size: number
+  /** Handlers whose promises are pending. */
+  running = 0
+  /** Its key among the running calls. */
+  id = 0
+  isDone = false
+  #controller: AbortController | undefined
+
+  constructor(frame: Frame, caller: Caller) {
+    this.frame = frame
+    this.caller = caller
+    this.cost = FRAME_COST_BYTES + frame.payload.length
+    this.size = OVERHEAD_BYTES.call + frame.topic.length + frame.payload.length
+  }
+
+  get isRequest(): boolean {
+    return this.frame.type === FRAME.request
+  }
+
+  get isGap(): boolean {
+    return this.frame.type === FRAME.gap
+  }
+
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted ?? false
+  }
+
+  /** Created on demand, since most handlers never read it. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController()
+    return this.#controller.signal
+  }
+
+  abort(reason: string): void {
+    this.#controller ??= new AbortController()
+    this.#controller.abort(new DOMException(reason, 'AbortError'))
+  }
+}
+
+export class ReceivedMessage extends Received implements Message {
+  override readonly topic: string
+  readonly source: string
+  readonly isRequest: boolean
+  override readonly payload: Uint8Array
+  readonly #call: Call
+
+  constructor(call: Call, payload: Uint8Array) {
+    super()
+    this.topic = call.frame.topic
+    this.source = call.caller.origin.name
+    this.isRequest = call.isRequest
+    this.payload = payload
+    this.#call = call
+  }
+
+  get signal(): AbortSignal {
+    return this.#call.signal
+  }
+}

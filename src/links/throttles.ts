@@ -1,0 +1,63 @@
+/** The topics that have calls of one link in a backlog, and what their sender has yet to be told. */
+import type { Batch } from './outbox.ts'
+import { FRAME } from './protocol.ts'
+
+interface Throttle {
+  readonly topic: string
+  calls: number
+  /** The cost of the calls that have left the backlog since the last grant. */
+  grant: number
+  isAnnounced: boolean
+  isSaturated: boolean
+}
+
+export class Throttles {
+  readonly #throttles = new Map<string, Throttle>()
+  readonly #changed = new Set<Throttle>()
+
+  onQueued(topic: string): void {
+    const known = this.#throttles.get(topic)
+    const throttle = known ?? { topic, calls: 0, grant: 0, isAnnounced: false, isSaturated: false }
+    throttle.calls += 1
+    if (known !== undefined) return
+    this.#throttles.set(topic, throttle)
+    this.#changed.add(throttle)
+  }
+
+  onDequeued(topic: string, cost: number): void {
+    const throttle = this.#throttles.get(topic)
+    if (throttle === undefined) return
+    throttle.calls -= 1
+    throttle.grant += cost
+    if (throttle.calls > 0 || throttle.isAnnounced || throttle.isSaturated) this.#changed.add(throttle)
+    else this.#forget(throttle)
+  }
+
+  onSaturated(topic: string): void {
+    const throttle = this.#throttles.get(topic)
+    if (throttle === undefined) return
+    throttle.isSaturated = true
+    this.#changed.add(throttle)
+  }
+
+  fill(batch: Batch): void {
+    for (const throttle of this.#changed) {
+      if (batch.isFull) return
+      const { topic, calls, grant, isAnnounced } = throttle
+      this.#changed.delete(throttle)
+      if (throttle.isSaturated) batch.addControl(FRAME.saturated, 0, topic)
+      if (calls === 0) {
+        this.#forget(throttle)
+        if (isAnnounced) batch.addControl(FRAME.resume, 0, topic)
+      } else if (grant > 0 || !isAnnounced) batch.addControl(FRAME.throttle, isAnnounced ? grant : 0, topic)
+      throttle.grant = 0
+      throttle.isAnnounced = true
+      throttle.isSaturated = false
+    }
+  }
+
+  #forget(throttle: Throttle): void {
+    this.#throttles.delete(throttle.topic)
+    this.#changed.delete(throttle)
+  }
+}
