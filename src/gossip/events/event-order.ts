@@ -117,6 +117,7 @@ export class EventOrder {
     if (seq === stream.next && !this.#waits(stream)) this.#deliver(event)
     else {
       stream.held.set(seq, event)
+      stream.heldAt = this.#context.clock.now
       this.held += 1
     }
     this.#drain(stream)
@@ -139,6 +140,25 @@ export class EventOrder {
     }
     this.#skipTo(stream, end)
     this.#drain(stream)
+  }
+
+  /** Takes back everything that was believed about the numbers above `newest`. */
+  retract(stream: SenderStream, newest: number): void {
+    for (const waiting of [stream.held, stream.parked]) {
+      const wrong = [...waiting.keys()].filter((seq) => seq > newest)
+      for (const seq of wrong) waiting.delete(seq)
+      this.held -= wrong.length
+    }
+    stream.newest = newest
+    stream.history.retract(newest)
+    stream.history.add(newest, this.#context.clock.now)
+    const end = newest + 1
+    if (stream.first > end) stream.first = stream.next = 0
+    // Genuine events may have arrived since the wrong report. They are requested again.
+    else if (stream.next > end) stream.next = stream.skippedTo > end ? Math.min(stream.skippedFrom, end) : end
+    if (stream.skippedTo > end) stream.skippedFrom = stream.skippedTo = 0
+    this.gaps.delete(stream)
+    this.#check(stream)
   }
 
   /** Ends the wait for the sender's previous process, if its time is up. */
@@ -173,8 +193,10 @@ export class EventOrder {
   }
 
   #skipTo(stream: SenderStream, seq: number): void {
-    if (seq > stream.next) this.#listener.lose(stream, seq - stream.next)
-    stream.next = seq
+    if (seq <= stream.next) return
+    this.#listener.lose(stream, seq - stream.next)
+    if (stream.skippedTo !== stream.next) stream.skippedFrom = stream.next
+    stream.next = stream.skippedTo = seq
   }
 
   #drain(stream: SenderStream): void {

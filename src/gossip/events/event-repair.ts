@@ -5,7 +5,8 @@
  */
 
 import type { TimedPart } from '../../actors/actor.ts'
-import { toLatin } from '../../util/bytes.ts'
+import { isEqual, toLatin } from '../../util/bytes.ts'
+import { TokenBucket } from '../../util/rate-limits.ts'
 import {
   type NewestEvents,
   type RepairResponse,
@@ -16,6 +17,7 @@ import type { EventGap, Route } from './event-gap.ts'
 import type { EventOrder } from './event-order.ts'
 import type { RepairRoutes } from './repair-routes.ts'
 import type { SenderStream } from './sender-stream.ts'
+import { StreamChecks } from './stream-checks.ts'
 import type { StreamStarts } from './stream-starts.ts'
 
 /** Probes without a response until other members are probed too, and until a relay is tried. */
@@ -23,6 +25,13 @@ const OTHERS_AFTER_PROBES = 2
 const RELAY_AFTER_PROBES = 2
 /** A larger request is repeated only after a probe, because it could add to an overload. */
 const MAX_REPEATED_EVENTS = 16
+/**
+ * The rate limit for all requests and probes about senders that are gone. One state can list
+ * thousands of them, while a running member has one stream. Further messages count as lost packets.
+ */
+const GONE_BUDGET = { burst: 2_000, perSecond: 500 }
+/** The number in a sender's ping is normally no older than this. */
+const MAX_PING_LAG_MS = 2_000
 
 export interface RepairedEvents {
   /** Accepts an event that was requested. */
@@ -39,6 +48,8 @@ export class EventRepair implements TimedPart {
   readonly #starts: StreamStarts
   readonly #routes: RepairRoutes
   readonly #events: RepairedEvents
+  readonly #checks: StreamChecks
+  readonly #goneBudget = new TokenBucket(GONE_BUDGET.burst, GONE_BUDGET.perSecond)
   #lastProbe = 0
 
   constructor(
@@ -53,6 +64,7 @@ export class EventRepair implements TimedPart {
     this.#starts = starts
     this.#routes = routes
     this.#events = events
+    this.#checks = new StreamChecks(context, order)
   }
 
   get wakeAt(): number {
@@ -75,22 +87,32 @@ export class EventRepair implements TimedPart {
     }
   }
 
-  onAnswer({ source, processNumber, first, hasEnded, events, probe, marks }: RepairResponse): void {
+  onAnswer(response: RepairResponse): void {
+    const { source, processNumber, first, hasEnded, events, probe, marks } = response
     const order = this.#order
     const stream = order.table.find(source, 0, source.length, processNumber)
     if (stream === undefined) return
     if (order.isOwn(stream)) return this.#events.confirm(probe)
     // Only the sender names a first event.
     if (hasEnded || first > 0) stream.hasEnded = hasEnded
+    if (first > 0) this.#checks.onHistory(stream, probe, marks)
     if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 ? 'sender' : 'peer')
     // A sender of version 0.3 has no history. It names its first event since the Lamport time of
     // the join.
     else if (first > 0 && probe === 0) order.begin(stream, first)
-    if (stream.first > 0) order.giveUp(stream, first)
+    if (stream.first > 0 && first > 0) this.#onOldestKept(stream, response)
     if (events.length > 0) order.gaps.get(stream)?.onEvents(this.#context.clock.now)
     for (const event of events) this.#events.take(event)
     const gap = order.gaps.get(stream)
     if (gap !== undefined) this.#request(stream, gap, gap.onProbeResponse(probe, this.#context.clock.now))
+  }
+
+  /** Asks a sender whether its stream has really got as far as this member believes. */
+  check(stream: SenderStream): void {
+    if (!this.#checks.begin(stream, this.#lastProbe + 1)) return
+    this.#lastProbe += 1
+    // Any Lamport time asks for the history.
+    this.#send(stream, directRoute(stream), [stream.newest, stream.newest], this.#lastProbe, 1)
   }
 
   onNewest({ from, newest }: NewestEvents): void {
@@ -104,10 +126,26 @@ export class EventRepair implements TimedPart {
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const stream = order.findOrAdd(source, 0, source.length, processNumber)
-      if (order.isOwn(stream) || seq <= stream.newest) continue
-      stream.witness = peer
-      order.noteNewest(stream, seq)
+      if (!order.isOwn(stream)) this.#onReported(stream, seq, peer)
     }
+  }
+
+  #onReported(stream: SenderStream, seq: number, peer: Uint8Array): void {
+    if (seq > stream.newest) {
+      stream.witness = peer
+      return this.#order.noteNewest(stream, seq)
+    }
+    const expected = stream.history.sentBefore(this.#context.clock.now - MAX_PING_LAG_MS)
+    if (seq < expected && isEqual(peer, stream.source)) this.check(stream)
+  }
+
+  /** The sender has named the first event that it still has. */
+  #onOldestKept(stream: SenderStream, { first, events, probe }: RepairResponse): void {
+    const isWithheld = probe === 0 && events.length === 0 && first <= stream.next && stream.hasGap
+    if (isWithheld) return this.check(stream)
+    // Events that only this response implies are requested first, in case the number is wrong.
+    this.#order.giveUp(stream, Math.min(first, stream.newest + 1))
+    this.#order.noteNewest(stream, first - 1)
   }
 
   #expire(stream: SenderStream, gap: EventGap): void {
@@ -149,10 +187,18 @@ export class EventRepair implements TimedPart {
     return peer === undefined ? undefined : { peer, isRelayed: false }
   }
 
-  #send(stream: SenderStream, { peer, isRelayed }: Route, ranges: number[], probe: number): void {
-    const { members, self, counters } = this.#context
+  #send(
+    stream: SenderStream,
+    { peer, isRelayed }: Route,
+    ranges: number[],
+    probe: number,
+    since = stream.first === 0 ? this.#events.joinTime() : 0,
+  ): void {
+    const { members, self, counters, clock } = this.#context
+    if (this.#routes.rowOf(peer) < 0) return
+    if (this.#isGone(stream) && !this.#goneBudget.take(clock.now))
+      return counters.add('drop.event-repair-rate')
     const { source, processNumber } = stream
-    const since = stream.first === 0 ? this.#events.joinTime() : 0
     const from = members.name(self.row)
     counters.add('events.asked')
     const request = writeRepairRequest({

@@ -6,6 +6,7 @@
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {
+  MAX_RESPONSE_EVENTS,
   RESPONSE_FRAME,
   type RepairRequest,
   type RepairResponse,
@@ -19,7 +20,6 @@ import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 
 /** The rate limit for retransmitted events. The peer requests the rest again. */
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
-const MAX_EVENTS_PER_REQUEST = 1_024
 /** Bytes that a relay adds to a message, besides a name. */
 const RELAY_FRAME_BYTES = 64
 
@@ -58,7 +58,8 @@ export class EventResponder {
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
     if (probe > 0) {
       if (!isOwn && !hasEnded && !this.#canHelp(request, stream)) return
-      if (since > 0) response.marks = stream?.history.aged(clock.now, Number.POSITIVE_INFINITY) ?? []
+      if (since > 0)
+        response.marks = stream?.history.aged(clock.now, Number.POSITIVE_INFINITY, stream.announced) ?? []
       return this.#routes.send(from, writeRepairResponse(response), isRelayed)
     }
     const found = isOwn
@@ -85,7 +86,7 @@ export class EventResponder {
     const { clock, counters } = this.#context
     const events: Uint8Array[] = []
     for (const { event } of found) {
-      if (events.length === MAX_EVENTS_PER_REQUEST || !this.#budget.take(clock.now)) break
+      if (events.length === MAX_RESPONSE_EVENTS || !this.#budget.take(clock.now)) break
       events.push(event.bytes)
     }
     counters.add('events.repaired', events.length)

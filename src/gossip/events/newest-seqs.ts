@@ -59,14 +59,14 @@ export class NewestSeqs implements TimedPart {
     const first = random.below(recent.length)
     const list: NewestEvent[] = []
     let bytes = 0
-    for (const { source, processNumber, newest } of [
+    for (const { source, processNumber, announced } of [
       ...own,
       ...recent.slice(first),
       ...recent.slice(0, first),
     ]) {
       bytes += source.length + ENTRY_BYTES
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
-      list.push({ source, processNumber, seq: newest })
+      list.push({ source, processNumber, seq: announced })
     }
     outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? EMPTY : writeNewest(list) })
   }

@@ -58,10 +58,16 @@ export class SendHistory {
     return this.#marks.findLast(({ at }) => at < time)?.seq ?? 0
   }
 
-  /** The marks of the last `withinMs`, and the one before them. */
-  aged(now: number, withinMs: number): AgedMark[] {
-    const before = this.#marks.findLastIndex(({ at }) => at <= now - withinMs)
-    return this.#marks.slice(Math.max(0, before)).map(({ seq, at }) => ({ seq, ageMs: Math.floor(now - at) }))
+  /** Forgets the marks above a number. */
+  retract(newest: number): void {
+    this.#marks = this.#marks.filter(({ seq }) => seq <= newest)
+  }
+
+  /** The marks of the last `withinMs`, and the one before them, up to the number `newest`. */
+  aged(now: number, withinMs: number, newest = Number.POSITIVE_INFINITY): AgedMark[] {
+    const marks = this.#marks.filter(({ seq }) => seq <= newest)
+    const before = marks.findLastIndex(({ at }) => at <= now - withinMs)
+    return marks.slice(Math.max(0, before)).map(({ seq, at }) => ({ seq, ageMs: Math.floor(now - at) }))
   }
 
   /** Keeps the distance between marks proportional to their age. */

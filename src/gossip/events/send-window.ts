@@ -65,10 +65,12 @@ export class SendWindow {
     if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#probe(own)
   }
 
-  onResponse(probe: number): void {
+  onResponse(probe: number, { newest }: SenderStream): void {
     const receiver = this.#receivers.at(probe % MAX_RECEIVERS)
     if (probe === 0 || receiver === undefined) return
-    receiver.confirmed = Math.max(receiver.confirmed ?? 0, Math.floor(probe / MAX_RECEIVERS))
+    const seq = Math.floor(probe / MAX_RECEIVERS)
+    if (seq > newest) return this.#context.counters.add('drop.event-number')
+    receiver.confirmed = Math.max(receiver.confirmed ?? 0, seq)
     receiver.probedAt = undefined
   }
 

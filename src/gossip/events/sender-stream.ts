@@ -9,6 +9,9 @@
 import type { EventSource, SeenEvent } from '../../actors/event-records.ts'
 import { SendHistory } from './send-history.ts'
 
+/** A number that is further ahead of the delivered events is not passed on to other members. */
+const MAX_ANNOUNCED_LEAD = 8_192
+
 /** How an event arrived: by gossip, in response to a request, or in the state of a peer. */
 export type Arrival = 'message' | 'answer' | 'state'
 
@@ -44,6 +47,11 @@ export class SenderStream {
   next = 0
   /** The highest number that is known to exist. */
   newest = 0
+  /** The last run of events that were reported as lost: its first number, and the one after it. */
+  skippedFrom = 0
+  skippedTo = 0
+  /** When an event last had to wait. */
+  heldAt = Number.NEGATIVE_INFINITY
   /** The Lamport time of the last event that was delivered. */
   deliveredTime = 0
   /** Whether the process has exited. */
@@ -64,6 +72,11 @@ export class SenderStream {
   /** Whether an event is known to exist and was neither delivered nor reported. */
   get hasGap(): boolean {
     return this.next <= this.newest
+  }
+
+  /** The highest number that this member reports to others. */
+  get announced(): number {
+    return this.next > 0 && this.newest - this.next >= MAX_ANNOUNCED_LEAD ? this.next - 1 : this.newest
   }
 
   /** Whether this event has not arrived yet. */

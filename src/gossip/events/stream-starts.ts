@@ -90,9 +90,9 @@ export class StreamStarts {
     this.onContact()
     return [...this.#order.table.all]
       .filter(({ history }) => history.lastAt > now - MAX_SILENCE_MS)
-      .map(({ source, processNumber, history }) => ({
+      .map(({ source, processNumber, history, announced }) => ({
         ...{ source, processNumber },
-        marks: history.aged(now, reason === 'join' ? JOIN_HISTORY_MS : 0),
+        marks: history.aged(now, reason === 'join' ? JOIN_HISTORY_MS : 0, announced),
       }))
   }
 

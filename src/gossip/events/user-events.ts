@@ -41,6 +41,14 @@ import { OldEventLimit } from './old-events.ts'
 import { RepairRoutes } from './repair-routes.ts'
 import { SendWindow } from './send-window.ts'
 import type { Arrival, SenderStream, SequencedEvent } from './sender-stream.ts'
+import {
+  isValidName,
+  isValidNewest,
+  isValidOrigin,
+  isValidRequest,
+  isValidResponse,
+  isValidSummary,
+} from './stream-bounds.ts'
 import { type StateOrigin, StreamStarts } from './stream-starts.ts'
 
 /** How often to check whether dispatch has room again. */
@@ -84,6 +92,8 @@ export class UserEvents implements TimedPart {
   readonly #names: CappedNames
   /** Whether the state that is being merged belongs to a join that wants old events. */
   #isReplaying = false
+  /** Whether the event that is being applied comes from this process. */
+  #isSending = false
 
   constructor(context: GossipContext) {
     const { settings, counters } = context
@@ -94,9 +104,11 @@ export class UserEvents implements TimedPart {
     const routes = new RepairRoutes(context)
     const direct = new DirectEvents(context)
     const window = new SendWindow(context, routes, direct)
-    const sender = new EventSender(context, order, window, direct, (message) =>
-      this.apply(message, 0, message.length),
-    )
+    const sender = new EventSender(context, order, window, direct, (message) => {
+      this.#isSending = true
+      this.apply(message, 0, message.length)
+      this.#isSending = false
+    })
     this.#context = context
     this.#names = new CappedNames(counters, 'serf.events.name')
     this.seen = new SeenEvents(settings.eventBuffer)
@@ -113,7 +125,7 @@ export class UserEvents implements TimedPart {
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
       joinTime: () => this.old.estimatedJoinTime,
-      confirm: (probe) => window.onResponse(probe),
+      confirm: (probe) => window.onResponse(probe, order.own),
     })
     this.#timed = [this.#repair, this.#newest, sender, direct]
   }
@@ -153,7 +165,8 @@ export class UserEvents implements TimedPart {
     const { lamport, counters } = this.#context
     const cursor = this.#cursor
     if (this.#isTooLong(end - start - 1)) return
-    if (!readUserEvent(cursor, bytes, start + 2, end)) return counters.add('drop.user-event')
+    if (!readUserEvent(cursor, bytes, start + 2, end) || !isValidOrigin(cursor))
+      return counters.add('drop.user-event')
     if (!lamport.events.admits(cursor.lamportTime)) return counters.add('drop.lamport-time')
     lamport.events.witness(cursor.lamportTime)
     if (cursor.seq > 0) this.#applySequenced(start, end, arrival)
@@ -165,16 +178,16 @@ export class UserEvents implements TimedPart {
     const type = bytes[start + 1]
     if (type === SERF.eventQuestion) {
       const request = readRepairRequest(bytes, start + 2, end)
-      if (request !== undefined) {
+      if (request !== undefined && isValidRequest(request)) {
         this.#routes.addPeer(request.from)
         return this.#responder.respond(request)
       }
     } else if (type === SERF.eventAnswer) {
       const response = readRepairResponse(bytes, start + 2, end)
-      if (response !== undefined) return this.#repair.onAnswer(response)
+      if (response !== undefined && isValidResponse(response)) return this.#repair.onAnswer(response)
     } else {
       const newest = readNewestEvents(bytes, start + 2, end)
-      if (newest !== undefined) return this.#repair.onNewest(newest)
+      if (newest !== undefined && isValidNewest(newest)) return this.#repair.onNewest(newest)
     }
     this.#context.counters.add('drop.event-repair')
   }
@@ -189,13 +202,20 @@ export class UserEvents implements TimedPart {
     const isEntry = starts.onState({ ...state, listing })
     const areOld = isEntry || (old.isJoiningAgain && state.isResponse && listing === 'absent')
     const areEventsUsable = old.onState(state.oldEvents, state.eventTime)
-    if (state.streams.length > 0) {
-      const peer = this.#routes.addPeer(state.from)
-      for (const stream of state.streams) starts.merge(stream, peer, areOld)
-    }
+    if (state.streams.length > 0) this.#mergeStreams(state, areOld)
     this.#isReplaying = state.oldEvents === 'deliver'
     if (areEventsUsable) for (const event of state.events) this.#applyFromState(event)
     this.#isReplaying = false
+  }
+
+  #mergeStreams({ from, streams }: PeerEvents, areOld: boolean): void {
+    const { counters } = this.#context
+    if (!isValidName(from)) return counters.add('drop.event-stream', streams.length)
+    const peer = this.#routes.addPeer(from)
+    for (const stream of streams) {
+      if (isValidSummary(stream)) this.starts.merge(stream, peer, areOld)
+      else counters.add('drop.event-stream')
+    }
   }
 
   /** Applies Serf's rules to the event in the cursor. Returns it if it was new. */
@@ -226,9 +246,15 @@ export class UserEvents implements TimedPart {
         return this.#park(stream, start, end, arrival)
       order.begin(stream, seq)
     }
+    if (seq < stream.next && arrival === 'message') this.#onPassed(stream, lamportTime)
     if (seq >= stream.first) return this.#applyInOrder(stream, start, end, arrival)
     // An old event does not follow newer ones of its sender, unless the application asks for it.
     if (stream.next === stream.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
+  }
+
+  /** A duplicate is never newer than the last delivered event. This may be a wrongly skipped one. */
+  #onPassed(stream: SenderStream, lamportTime: number): void {
+    if (lamportTime > stream.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(stream)
   }
 
   /**
@@ -259,6 +285,7 @@ export class UserEvents implements TimedPart {
     const cursor = this.#cursor
     const { seq, lamportTime } = cursor
     if (!stream.lacks(seq)) return
+    if (this.order.isOwn(stream) && !this.#isSending) return counters.add('drop.event-number')
     if (!this.order.hasRoom(stream, seq)) return counters.add('drop.event-order')
     const status = this.seen.statusOf(lamportTime, lamport.events.time, cursor, 'number')
     const event = this.#copyOf(cursor, start, end)
@@ -334,6 +361,8 @@ export class UserEvents implements TimedPart {
     const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, seq } = event
     const stream = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
     if (stream !== undefined && seq >= stream.first && !stream.lacks(seq)) return
+    if (!isValidOrigin(event)) return this.#context.counters.add('drop.user-event')
+    if (this.#isTooLong(event.nameEnd - event.nameStart + event.payloadEnd - event.payloadStart)) return
     const name = bytes.subarray(event.nameStart, event.nameEnd)
     const payload = event.payloadNil ? null : bytes.subarray(event.payloadStart, event.payloadEnd)
     const origin = { source: bytes.subarray(sourceStart, sourceEnd), processNumber, seq }

@@ -142,13 +142,15 @@ export class PushPull {
     this.#context.log('warn', `push/pull refused: ${error}`)
   }
 
-  /** Encodes this node's state. If peers would reject its size, it is rewritten shorter. */
+  /** Encodes this node's state. If peers would reject its size, it is rewritten while it shrinks. */
   *#encodeState(reason: Reason, ip: string, side: StreamSide): Generator<void, Uint8Array> {
     const framing = isFramed(this.#context) ? 'compressed or encrypted' : 'plain'
-    for (;;) {
+    for (let lastLength = Number.POSITIVE_INFINITY; ; ) {
       const { message, userStateLength }: WrittenState = yield* this.#writer.write(reason, ip)
       const encoded = yield* this.#streams.encode(message, side)
       if (this.#writer.size.fits(message.length, userStateLength, encoded.length, framing)) return encoded
+      if (message.length >= lastLength) return encoded
+      lastLength = message.length
     }
   }
 }

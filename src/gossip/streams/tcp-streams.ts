@@ -25,6 +25,7 @@ import {
   type StreamStep,
 } from '../../wire/framing/stream-reader.ts'
 import { StreamWriter, writeStream } from '../../wire/framing/stream-writer.ts'
+import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import { type Ping, readAck, readPing, writeAck, writeError, writePing } from '../../wire/messages/pings.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
@@ -385,7 +386,7 @@ export class TcpStreams {
 
   #answerPing(stream: Stream, ping: Ping | undefined, isEncrypted: boolean): void {
     const { counters, framing, self } = this.#context
-    if (ping === undefined) counters.add('drop.stream-ping')
+    if (ping === undefined || ping.sourceNode.length > MAX_PEER_NAME_BYTES) counters.add('drop.stream-ping')
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
     else if (ping.link !== undefined) {
       const { id, ip } = stream

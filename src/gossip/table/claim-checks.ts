@@ -1,15 +1,14 @@
 /** Validates alive messages, and compares them with the member table. */
 import type { LocalNode } from '../../actors/local-node.ts'
 import { isMapped } from '../../wire/address.ts'
-import type { Claim } from '../../wire/messages/claim.ts'
+import { type Claim, MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type { MemberTable } from './member-table.ts'
 import { FORBIDDEN_INCARNATION } from './protocol-rules.ts'
 
 /**
- * Limits for the name and the encoded tags. They are far above what members may send
+ * The limit for the encoded tags. Like that for the name, it is far above what members may send
  * (`MAX_TAGS_BYTES`), because memberlist accepts any length.
  */
-const MAX_NAME_BYTES = 1024
 const MAX_META_BYTES = 16_384
 const MAPPED_PREFIX_BYTES = 12
 const VERSION_BYTES = 6
@@ -19,7 +18,7 @@ export function unusableReason(claim: Claim): `drop.${string}` | '' {
   const addressLength = claim.addressEnd - claim.addressStart
   const { bytes, versionsStart } = claim
   if (claim.nodeEnd === claim.nodeStart) return 'drop.alive-no-name'
-  if (claim.nodeEnd - claim.nodeStart > MAX_NAME_BYTES) return 'drop.alive-long-name'
+  if (claim.nodeEnd - claim.nodeStart > MAX_PEER_NAME_BYTES) return 'drop.alive-long-name'
   if (claim.metaEnd - claim.metaStart > MAX_META_BYTES) return 'drop.alive-long-meta'
   if (claim.incarnation === FORBIDDEN_INCARNATION) return 'drop.incarnation'
   if (addressLength !== 4 && addressLength !== 16) return 'drop.alive-address'

@@ -13,6 +13,9 @@ const U16 = 0xffff
 const U32 = 0xffff_ffff
 const EMPTY = new Uint8Array(0)
 const MAX_PACKET_BYTES = 65_536
+/** The longest member name that is accepted from a peer. */
+export const MAX_PEER_NAME_BYTES = 1_024
+const LONG_WITNESS = new Malformed('a witness that is longer than any name')
 const BYTES_AS_LIST = new Malformed('bytes as a list of numbers')
 
 /**
@@ -145,6 +148,7 @@ function from(claim: Claim, reader: Reader): void {
 
 function witness(claim: Claim, reader: Reader): void {
   const shift = readRawShift(claim, reader)
+  if (reader.rawEnd - reader.rawStart > MAX_PEER_NAME_BYTES) throw LONG_WITNESS
   claim.witnessStart = reader.rawStart + shift
   claim.witnessEnd = reader.rawEnd + shift
 }

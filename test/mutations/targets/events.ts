@@ -6,6 +6,7 @@ const TESTS = [
   'event-order',
   'event-repair',
   'event-sender',
+  'faulty-peer',
   'old-events',
   'send-history',
   'stream-starts',

@@ -1,0 +1,47 @@
+/**
+ * The bounds of what a peer can say about event streams. No member writes a value beyond them, and
+ * one that was kept would reach every other member with the next state or ping.
+ */
+import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
+import type {
+  AgedMark,
+  NewestEvents,
+  RepairRequest,
+  RepairResponse,
+  StreamSummary,
+} from '../../wire/messages/event-repair.ts'
+
+/** Nine years at a million events a second. The ID of a flow control probe stays exact. */
+const MAX_SEQ = 2 ** 48
+/** 35 years. */
+const MAX_AGE_MS = 2 ** 40
+
+export function isValidName({ length }: Uint8Array): boolean {
+  return length <= MAX_PEER_NAME_BYTES
+}
+
+/** The sender and sequence number of a user event. */
+export function isValidOrigin(event: { sourceStart: number; sourceEnd: number; seq: number }): boolean {
+  return event.sourceEnd - event.sourceStart <= MAX_PEER_NAME_BYTES && event.seq <= MAX_SEQ
+}
+
+export function isValidSummary({ source, marks }: StreamSummary): boolean {
+  return isValidName(source) && marks.every(isValidMark)
+}
+
+export function isValidRequest({ from, source, ranges }: RepairRequest): boolean {
+  return isValidName(from) && isValidName(source) && ranges.every((seq) => seq <= MAX_SEQ)
+}
+
+export function isValidResponse(response: RepairResponse): boolean {
+  return isValidSummary(response) && response.first <= MAX_SEQ
+}
+
+export function isValidNewest({ from, newest }: NewestEvents): boolean {
+  return isValidName(from) && newest.every(({ source, seq }) => isValidName(source) && seq <= MAX_SEQ)
+}
+
+/** The last mark counts as the newest, so none may be higher. */
+function isValidMark({ seq, ageMs }: AgedMark, index: number, marks: readonly AgedMark[]): boolean {
+  return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > marks[index - 1].seq)
+}

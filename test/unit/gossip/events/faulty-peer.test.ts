@@ -1,0 +1,214 @@
+/** A wrong name, count or number of a peer is dropped, is not passed on, and heals. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
+import { MESSAGE, SERF } from '../../../../src/wire/message-types.ts'
+import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
+import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
+import { writePing } from '../../../../src/wire/messages/pings.ts'
+import { Reader } from '../../../../src/wire/msgpack/reader.ts'
+import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import {
+  answer,
+  EventMember,
+  inState,
+  marks,
+  newest,
+  numbered,
+  stream,
+} from '../../../helpers/actors/event-member.ts'
+import { utf8 } from '../../../helpers/actors/gossip-alone.ts'
+
+const LONG_NAME = 'x'.repeat(1_025)
+const HUGE = 2 ** 48 + 1
+const WRONG = 1_000_000
+
+/** Lets time pass while `a`, which has just sent the last of `sent` events, responds truthfully. */
+function withSender(member: EventMember, sent: number, milliseconds = 500): void {
+  for (let waited = 0; waited < milliseconds; waited += 10) {
+    member.advance(10)
+    for (const { to, probe, since, ranges } of member.questions()) {
+      if (to !== 'a') continue
+      const all = Array.from({ length: sent }, (_, i) => i + 1)
+      const wanted = all.filter((seq) => probe === 0 && seq >= ranges[0] && seq <= Math.max(...ranges))
+      const history = since > 0 ? marks([sent, 0]) : []
+      member.receive(answer({ probe, marks: history, events: wanted.map((seq) => numbered('a', seq)) }))
+    }
+  }
+}
+
+function withFirstEvent(): EventMember {
+  const member = new EventMember()
+  member.receive(numbered('a', 1))
+  member.heard()
+  return member
+}
+
+const summaries = (member: EventMember) => member.gossip.events.starts.summarize('join')
+const announced = (member: EventMember) => summaries(member).map((one) => one.marks.at(-1)?.seq)
+
+const CLAIMS: Record<string, (member: EventMember, seq: number) => void> = {
+  'a state': (member, seq) => member.merge({ streams: [stream('a', marks([seq, 0]))] }),
+  'a ping': (member, seq) => member.receive(newest('b', 'a', seq)),
+  'an event': (member, seq) => member.receive(numbered('a', seq, 7, 1)),
+  'the marks of a response': (member, seq) => member.receive(answer({ probe: 99, marks: marks([seq, 0]) })),
+  'the first event of a response': (member, seq) => member.receive(answer({ first: seq + 1 })),
+}
+
+for (const [where, claim] of Object.entries(CLAIMS)) {
+  test(`lets the sender refute a wrong number in ${where}`, () => {
+    for (const seq of [5, WRONG]) {
+      const member = withFirstEvent()
+      claim(member, seq)
+      withSender(member, 1, 11_000)
+      assert.deepEqual(announced(member), [1])
+      member.receive(numbered('a', 2))
+      assert.deepEqual(member.heard(), ['a-2'])
+      assert.deepEqual([member.stats()['drop.event-number'], member.stats()['events.held']], [1, 0])
+    }
+  })
+
+  test(`recovers from a wrong number in ${where} while the sender was unreachable`, () => {
+    const member = withFirstEvent()
+    claim(member, WRONG)
+    member.advance(11_000)
+    assert.match(member.heard()[0], /of a lost/)
+    member.questions()
+    member.receive(numbered('a', 2), numbered('a', 3))
+    withSender(member, 3)
+    assert.deepEqual(member.heard(), ['a-2', 'a-3'])
+    assert.deepEqual(announced(member), [3])
+  })
+}
+
+test('does not pass on a number that is far ahead', () => {
+  const member = withFirstEvent()
+  member.merge({ streams: [stream('a', marks([WRONG, 0]))] })
+  member.advance(300)
+  const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+  assert.ok(mail?.type === 'newest-events')
+  assert.equal(readNewest(new Reader().reset(mail.bytes, 0))[0].seq, 1)
+  assert.deepEqual(announced(member), [1])
+  member.ask({ source: utf8('a'), processNumber: 7, probe: 1, since: 1 })
+  assert.equal(member.answers()[0].marks.at(-1)?.seq, 1)
+})
+
+test('corrects a wrong start after an event or a ping of the sender', () => {
+  for (const sign of [numbered('a', 2), newest('a', 'a', 2)]) {
+    const member = new EventMember({ hasJoined: false })
+    member.join({ streams: [stream('a', marks([WRONG, 60_000]))] })
+    member.advance(1_000)
+    member.receive(sign)
+    withSender(member, 2)
+    assert.deepEqual(member.heard().sort(), ['a-1', 'a-2'])
+    assert.deepEqual(announced(member), [2])
+  }
+})
+
+test('keeps events that have overtaken the response of their sender', () => {
+  for (const [overtaking, rest] of [
+    [2, 3],
+    [3, 2],
+  ]) {
+    const member = withFirstEvent()
+    member.receive(newest('b', 'a', WRONG), answer({}))
+    const [{ probe }] = member.questions()
+    member.receive(numbered('a', overtaking), answer({ probe, marks: marks([1, 0]) }))
+    member.receive(numbered('a', overtaking), numbered('a', rest))
+    assert.deepEqual(member.heard(), ['a-2', 'a-3'])
+  }
+})
+
+test('takes nothing back for a history that it has not asked for, or that confirms the number', () => {
+  const member = withFirstEvent()
+  member.receive(numbered('a', 2), newest('b', 'a', 3), answer({}), answer({}))
+  const [{ probe }, ...more] = member.questions()
+  member.receive(answer({ probe: probe + 1, marks: marks([1, 0]) }), answer({ probe, marks: marks([3, 0]) }))
+  assert.deepEqual([more, announced(member), member.stats()['drop.event-number']], [[], [3], undefined])
+})
+
+test('drops a stream of a state that is out of bounds, and merges the others', () => {
+  const member = new EventMember()
+  const wrong = [
+    stream(LONG_NAME, marks([1, 0])),
+    stream('a', marks([HUGE, 0])),
+    stream('b', marks([1, 2 ** 40 + 1])),
+    stream('c', marks([9, 5], [2, 0])),
+  ]
+  member.merge({ streams: [...wrong, stream(LONG_NAME.slice(1), marks([4, 0]))] })
+  member.merge({ from: utf8(LONG_NAME), streams: [stream('d', marks([1, 0]))] })
+  assert.deepEqual([announced(member), member.stats()['drop.event-stream']], [[4], 5])
+})
+
+test('drops events and repair messages that are out of bounds', () => {
+  const member = withFirstEvent()
+  const events = [numbered(LONG_NAME, 1), numbered('c', HUGE, 7, 1)]
+  member.receive(...events)
+  member.merge({ events: events.map(inState) })
+  const entries = Array.from({ length: 65 }, (_, i) => ({ source: utf8('c'), processNumber: i, seq: 1 }))
+  member.receive(
+    newest(LONG_NAME, 'c', 1),
+    newest('b', LONG_NAME, 1),
+    newest('b', 'c', HUGE),
+    newestEventsOf(utf8('b'), writeNewest(entries)),
+    answer({ first: HUGE }),
+    answer({ probe: 1, marks: marks([HUGE, 0]) }),
+    answer({ events: Array.from({ length: 1_025 }, () => numbered('a', 2)) }),
+  )
+  member.ask({ source: utf8(LONG_NAME), probe: 1, since: 1 })
+  member.ask({ from: utf8(LONG_NAME) })
+  member.ask({ ranges: [1, HUGE] })
+  assert.deepEqual([member.heard(), announced(member), member.messages(SERF.eventAnswer)], [[], [1], []])
+  assert.deepEqual([member.stats()['drop.user-event'], member.stats()['drop.event-repair']], [4, 10])
+  assert.ok(!events.some((event) => member.hasGossiped(event)))
+})
+
+test('drops events and confirmations of its own stream that it has not sent', () => {
+  const member = new EventMember({ isDirect: true, options: { extraGossipRounds: 1 } })
+  member.send(128)
+  member.heard()
+  const { source, processNumber } = member.gossip.events.order.own
+  member.receive(numbered('self', 129, processNumber), numbered('self', WRONG, processNumber, 1))
+  member.receive(answer({ source, processNumber, first: 0, probe: 16 * WRONG }))
+  member.send()
+  assert.deepEqual([member.heard(), announced(member)], [['own'], [129]])
+  assert.equal(member.stats()['drop.event-number'], 3)
+})
+
+test('repairs the streams of senders that are gone within one budget, apart from running ones', () => {
+  const member = withFirstEvent()
+  member.advance(1_000)
+  member.merge({ streams: Array.from({ length: 4_000 }, (_, i) => stream(`job-${i}`, marks([5, 0]), i)) })
+  member.receive(numbered('a', 3))
+  withSender(member, 3, 200)
+  assert.deepEqual(member.heard(), ['a-2', 'a-3'])
+  member.advance(12_000)
+  const asked = member.stats()['events.asked']
+  assert.ok(asked <= 8_192, `${asked} requests and probes`)
+  member.advance(9_000)
+  assert.equal(member.stats()['events.lost'], 5 * 4_000)
+})
+
+test('drops a suspicion or a death with an overlong witness', () => {
+  const member = new EventMember()
+  for (const type of [MESSAGE.suspect, MESSAGE.dead]) {
+    const writer = new Writer()
+    const evidence = { kind: EVIDENCE.connection, witness: utf8(LONG_NAME) }
+    writeSuspect(writer, type, { incarnation: 1, name: utf8('a'), from: utf8('b'), evidence })
+    member.receive(writer.copy())
+  }
+  assert.deepEqual([member.stats()['drop.suspect'], member.stats()['drop.dead']], [1, 1])
+})
+
+test('keeps no watch connection for an overlong name', () => {
+  const member = new EventMember()
+  for (const [id, name] of ['a', LONG_NAME].entries()) {
+    const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8(name) }
+    const ping = writePing({ seqNo: 1, node: utf8('self'), watch: true, ...source })
+    const bytes = writeStream(ping, { compression: false, label: new Uint8Array(0) }, 'opener')
+    member.gossip.receive({ type: 'stream-accepted', stream: id + 1, ip: '127.0.0.2', port: 1 }, member.now)
+    member.gossip.receive({ type: 'stream-data', stream: id + 1, bytes }, member.now)
+    member.advance(0)
+  }
+  assert.deepEqual([member.closedStreams, member.stats()['drop.stream-ping']], [[2], 1])
+})
