@@ -46,6 +46,8 @@ export class SingleThread {
 
   /** Stops the actors in the order of the mail flow, so that dispatch receives the last events. */
   async close(): Promise<void> {
+    // Gossip counts a packet as sent once it is queued for the detector.
+    this.#toDetector.flush()
     this.#toDetector.close()
     await this.detector.close()
     this.#toGossip.close()
