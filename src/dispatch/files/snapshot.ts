@@ -114,10 +114,9 @@ export class Snapshot implements TimedPart {
    * must not be delivered until this line is written.
    */
   addEvents(bytes: Uint8Array): number {
-    if (this.#isLeaving) return 0
     let last = 0
     for (const reader = new EventReader(bytes); !reader.atEnd; reader.next()) {
-      if (reader.isMember) this.#addMember(reader)
+      if (reader.isMember && !this.#isLeaving) this.#addMember(reader)
       const clock = CLOCK_OF[reader.kind]
       if (clock !== undefined && this.#addTime(clock, reader.lamportTime)) last = this.#lines
     }
@@ -133,17 +132,21 @@ export class Snapshot implements TimedPart {
 
   /** User events before this time are ignored, and must stay ignored after a restart. */
   ignoreBefore(time: number): void {
-    if (time === 0 || this.#isLeaving) return
+    if (time === 0) return
     this.#addTime('event', time - 1)
     this.#writeNext()
   }
 
-  /** This node is leaving. From now on only the member clock is written. */
+  /** This node is leaving. From now on only the clocks are written. */
   leave(): void {
     if (this.#isLeaving) return
     this.#isLeaving = true
+    const { event, query } = this.#content.clocks
     if (this.#leaves === 'forget') this.#content.clear()
     this.#addLines('leave\n')
+    // Readers discard the earlier lines, but the next process must not deliver these events again.
+    this.#addTime('event', event)
+    this.#addTime('query', query)
     this.sync(() => undefined)
   }
 

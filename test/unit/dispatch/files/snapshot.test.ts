@@ -33,14 +33,14 @@ test('restores Lamport times and members', () => {
   }
 })
 
-test('forgets everything after a leave', () => {
+test('forgets the members after a leave, but not the events that were delivered', () => {
   const lone = lived()
   lone.snapshot.leave()
   lone.snapshot.addEvents(userEvents(50))
   lone.snapshot.addEvents(memberEvents([EVENT.memberJoin, 'bar', 2]))
   lone.run(1_000)
   const { clocks, alive } = lone.restart()
-  assert.deepEqual(clocks, { member: 0, event: 0, query: 0 })
+  assert.deepEqual(clocks, { member: 0, event: 50, query: 0 })
   assert.equal(alive.size, 0)
 })
 
@@ -49,8 +49,8 @@ test('writes the member clock even after a leave', () => {
   lone.snapshot.leave()
   lone.snapshot.setMemberTime(104)
   lone.run(1_000)
-  assert.match(lone.text, /\nleave\nclock: 103\n$/)
-  assert.deepEqual(lone.restart().clocks, { member: 103, event: 0, query: 0 })
+  assert.match(lone.text, /\nleave\nevent-clock: 42\nclock: 103\n$/)
+  assert.deepEqual(lone.restart().clocks, { member: 103, event: 42, query: 0 })
 })
 
 test('keeps everything after a leave with rejoinAfterLeave', () => {
