@@ -75,6 +75,12 @@ export const BUGS: readonly UnitBug[] = [
     test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {
+    name: 'several events that dispatch had no room for count as one',
+    source: 'src/gossip/events/user-events.ts',
+    changes: [['(this.#dropped.get(stream) ?? 0) + 1', '1']],
+    test: 'test/unit/gossip/events/event-order.test.ts',
+  },
+  {
     name: 'fan-outs go to members that are gone',
     source: 'src/gossip/table/member-table.ts',
     changes: [['if (row !== excluded && isActive(this.state[row]))', 'if (row !== excluded)']],

@@ -231,3 +231,12 @@ test('keeps a stream whose process number a forgotten stream shared', () => {
   table.remove(a)
   assert.deepEqual([table.find(utf8('a'), 0, 1, 7), table.find(utf8('b'), 0, 1, 7)], [undefined, b])
 })
+
+test('reports every event that was dropped while dispatch was behind', () => {
+  const member = new EventMember()
+  member.dispatchBacklog = 100_000
+  member.receive(numbered('a', 1), numbered('a', 2), numbered('a', 3), numbered('b', 1))
+  member.dispatchBacklog = 0
+  member.receive(numbered('a', 4))
+  assert.deepEqual(member.heard(), ['3 of a lost', '1 of b lost', 'a-4'])
+})
