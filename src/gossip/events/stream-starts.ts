@@ -32,6 +32,15 @@ const FIRST_STATE_WAIT_MS = 5_000
 /** Other members may have received the last event of an evicted stream this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
 
+/** A smaller difference between the two clocks is drift, or the length of a turn. */
+const MIN_SUSPENSION_MS = 1_000
+
+/** A time on the monotonic clock, and the offset of the wall clock at that time. */
+interface Instant {
+  readonly at: number
+  readonly wallOffsetMs: number
+}
+
 /** How a peer's state came about. */
 export interface StateOrigin {
   /** Whether this member started the push/pull. */
@@ -47,9 +56,9 @@ export class StreamStarts {
   readonly #order: EventOrder
   readonly #old: OldEventLimit
   /** No member can have listed this one before this time. */
-  #joinedAt = 0
+  #joined: Instant = { at: 0, wallOffsetMs: 0 }
   /** When this member first sent a state, listed a member or received an event. */
-  #firstContactAt = Number.POSITIVE_INFINITY
+  #firstContact: Instant | undefined
   /** Whether the first contact was a state of this member, and no other state has followed it. */
   #isFirstExchange = false
 
@@ -66,7 +75,7 @@ export class StreamStarts {
   /** The process starts. With a position, it resumes where another one stopped. */
   begin(position?: EventPosition): void {
     const order = this.#order
-    this.#joinedAt = this.#context.clock.now - (position?.ageMs ?? 0)
+    this.#joined = this.#instant(position?.ageMs)
     for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
       const name = fromLatin(source)
       const stream = order.findOrAdd(name, 0, name.length, processNumber)
@@ -79,13 +88,13 @@ export class StreamStarts {
 
   /** Others may list this member from now on. Gossip can find it long before its first state. */
   onContact(): void {
-    this.#firstContactAt = Math.min(this.#firstContactAt, this.#context.clock.now)
+    this.#firstContact ??= this.#instant()
   }
 
   /** The streams for a state of this member. The peer lists this member from then on. */
   summarize(reason: 'join' | 'sync'): StreamSummary[] {
     const { now } = this.#context.clock
-    this.#isFirstExchange = !this.hasState && this.#firstContactAt === Number.POSITIVE_INFINITY
+    this.#isFirstExchange = !this.hasState && this.#firstContact === undefined
     if (this.#isFirstExchange) this.#order.link.probesFrom = now + FIRST_STATE_WAIT_MS
     this.onContact()
     return [...this.#order.table.all]
@@ -106,7 +115,7 @@ export class StreamStarts {
     const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
     const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
     this.#order.link.probesFrom = 0
-    if (isEntry) this.#joinedAt = this.#firstContactAt
+    if (isEntry) this.#joined = this.#firstContact ?? this.#instant()
     return isEntry && this.#isFirstExchange
   }
 
@@ -162,5 +171,15 @@ export class StreamStarts {
   get #countsFrom(): number {
     const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
     return Math.max(this.#joinedAt, forgotten)
+  }
+
+  /** The ages that peers report include the time for which this host was suspended. */
+  get #joinedAt(): number {
+    const suspendedMs = this.#context.wallOffsetMs() - this.#joined.wallOffsetMs
+    return this.#joined.at - (suspendedMs < MIN_SUSPENSION_MS ? 0 : suspendedMs)
+  }
+
+  #instant(ageMs = 0): Instant {
+    return { at: this.#context.clock.now - ageMs, wallOffsetMs: this.#context.wallOffsetMs() }
   }
 }

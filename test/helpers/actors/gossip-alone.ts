@@ -98,6 +98,8 @@ export class LoneGossip {
   readonly advertised: string[] = []
   readonly gossip: Gossip
   now = 0
+  /** Time that has passed only on the wall clock. */
+  suspendedMs = 0
   /** Whether a member that is reported dead fails its check at once. Otherwise the test answers. */
   confirmsDeaths = true
   /** The weight of the mail that dispatch has not taken yet. */
@@ -112,6 +114,7 @@ export class LoneGossip {
       random: new SeededRandom(1),
       fillRandom: fillFrom(new SeededRandom(2)),
       stopwatch: () => this.now,
+      wallClock: () => this.now + this.suspendedMs,
       detector: { send: (mail) => this.toDetector.push(mail), backlog: () => 0 },
       dispatch: { send: (mail) => this.toDispatch.push(mail), backlog: () => this.dispatchBacklog },
       dial: (stream, ip, port) => this.dialled.push({ stream, ip, port }),

@@ -310,3 +310,14 @@ test('counts events from its first contact, if the first state comes later', () 
     }
   }
 })
+
+test('counts events from while its host was suspended, which stops the monotonic clock', () => {
+  const member = new EventMember({ hasJoined: false })
+  member.suspendedMs += 3_600_000
+  member.join()
+  member.advance(1_000)
+  member.suspendedMs += 20_000
+  member.merge({ streams: [stream('a', marks([2, 22_000], [4, 15_000]))] })
+  member.receive(numbered('a', 4), numbered('a', 3))
+  assert.deepEqual([firstOfA(member), member.heard()], [3, ['a-3', 'a-4']])
+})
