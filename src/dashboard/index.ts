@@ -7,7 +7,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { isServerClosed } from './closing-server.ts'
-import { answerHealth, sendJson } from './health.ts'
+import { HealthChecks, sendJson } from './health.ts'
 import { HttpInterface } from './http-interface.ts'
 
 /** A request handler. Requests for other paths go to `next`, or get a 404 without it. */
@@ -29,7 +29,7 @@ export interface DashboardOptions {
 }
 
 export interface HealthOptions {
-  /** The number of alive members that `/readyz` needs. Default 0. */
+  /** The number of alive members that `/readyz` needs before its first 200. Default 0. */
   expect?: number
   /** Same as for the dashboard. */
   path?: string
@@ -58,17 +58,16 @@ export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHand
 
 /**
  * Returns a request handler for health checks. `/healthz` responds with 200 while the member is
- * running, and `/readyz` while it is also ready and enough members are alive. Otherwise they
- * respond with 503.
+ * running, and `/readyz` from the end of its first attempt to join, unless that was refused, until
+ * it drains. Otherwise they respond with 503.
  */
 export function health(cluster: Cluster, options: HealthOptions = {}): HttpHandler {
   assertKnownOptions('health', options, ['expect', 'path'])
   const { expect = 0, path } = options
   if (!Number.isInteger(expect) || expect < 0)
     throw new InvalidArgument(`health: expect must be a non-negative integer, not ${expect}`)
-  return handlerAt('health', path, async (below, _request, response) =>
-    answerHealth(below, cluster, expect, response),
-  )
+  const checks = new HealthChecks(cluster, expect)
+  return handlerAt('health', path, (below, _request, response) => checks.answer(below, response))
 }
 
 type RouteHandler = (path: string, request: IncomingMessage, response: ServerResponse) => Promise<boolean>

@@ -21,6 +21,7 @@ import { checkKeys, checkLabel, checkPacketSize, type FramingSettings } from './
 import { checkFiles, type FileOptions, type FileSettings } from './files.ts'
 import { checkReapRules, type ReapRule } from './reap-rules.ts'
 import { checkShare, type ShareOption, type ShareSettings } from './share.ts'
+import { withStartingTag } from './starting.ts'
 import { optionMeantBy } from './suggestions.ts'
 import {
   checkThreadFiles,
@@ -80,6 +81,8 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   tags: Record<string, string>
   /** The part of `tags` that `setTags()` and a tags file cannot change. */
   fixedTags: Record<string, string>
+  /** With false, `tags` has the tag `starting`. */
+  ready: boolean
   reapRules: readonly ReapRule[]
   /** Name servers to ask instead of the system's resolver, as `ip:port`. */
   dnsServers: string[]
@@ -147,6 +150,12 @@ export interface ClusterOptions
    * bytes.
    */
   fixedTags?: Record<string, string>
+  /**
+   * With `false`, the member joins with the tag `starting`, and is not `ready` until `setReady()`.
+   * Until then `owner()` and `pick()` skip it, and `/readyz` responds with 503.
+   * @default true
+   */
+  ready?: boolean
   /**
    * Default timings for a local network (`lan`), a wide area network (`wan`) or a single host
    * (`local`). Use the same on all members.
@@ -292,13 +301,16 @@ function checkEach(options: ClusterOptions, hostName: string) {
   const { tcpFallbackPings = true, tcpFallbackExcept = [] } = options
   const nodeName = checkName(options.nodeName ?? hostName)
   const fixedTags = texts('fixedTags', options.fixedTags ?? {})
+  const ready = flag('ready', options.ready ?? true)
+  const tags = withFixedTags(firstTags(options), fixedTags)
   return {
     nodeName,
     bind: ownAddress('bind', options.bind ?? ownTransport(options)?.address ?? '0.0.0.0'),
     advertise: options.advertise === undefined ? { ip: '' } : ownAddress('advertise', options.advertise),
     profile: oneOf<Profile>('profile', options.profile ?? 'lan', ['lan', 'wan', 'local']),
     fixedTags,
-    tags: withFixedTags(checkTags(options.tags ?? {}), fixedTags),
+    tags,
+    ready,
     metricLabels: texts('metricLabels', options.metricLabels ?? {}),
     logger: checkLogger(options.logger),
 
@@ -320,7 +332,7 @@ function checkEach(options: ClusterOptions, hostName: string) {
     skipInboundLabelCheck: flag('skipInboundLabelCheck', options.skipInboundLabelCheck ?? false),
     compression: flag('compression', options.compression ?? true),
 
-    share: checkShare(options, withFixedTags(checkTags(options.tags ?? {}), fixedTags)),
+    share: checkShare(options, { ...tags }),
     threads: oneOf<Threads>(
       'threads',
       options.threads ?? (options.share === undefined ? 'per-actor' : 'one'),
@@ -336,6 +348,11 @@ function checkEach(options: ClusterOptions, hostName: string) {
     buddy: flag('buddy', options.buddy ?? true),
     nackAt: checkNackAt(options.nackAt ?? 1),
   } satisfies { [Name in Exclude<keyof ClusterOptions, keyof Numbers>]-?: unknown }
+}
+
+function firstTags({ tags, ready }: ClusterOptions): Record<string, string> {
+  const given = checkTags(tags ?? {})
+  return ready === false ? withStartingTag(given) : given
 }
 
 function assertKnownNames(options: ClusterOptions): void {

@@ -54,6 +54,29 @@ test('close() drains, leaves and shuts down, once', async (t) => {
   await seed.waitFor({ name: 'member', status: 'left' }, 1)
 })
 
+test('drains by default, so that a running handler can respond', async (t) => {
+  const [seed, member] = [await start(t, 'seed'), await start(t, 'member')]
+  await member.join([addressOf(seed)])
+  const { close } = handleSignals(member)
+  await member.subscribe('slow', async () => {
+    void close()
+    await eventually(
+      'the tag',
+      () => seed.member('member')?.tags.draining === 'true' || member.state !== 'alive',
+    )
+    return member.state
+  }).ready
+  assert.equal((await seed.request('member', 'slow')).text(), 'alive')
+  await close()
+})
+
+test('leaves immediately with drain: false', async (t) => {
+  const { calls, close } = handled(t, { drain: false })
+  const closed = close()
+  assert.deepEqual(calls, ['leave'])
+  await closed
+})
+
 test('close() as the `leave` of serveAgent() responds to the client', async (t) => {
   const member = await start(t, 'member')
   const { close } = handleSignals(member)

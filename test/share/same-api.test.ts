@@ -354,6 +354,7 @@ const API: Record<ApiName, Row> = {
     expected: [{ role: 'api', zone: 'b' }, 'ERR_TAGS_TOO_LARGE'],
     shared: [{ role: 'web,api', zone: 'b' }, 'ERR_TAGS_TOO_LARGE'],
   },
+  setReady: { play: ({ cluster }) => cluster.setReady(), expected: undefined },
   join: {
     play: async ({ cluster, start }) => {
       const { code } = await cluster.join([await freeAddress()]).catch((error) => error)

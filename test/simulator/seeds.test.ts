@@ -99,3 +99,24 @@ test('replays missed events after a restart from the snapshot', async (t) => {
   await sim.advance('1m')
   assert.deepEqual(received(late.name), ['missed replayed'])
 })
+
+function recorder() {
+  const lines: string[] = []
+  const record = (level: string) => (line: string) => {
+    if (line.includes('seeds: ')) lines.push(`${level} ${line}`)
+  }
+  return { lines, logger: { debug() {}, info: record('info'), warn: record('warn'), error: record('error') } }
+}
+
+test('reports the unreachable peers of a name that also lists this member', async (t) => {
+  const { sim, start } = await pool(t, 1)
+  const [peer] = sim.nodes
+  const { address } = peer.cluster.localMember()
+  peer.pause()
+  const { lines, logger } = recorder()
+  const [{ cluster }] = await start(1, { logger })
+  await sim.advance('1m')
+  assert.equal(cluster.connection, 'joining')
+  assert.equal(lines.length, 1, lines.join('\n'))
+  assert.match(lines[0], new RegExp(`no other member answers yet.*${address}:`))
+})

@@ -79,6 +79,42 @@ test('rejects when the seeds refuse this member', async (t) => {
   await assert.rejects(sim.settled(cluster.waitForJoin()), { code: 'ERR_JOIN_REFUSED', reason: 'label' })
 })
 
+test('resolves with alone within 5 s when seeds drop packets, and joins them later', async (t) => {
+  const { sim, silent, start } = await scene(t)
+  const cluster = await start({ seeds: [silent] })
+  const startedAt = sim.now
+  assert.equal(await sim.settled(cluster.waitForJoin()), 'alone')
+  assert.ok(sim.now - startedAt < 5_000, `${sim.now - startedAt} ms`)
+  sim.nodes[0].resume()
+  await sim.until(() => cluster.connection === 'joined')
+})
+
+test('resolves with alone after a silent close, unless all seeds are listed addresses', async (t) => {
+  const { sim, seeds, start } = await scene(t)
+  sim.names.set('members.test', seeds)
+  for (const others of [['members.test'], [seeds[0], 'unknown.test'], [() => seeds]]) {
+    const cluster = await start({ seeds: others, label: 'another' })
+    const reasons: string[] = []
+    cluster.on('join-refused', ({ reason }) => reasons.push(reason))
+    assert.equal(await sim.settled(cluster.waitForJoin()), 'alone')
+    await sim.until(() => reasons.includes('label'))
+  }
+})
+
+test('rejects for a wrong key, also beside seeds that are silent or have another label', async (t) => {
+  const { sim, seeds, silent, start } = await scene(t)
+  const keyed = (fill: number) => ({ label: 'web', encryptionKeys: [new Uint8Array(32).fill(fill)] })
+  const { address } = (await start(keyed(1))).localMember()
+  sim.names.set('members.test', [seeds[0], silent, address])
+  for (const others of [['members.test'], [seeds[0], address]]) {
+    const cluster = await start({ seeds: others, ...keyed(2) })
+    cluster.on('join-refused', () => undefined)
+    const startedAt = sim.now
+    await assert.rejects(sim.settled(cluster.waitForJoin()), { code: 'ERR_JOIN_REFUSED', reason: 'key' })
+    assert.ok(sim.now - startedAt < 5_000)
+  }
+})
+
 test('rejects for its signal, at a leave and at a shutdown', async (t) => {
   const { sim, silent, start } = await scene(t)
   const cluster = await start({ seeds: [silent] })

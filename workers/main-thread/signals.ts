@@ -14,8 +14,11 @@ export interface SignalOptions {
    * Windows SIGBREAK (Ctrl-Break) and SIGHUP (a closed console)
    */
   signals?: readonly NodeJS.Signals[]
-  /** Options for `drain()`. Without them the member leaves immediately. */
-  drain?: DrainOptions
+  /**
+   * Options for `drain()`. With `false`, the member leaves immediately.
+   * @default true
+   */
+  drain?: DrainOptions | boolean
   /** Called after the shutdown. The process then exits, unless something else keeps it alive. */
   ended?: () => void
 }
@@ -60,9 +63,9 @@ const RESTART_SIGNAL = 'SIGUSR2'
 const restartListeners = new WeakSet<object>()
 
 /**
- * Shuts the member down gracefully on the first signal: it drains if `drain` is set, leaves and
- * shuts down, so that the process can exit. A second signal kills the process, unless it arrives
- * within half a second. A worker of `node:cluster` also shuts down when its primary disconnects.
+ * Shuts the member down gracefully on the first signal: it drains, leaves and shuts down, so that
+ * the process can exit. A second signal kills the process, unless it arrives within half a second.
+ * A worker of `node:cluster` also shuts down when its primary disconnects.
  *
  * @example
  * const { close } = handleSignals(cluster, { drain: { until: finishRequests } })
@@ -71,6 +74,8 @@ const restartListeners = new WeakSet<object>()
 export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): SignalHandlers {
   const isWindows = process.platform === 'win32'
   const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = options
+  const drainOptions =
+    options.drain === false ? undefined : options.drain === true ? {} : (options.drain ?? {})
   let closing: Promise<void> | undefined
   let lastSignalAt: number | undefined
   const shutDown = async (drain: DrainOptions | undefined) => {
@@ -86,12 +91,12 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     process.channel?.unref()
     ended?.()
   }
-  const close = () => (closing ??= shutDown(options.drain))
+  const close = () => (closing ??= shutDown(drainOptions))
   const onSignal = (signal: NodeJS.Signals) => {
     const isSecond = lastSignalAt !== undefined && performance.now() - lastSignalAt >= DUPLICATE_WINDOW_MS
     lastSignalAt = performance.now()
     const isConsoleClosed = isWindows && signal === 'SIGHUP'
-    if (closing === undefined) closing = shutDown(isConsoleClosed ? shortened(options.drain) : options.drain)
+    if (closing === undefined) closing = shutDown(isConsoleClosed ? shortened(drainOptions) : drainOptions)
     else if (isSecond) {
       remove()
       // Windows cannot raise SIGBREAK or SIGHUP.

@@ -3,7 +3,9 @@
  * with the hosts file and search domains), and SRV records from its name servers. This runs in
  * gossip and not in the detector, since a lookup occupies libuv's thread pool and may take seconds.
  */
+import type { SrvRecord } from 'node:dns'
 import { lookup, Resolver } from 'node:dns/promises'
+import { readFile } from 'node:fs/promises'
 import type { ResolvedAddress } from '../../src/actors/mail.ts'
 import { sleep } from '../runtime/timers.ts'
 
@@ -11,6 +13,8 @@ import { sleep } from '../runtime/timers.ts'
 const MAX_SRV_TARGETS = 64
 /** Addresses of one name. More are ignored. */
 const MAX_ADDRESSES = 256
+/** Search domains that are tried for an SRV name. More are ignored. */
+const MAX_SEARCH_DOMAINS = 8
 /** The timeout per response in milliseconds, and the number of attempts. */
 const RESOLVER_OPTIONS = { timeout: 2_000, tries: 2 }
 /** How long to wait for the other address family once one has resolved. */
@@ -43,7 +47,7 @@ export class Dns {
 
   /** The addresses of all targets of an SRV name, in the order of their priority. */
   async #services(host: string): Promise<ResolvedAddress[]> {
-    const records = await this.#resolver().resolveSrv(host)
+    const records = await this.#serviceRecords(host)
     const best = records
       .sort((a, b) => a.priority - b.priority || b.weight - a.weight)
       .slice(0, MAX_SRV_TARGETS)
@@ -52,6 +56,23 @@ export class Dns {
     const failure = found.find((outcome) => outcome.status === 'rejected')
     if (addresses.length === 0 && failure !== undefined) throw failure.reason
     return addresses
+  }
+
+  /** `resolveSrv` ignores the search domains, which the system applies to all other names. */
+  async #serviceRecords(host: string): Promise<SrvRecord[]> {
+    try {
+      return await this.#resolver().resolveSrv(host)
+    } catch (error) {
+      if (this.#servers.length > 0 || host.endsWith('.')) throw error
+      // Some name servers refuse a name without a known domain instead of reporting it as missing.
+      for (const domain of await searchDomains()) {
+        const records = await this.#resolver()
+          .resolveSrv(`${host}.${domain}`)
+          .catch(() => [])
+        if (records.length > 0) return records
+      }
+      throw error
+    }
   }
 
   async #hosts(host: string, port: number): Promise<ResolvedAddress[]> {
@@ -84,6 +105,13 @@ export class Dns {
     if (this.#servers.length > 0) resolver.setServers(this.#servers)
     return resolver
   }
+}
+
+/** The last `search` or `domain` line of resolv.conf. Windows has no such file. */
+async function searchDomains(): Promise<string[]> {
+  const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '')
+  const [, domains = ''] = [...text.matchAll(/^(?:search|domain)[ \t]+([^#;\n]*)/gm)].at(-1) ?? []
+  return (domains.match(/[^\s.]\S*/g) ?? []).slice(0, MAX_SEARCH_DOMAINS)
 }
 
 /** Whether the name has no address, or none of the family that was asked for. */

@@ -1,11 +1,12 @@
 /**
  * The processes of a share, and the member's tags that follow from theirs.
  *
- * Each process has its own tags, and the member has those of all processes that are not draining.
+ * Each process has its own tags, and the member has those of all processes that are ready.
  * Different values are joined with commas, in the order in which the processes attached. When all
  * processes drain, the member drains. An operator's overrides win over the tags of all processes.
  */
 import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
+import { STARTING_TAG } from '../../src/options/starting.ts'
 
 const SEPARATOR = ','
 
@@ -83,7 +84,8 @@ export class Processes {
     const staying = new Map(this.staying.map((id) => [id, this.tagsOf(id)]))
     if (changed !== undefined) staying.set(changed.id, changed.tags)
     const working = [...staying.values()].filter((tags) => !Object.hasOwn(tags, DRAIN_TAG))
-    const all = working.length > 0 ? working : [...staying.values()]
+    const ready = working.filter((tags) => tags[STARTING_TAG] !== 'true')
+    const all = [ready, working].find((some) => some.length > 0) ?? [...staying.values()]
     const names = new Set(all.flatMap((tags) => Object.keys(tags)))
     const joined: Record<string, string> = {}
     for (const name of names) {

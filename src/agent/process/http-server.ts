@@ -4,7 +4,7 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { answerHealth, sendJson } from '../../dashboard/health.ts'
+import { HealthChecks, sendJson } from '../../dashboard/health.ts'
 import { HttpInterface } from '../../dashboard/http-interface.ts'
 import type { Metric } from '../../metrics/metrics.ts'
 import { prometheusText } from '../../metrics/prometheus-text.ts'
@@ -21,7 +21,7 @@ export class HttpListener {
   }
 
   /**
-   * The node is ready with `expect` live members; with 0, it only has to be a member. The dashboard
+   * The node becomes ready after its first attempt to join, with `expect` live members. The dashboard
    * requires `token` from all clients, since a proxy on this host looks like a local client.
    * Without a token, only this host can open it. Rejects if the port cannot be bound.
    */
@@ -35,6 +35,7 @@ export class HttpListener {
     const rules =
       token === '' ? ({ token: undefined, open: 'loopback' } as const) : ({ token, open: 'nobody' } as const)
     const dashboard = new HttpInterface(cluster, rules)
+    const health = new HealthChecks(cluster, expect)
     const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       const [path] = (request.url ?? '').split('?')
       if (await dashboard.answer(path, request, response)) return
@@ -43,7 +44,7 @@ export class HttpListener {
       else if (path === '/metrics') {
         const text = prometheusText(await metrics())
         response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
-      } else if (!answerHealth(path, cluster, expect, response)) sendJson(response, 404, { paths: PATHS })
+      } else if (!(await health.answer(path, response))) sendJson(response, 404, { paths: PATHS })
     }
     const server = createServer(
       { connectionsCheckingInterval: 1_000, requestTimeout: 5_000 },

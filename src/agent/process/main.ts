@@ -186,6 +186,13 @@ class AgentProcess {
     const logError = (line: string) => agentLog.log('ERR', line)
     this.#closing.push(telemetry(config, () => agent.metrics(false), logError))
     try {
+      if (config.discover !== '') {
+        // Only mDNS needs this package, so it is loaded here.
+        const { MdnsDiscovery } = await import('./mdns.ts')
+        const mdns = await MdnsDiscovery.start(config, agent)
+        this.#closing.push(() => mdns.close())
+      }
+      // This comes last, so that no readiness probe is answered before the first join has begun.
       if (config.httpAddr !== '') {
         const http = await this.#http(config, cluster, agent)
         this.#closing.push(() => http.close())
@@ -195,12 +202,6 @@ class AgentProcess {
             'INFO',
             `agent.http: the dashboard on ${config.httpAddr} is open to this host, and to anyone who can reach it through a local proxy: set http_token`,
           )
-      }
-      if (config.discover !== '') {
-        // Only mDNS needs this package, so it is loaded here.
-        const { MdnsDiscovery } = await import('./mdns.ts')
-        const mdns = await MdnsDiscovery.start(config, agent)
-        this.#closing.push(() => mdns.close())
       }
       return true
     } catch (error) {

@@ -3,6 +3,7 @@
 import type { EventReader } from '../../actors/event-records.ts'
 import type { Member } from '../../actors/member.ts'
 import { STALL_TAG } from '../../gossip/leave/main-thread-stall.ts'
+import { STARTING_TAG } from '../../options/starting.ts'
 import { formatIp } from '../../wire/address.ts'
 import { decodeTags } from '../../wire/tags.ts'
 
@@ -28,9 +29,14 @@ export function beforeOf({ before }: EventReader): MemberBefore | undefined {
 export const DRAIN_TAG = 'draining'
 
 /**
- * Whether a member takes work: it is alive, does not drain, and its main thread is not
- * known to be stalled.
+ * Whether a member takes work: it is alive, is neither starting nor draining, and its main thread is
+ * not known to be stalled.
  */
 export function isReady({ status, tags }: Pick<Member, 'status' | 'tags'>): boolean {
-  return status === 'alive' && tags[DRAIN_TAG] !== 'true' && tags[STALL_TAG] !== 'true'
+  return (
+    status === 'alive' &&
+    tags[STARTING_TAG] !== 'true' &&
+    tags[DRAIN_TAG] !== 'true' &&
+    tags[STALL_TAG] !== 'true'
+  )
 }

@@ -10,6 +10,7 @@ import type { KeptFile } from '../../errors/errors.ts'
 import { FileUnreadable, FileUnwritable, TagsTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
 import type { Settings } from '../../options/options.ts'
+import { withoutStartingTag, withStartingTag } from '../../options/starting.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { Facades } from '../delivery/facades.ts'
@@ -139,7 +140,8 @@ export class MemberFiles implements TimedPart {
     const { settings, environment } = this.#context
     const { tagsFile, tags: option } = settings
     this.tags = tags
-    const differences = Object.keys(option).length > 0 ? tagDifferences(tags, option) : ''
+    const hasOption = Object.keys(withoutStartingTag(option)).length > 0
+    const differences = hasOption ? tagDifferences(tags, option) : ''
     if (differences === '') return
     const where = `this member announces the tags of ${tagsFile}, not those of the option tags`
     environment.log('warn', `${where}: ${differences}. setTags() changes them`)
@@ -227,7 +229,10 @@ function readFiles(
       if (!outcome.ok) return reject('tags', path, outcome.message)
       const tags = outcome.bytes && readTags(outcome.bytes, settings.protocolVersion, settings.fixedTags)
       if (typeof tags === 'string') return reject('tags', path, tags)
-      if (tags !== undefined) found.restored.tags = tags
+      const announced = settings.ready ? tags : tags && withStartingTag(tags)
+      if (announced !== undefined && encodeTags(announced, settings.protocolVersion).length > MAX_TAGS_BYTES)
+        return reject('tags', path, 'they leave no room for the tag starting')
+      if (announced !== undefined) found.restored.tags = announced
       readTheKeys()
     })
   }

@@ -84,10 +84,11 @@ export class Watchers implements TimedPart {
       if (this.#streams.find(name, advertised) !== undefined) continue
       this.#hasWarned = true
       const seen = `${textOf(bytes)} advertises ${advertised} but connects from ${ip}`
-      log(
-        'warn',
-        `${seen}, so a crash takes about 5 s to detect. Does a NAT or proxy rewrite source addresses?`,
-      )
+      const hint =
+        advertised.includes(':') === ip.includes(':')
+          ? 'Does a NAT or proxy rewrite source addresses?'
+          : 'Set advertise so that all members use one IP family.'
+      log('warn', `${seen}, so a crash takes about 5 s to detect. ${hint}`)
     }
   }
 

@@ -6,27 +6,41 @@
 import { type FolkmootError, JoinFailed, JoinRefused, seedErrors } from '../../errors/errors.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
+import type { UndialedSeeds } from './seed-dialer.ts'
 
 const REPORT_INTERVAL_MS = 600_000
 /** The start of the log line about unresponsive seeds. */
 export const NO_RESPONSE_MESSAGE = 'seeds: no other member answers yet'
+/** The start of the log line about a seed that the options rule out. */
+export const UNUSABLE_SEED_MESSAGE = 'seeds: cannot use'
 
 export class FirstJoinReport {
   readonly #context: GossipContext
   /** One key, so that each change of the outcome is reported immediately. */
   readonly #reports = new Throttle<string>(REPORT_INTERVAL_MS, 1)
+  /** The reasons for unusable seeds that have been logged. There are two. */
+  readonly #warned = new Set<string>()
 
   constructor(context: GossipContext) {
     this.#context = context
   }
 
+  /** Retries cannot help with these seeds, so each reason is logged once. */
+  warnOfUnusable({ unusable }: UndialedSeeds): void {
+    for (const [seed, reason] of unusable) {
+      if (!this.#warned.has(reason)) this.#context.log('warn', `${UNUSABLE_SEED_MESSAGE} ${seed}: ${reason}`)
+      this.#warned.add(reason)
+    }
+  }
+
   /** A join has ended, with this error or without one. */
-  onEnd(error: FolkmootError | undefined): void {
+  onEnd(error: FolkmootError | undefined, undialed: UndialedSeeds): void {
     const { log, outbox, clock } = this.#context
+    this.warnOfUnusable(undialed)
     const outcome = error instanceof JoinRefused ? error.reason : (error?.code ?? 'joined')
+    if (error instanceof JoinFailed) return this.#reportUnreached(error, undialed)
     if (!this.#reports.allows(outcome, clock.now)) return
     if (error === undefined) return log('info', 'joined the cluster of the seeds')
-    if (error instanceof JoinFailed) return log('info', unreachedText(error))
     log('warn', `seeds: ${error.message}`)
     if (!(error instanceof JoinRefused)) return
     const { reason, detail, outcomes } = error
@@ -35,11 +49,14 @@ export class FirstJoinReport {
       refusal: { type: 'join-refused', reason, detail, outcomes: [...outcomes] },
     })
   }
-}
 
-/** The first member of a cluster reaches no other member, which is not an error. */
-function unreachedText({ outcomes }: JoinFailed): string {
-  const others = outcomes.filter(({ own }) => !own)
-  if (others.length === 0) return 'seeds: this member is the only seed'
-  return `${NO_RESPONSE_MESSAGE}, they are tried again: ${seedErrors(others)}`
+  /** The first member of a cluster reaches no other member, which is not an error. */
+  #reportUnreached({ outcomes }: JoinFailed, { own, unusable }: UndialedSeeds): void {
+    const { log, clock } = this.#context
+    const others = outcomes.filter(({ seed }) => !own.has(seed) && !unusable.has(seed))
+    // A name can list this member alone at first, and its peers later.
+    if (!this.#reports.allows(others.length > 0 ? 'unanswered' : 'undialed', clock.now)) return
+    if (others.length > 0) log('info', `${NO_RESPONSE_MESSAGE}, they are tried again: ${seedErrors(others)}`)
+    else if (unusable.size === 0) log('info', 'seeds: this member is the only seed')
+  }
 }

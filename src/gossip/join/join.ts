@@ -9,14 +9,7 @@ import type { GossipCommand } from '../../actors/commands.ts'
 import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Connection } from '../../actors/notices.ts'
 import type { SeedOutcome } from '../../errors/errors.ts'
-import {
-  type FolkmootError,
-  JoinFailed,
-  JoinRefused,
-  JoinUnconfirmed,
-  seedErrors,
-} from '../../errors/errors.ts'
-import { staleKeyring } from '../../util/log-limiter.ts'
+import { type FolkmootError, JoinRefused, JoinUnconfirmed } from '../../errors/errors.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
@@ -30,13 +23,14 @@ import { FirstJoinReport } from './first-join-report.ts'
 import type { JoinConfirmation } from './join-confirmation.ts'
 import type { JoinResult } from './join-result.ts'
 import { JoinWaits } from './join-waits.ts'
+import { unreachedError } from './refusals.ts'
 import type { Rejoin, RejoinAttempt } from './rejoin.ts'
-import type { JoinRequest, SeedDialer } from './seed-dialer.ts'
+import type { JoinProgress, JoinRequest, SeedDialer, UndialedSeeds } from './seed-dialer.ts'
 
 type JoinCommand = GossipCommand & { type: 'join' }
 
 /** Gets the error of a join, or undefined after a success. */
-type OnEnd = (error: FolkmootError | undefined, outcomes: SeedOutcome[]) => void
+type OnEnd = (error: FolkmootError | undefined, outcomes: SeedOutcome[], undialed: UndialedSeeds) => void
 
 /** Values of the gauge `folkmoot.connection`. */
 const CONNECTIONS: Record<Connection, number> = { isolated: 0, joining: 1, joined: 2 }
@@ -94,40 +88,41 @@ export class Joins {
   }
 
   /** Starts a join and announces it once a member is reached. */
-  #start(ticket: number, request: JoinRequest, onEnd: OnEnd): void {
+  #start(ticket: number, request: JoinRequest, onEnd: OnEnd): JoinProgress {
     const pending = this.#confirmation.open(ticket, request.oldEvents)
-    const done = (outcomes: SeedOutcome[]) => {
-      request.done(outcomes)
+    const done = (outcomes: SeedOutcome[], undialed: UndialedSeeds) => {
+      request.done(outcomes, undialed)
       if (!outcomes.some(({ reached }) => reached)) {
         this.#confirmation.drop(pending)
-        return onEnd(unreachedError(outcomes, this.#context.settings.keyringFile), outcomes)
+        return onEnd(unreachedError(outcomes, this.#context.settings.keyringFile), outcomes, undialed)
       }
       this.#announce()
-      this.#confirmation.settle(pending, (result) => onEnd(errorOf(result, outcomes), outcomes))
+      this.#confirmation.settle(pending, (result) => onEnd(errorOf(result, outcomes), outcomes, undialed))
     }
     const reached: JoinRequest['reached'] = (address, peerEntry) => {
       this.#confirmation.onReached(pending, address, peerEntry)
     }
-    this.#dialer.start(ticket, { ...request, reached, done })
+    return this.#dialer.start(ticket, { ...request, reached, done })
   }
 
   /** Starts an automatic join. */
-  #startRejoin({ kind, isAlone, request }: RejoinAttempt): void {
-    if (isAlone) {
-      // A member without peers can change its address without harm.
-      this.#address.lookUp()
-      this.waits.onAttempt()
-    }
+  #startRejoin({ kind, isAlone, listedSeeds, request }: RejoinAttempt): void {
+    // A member without peers can change its address without harm.
+    if (isAlone) this.#address.lookUp()
+    const attempt = this.waits.onAttempt(isAlone, listedSeeds)
     if (kind === 'confirmed') {
-      return this.#start(0, request, (error) => {
-        this.waits.onAttemptEnd(error)
-        this.#firstJoinReport.onEnd(error)
+      attempt.progress = this.#start(0, request, (error, _, undialed) => {
+        this.waits.onAttemptEnd(attempt, error)
+        this.#firstJoinReport.onEnd(error, undialed)
       })
+      return
     }
-    const done = (outcomes: SeedOutcome[]) => {
-      request.done(outcomes)
-      this.waits.onAttemptEnd()
-      if (kind === 'announced' && outcomes.some(({ reached }) => reached)) this.#announce()
+    const done = (outcomes: SeedOutcome[], undialed: UndialedSeeds) => {
+      request.done(outcomes, undialed)
+      this.waits.onAttemptEnd(attempt)
+      if (kind === 'silent') return
+      this.#firstJoinReport.warnOfUnusable(undialed)
+      if (outcomes.some(({ reached }) => reached)) this.#announce()
     }
     this.#dialer.start(0, { ...request, done })
   }
@@ -187,15 +182,6 @@ export class Joins {
   get gauges(): Gauges {
     return { joins: this.#dialer.size, 'folkmoot.connection': CONNECTIONS[this.connection] }
   }
-}
-
-/** The error of a join that has reached no member: a refusal, if a member has refused it. */
-function unreachedError(outcomes: SeedOutcome[], keyringFile: string): FolkmootError {
-  const refused = outcomes.find(({ refusal }) => refusal !== undefined)
-  if (refused?.refusal === undefined) return new JoinFailed(outcomes)
-  const detail = seedErrors(outcomes)
-  const hint = refused.refusal === 'key' && keyringFile !== '' ? `. ${staleKeyring(keyringFile)}` : ''
-  return new JoinRefused(refused.refusal, detail + hint, outcomes)
 }
 
 function errorOf(result: JoinResult, outcomes: SeedOutcome[]): FolkmootError | undefined {

@@ -23,7 +23,7 @@ import type { OldEvents } from '../streams/exchange.ts'
 import { isActive } from '../table/protocol-rules.ts'
 import { type RememberedMember, rememberedMembers } from '../table/remembered.ts'
 import { RetrySchedule } from './retry-schedule.ts'
-import type { JoinRequest } from './seed-dialer.ts'
+import type { JoinRequest, UndialedSeeds } from './seed-dialer.ts'
 
 export interface RejoinAttempt {
   /**
@@ -34,6 +34,8 @@ export interface RejoinAttempt {
    */
   kind: 'confirmed' | 'announced' | 'silent'
   isAlone: boolean
+  /** The seeds that the application has listed. Undefined if it also has seed functions. */
+  listedSeeds: readonly string[] | undefined
   request: JoinRequest
 }
 
@@ -44,6 +46,8 @@ const CLUSTER_ATTEMPTS_PER_ROUND = 8
 /** The seeds that a joined member resolves per attempt, and the addresses that it dials. */
 const MAX_RESOLVED_SEEDS = 16
 const MAX_DIALS = 3
+/** Further new seeds wait until an attempt has ended. */
+const MAX_ATTEMPTS_IN_FLIGHT = 2
 const HAS_LEFT = 'the member there has left the cluster'
 
 export class Rejoin {
@@ -61,6 +65,7 @@ export class Rejoin {
   #isAlone = true
   /** Whether all seeds were this member's own address at the last attempt. */
   #isOnlySeed = false
+  #attemptsInFlight = 0
   /** Whether seeds were added since the last attempt. */
   hasUntriedSeeds = false
 
@@ -97,6 +102,8 @@ export class Rejoin {
     if (hasNewSeed) {
       this.#add(this.#dynamicSeeds, seeds)
       this.#schedule.retryAfter(0)
+      // A seed that drops packets must not delay the new ones.
+      if (this.#isAlone && this.#attemptsInFlight < MAX_ATTEMPTS_IN_FLIGHT) this.#schedule.isInFlight = false
     } else for (const seed of seeds) this.#dynamicSeeds.add(seed)
   }
 
@@ -184,27 +191,30 @@ export class Rejoin {
   #attempt(seeds: readonly string[], select?: JoinRequest['select']): RejoinAttempt {
     this.#context.counters.add('folkmoot.rejoin.tries')
     this.hasUntriedSeeds = false
+    this.#attemptsInFlight += 1
     this.#schedule.isInFlight = true
     this.#schedule.backOff()
     const first = this.#settings.reportsFirstJoin ? 'confirmed' : 'announced'
     return {
       kind: this.#wasJoined ? 'silent' : first,
       isAlone: this.#isAlone,
+      listedSeeds: this.#dynamicSeeds.size === 0 ? [...this.#seeds] : undefined,
       request: {
         seeds,
         oldEvents: this.oldEvents,
         expectedName: (seed) =>
           this.#seeds.has(seed) || this.#dynamicSeeds.has(seed) ? undefined : this.#remembered.get(seed),
         skipReason: ({ ip, port }) => (this.#leftAddresses.has(ip, port) ? HAS_LEFT : ''),
-        done: (outcomes) => this.#onDone(outcomes),
+        done: (outcomes, undialed) => this.#onDone(outcomes, undialed),
         ...(select && { select }),
       },
     }
   }
 
-  #onDone(outcomes: readonly SeedOutcome[]): void {
-    this.#schedule.isInFlight = false
-    this.#isOnlySeed = this.#settings.reportsFirstJoin && outcomes.every(({ own }) => own)
+  #onDone(outcomes: readonly SeedOutcome[], { own }: UndialedSeeds): void {
+    this.#attemptsInFlight -= 1
+    this.#schedule.isInFlight = this.#attemptsInFlight > 0 && !this.hasUntriedSeeds
+    this.#isOnlySeed = this.#settings.reportsFirstJoin && outcomes.every(({ seed }) => own.has(seed))
     if (outcomes.some(({ reached }) => reached)) this.#context.counters.add('folkmoot.rejoin.reached')
   }
 

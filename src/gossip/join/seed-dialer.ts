@@ -46,7 +46,22 @@ export interface JoinRequest {
   /** Called for each member that was reached, with its entry for this member. */
   reached?(address: ResolvedAddress, peerEntry: PeerEntry): void
   /** Called once, with the outcome of each seed so far. */
-  done(outcomes: SeedOutcome[]): void
+  done(outcomes: SeedOutcome[], undialed: UndialedSeeds): void
+}
+
+/** The seeds that had no address to dial. */
+export interface UndialedSeeds {
+  /** All their addresses are this member's own. */
+  readonly own: ReadonlySet<string>
+  /** The options of this member rule them out. Each has the reason and its remedy. */
+  readonly unusable: ReadonlyMap<string, string>
+}
+
+/** A join in progress. */
+export interface JoinProgress {
+  outcomes(): SeedOutcome[]
+  /** Whether a member has responded, and the join is still trying to get its state. */
+  hasBusyMember(): boolean
 }
 
 interface Dial {
@@ -64,6 +79,8 @@ interface Dial {
   expectedName: Uint8Array | undefined
   /** A member that acknowledges pings has the same label, so it closes connections because it is busy. */
   hasAcked: boolean
+  /** The member has reported that it is busy. */
+  isBusy: boolean
   state: 'queued' | 'open' | 'reached' | 'failed' | 'skipped'
 }
 
@@ -72,6 +89,8 @@ interface Join {
   readonly request: JoinRequest
   readonly outcomes: SeedOutcome[]
   readonly errors: Map<SeedOutcome, string[]>
+  /** Why each address of a seed is not dialed; an empty string if it is. */
+  readonly skipReasons: Map<SeedOutcome, string[]>
   /** By `ip:port`. Seeds with the same address share a dial. */
   readonly dials: Map<string, Dial>
   /** The number of DNS lookups in flight. */
@@ -105,6 +124,7 @@ const SILENT_CLOSE_TIMEOUT_MS = 2_000
 const MIN_ATTEMPTS = 3
 
 const OWN_ADDRESS = 'that is our own address'
+const NAME_REQUIRED = 'requireNodeNames is on: expected name/host[:port]'
 const LEAVING = 'this member leaves the cluster'
 
 export class SeedDialer {
@@ -140,7 +160,7 @@ export class SeedDialer {
   }
 
   /** Starts a join. `ticket` identifies it for `cancel`; 0 if it cannot be canceled. */
-  start(ticket: number, request: JoinRequest): void {
+  start(ticket: number, request: JoinRequest): JoinProgress {
     const outcomes: SeedOutcome[] = request.seeds.map((seed) => ({
       seed,
       addresses: [],
@@ -153,6 +173,7 @@ export class SeedDialer {
       request,
       outcomes,
       errors: new Map(),
+      skipReasons: new Map(outcomes.map((outcome) => [outcome, []])),
       dials: new Map(),
       resolving: 0,
       firstReachedAt: Number.POSITIVE_INFINITY,
@@ -162,6 +183,13 @@ export class SeedDialer {
     this.#updateEvents()
     for (const outcome of outcomes) this.#resolve(join, outcome)
     this.#advance(join)
+    return {
+      outcomes: () => outcomesOf(join),
+      hasBusyMember: () =>
+        [...join.dials.values()].some(
+          ({ state, hasAcked, isBusy }) => (hasAcked || isBusy) && (state === 'queued' || state === 'open'),
+        ),
+    }
   }
 
   /** Aborts the dials of a join, and reports its outcomes. */
@@ -255,7 +283,8 @@ export class SeedDialer {
       return
     }
     if (settings.requireNodeNames && seed.nodeName === '') {
-      addError(join, outcome, 'requireNodeNames is on: expected name/host[:port]')
+      addError(join, outcome, NAME_REQUIRED)
+      join.skipReasons.get(outcome)?.push(NAME_REQUIRED)
       return
     }
     const port = seed.port ?? (settings.bindPort === 0 ? DEFAULT_PORT : self.bindPort)
@@ -284,6 +313,7 @@ export class SeedDialer {
     outcome.addresses.push(text)
     const skipReason = this.#skipReason(address) || (join.request.skipReason?.(address) ?? '')
     const dial = join.dials.get(text)
+    join.skipReasons.get(outcome)?.push(skipReason)
     if (skipReason === OWN_ADDRESS) outcome.own = true
     if (skipReason !== '') addError(join, outcome, `${text}: ${skipReason}`)
     else if (dial !== undefined) {
@@ -307,6 +337,7 @@ export class SeedDialer {
       attempts: 0,
       expectedName: undefined,
       hasAcked: false,
+      isBusy: false,
       state: 'queued',
     }
   }
@@ -318,9 +349,11 @@ export class SeedDialer {
     // TCP would reach the other family and UDP would not, so the member could be joined
     // but not probed.
     const family = ip.includes(':') ? 'IPv6' : 'IPv4'
-    if (this.#families !== 'both' && this.#families !== family)
-      return `we are bound to ${this.#families} only`
-    return ''
+    return this.#families === 'both' || this.#families === family ? '' : this.#otherFamily
+  }
+
+  get #otherFamily(): string {
+    return `we are bound to ${this.#families} only: bind to [::]:${this.#context.self.bindPort} for IPv4 and IPv6`
   }
 
   #isOwnAddress(ip: string, port: number): boolean {
@@ -385,6 +418,7 @@ export class SeedDialer {
   #scheduleRetry(dial: Dial, overload: Overload): boolean {
     const { tcpTimeout } = this.#context.settings
     const isBusy = overload === 'certain' || dial.hasAcked
+    dial.isBusy = isBusy
     // A ping carries broadcasts, which only the expected member may get.
     if (!isBusy && dial.expectedName === undefined)
       this.#pings.send(dial.address, () => {
@@ -413,7 +447,8 @@ export class SeedDialer {
     const tries = dial.attempts > 1 ? ` (${dial.attempts} tries)` : ''
     for (const outcome of dial.outcomes) {
       addError(join, outcome, `${formatAddress(ip, port)}: ${error}${tries}`)
-      if (refusal !== undefined) outcome.refusal ??= refusal
+      // `label` is only a guess, so any other reason replaces it.
+      if (refusal !== undefined && (outcome.refusal ?? 'label') === 'label') outcome.refusal = refusal
     }
   }
 
@@ -430,13 +465,29 @@ export class SeedDialer {
   #report(join: Join): void {
     if (join.isDone) return
     join.isDone = true
-    const outcomes = join.outcomes.map((outcome) => ({
-      ...outcome,
-      addresses: [...outcome.addresses],
-      error: outcome.reached ? '' : (join.errors.get(outcome)?.join('; ') ?? 'no answer yet'),
-    }))
-    join.request.done(outcomes)
+    join.request.done(outcomesOf(join), this.#undialed(join))
   }
+
+  #undialed({ skipReasons }: Join): UndialedSeeds {
+    const own = new Set<string>()
+    const unusable = new Map<string, string>()
+    for (const [{ seed }, reasons] of skipReasons) {
+      if (reasons.length === 0) continue
+      const others = reasons.filter((reason) => reason !== OWN_ADDRESS)
+      if (others.length === 0) own.add(seed)
+      else if (others.every((reason) => reason === NAME_REQUIRED || reason === this.#otherFamily))
+        unusable.set(seed, others[0])
+    }
+    return { own, unusable }
+  }
+}
+
+function outcomesOf({ outcomes, errors }: Join): SeedOutcome[] {
+  return outcomes.map((outcome) => ({
+    ...outcome,
+    addresses: [...outcome.addresses],
+    error: outcome.reached ? '' : (errors.get(outcome)?.join('; ') ?? 'no answer yet'),
+  }))
 }
 
 function addError(join: Join, outcome: SeedOutcome, error: string): void {

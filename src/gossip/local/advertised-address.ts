@@ -52,7 +52,7 @@ const MAYBE_DEAD_AFTER_MS = 3_000
 /** The minimum assumed time until every peer has declared an unreachable member dead. */
 const MIN_SUSPICION_MS = 30_000
 /**
- * An address that was chosen for one peer is kept this long, while the state with it is in flight.
+ * An address that was chosen for one peer is kept this long, so that its exchange can begin.
  */
 const PEER_ADDRESS_HOLD_MS = 1_000
 
@@ -123,11 +123,13 @@ export class AdvertisedAddress {
    * node, the peer is given an address that it can reach: a host may have networks without members,
    * and a peer may have only one IP family.
    */
-  onStream(peer: string): void {
+  onStream(peer: string, streams: { readonly isStateInFlight: boolean }): void {
     const { self, clock, log } = this.#context
     if (peer === '' || isLoopback(peer)) return
     this.#noteKnown()
     if (clock.now < Math.max(this.#knownUntil, this.#heldUntil) || this.#isInactive) return
+    // A slow peer will still read the old address, and ignore all updates from another one.
+    if (streams.isStateInFlight) return
     const { ip: before, otherIp, boundIps = [] } = self.identity
     const isOtherFamily = otherIp !== undefined && isSameFamily(peer, otherIp)
     const ip = this.#environment.addressFor?.(peer) ?? (isOtherFamily ? otherIp : before)

@@ -137,6 +137,13 @@ export class TcpStreams {
     return this.#open.size
   }
 
+  /** Whether a dialled peer may have this node's state, and has not responded yet. */
+  get isStateInFlight(): boolean {
+    for (const { request, isConnected } of this.#open.values())
+      if (isConnected && request !== undefined && request.kind !== 'ping') return true
+    return false
+  }
+
   /** The peer's address; empty for a stream that is closed. */
   ipOf(stream: number): string {
     return this.#open.get(stream)?.ip ?? ''

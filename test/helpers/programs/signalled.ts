@@ -13,7 +13,7 @@ const cluster = await Cluster.create({
   threads: 'one',
 })
 handleSignals(cluster, {
-  ...(how !== 'leave' && { drain: { until: () => sleep(Number(how)), deadline: 60_000 } }),
+  drain: how !== 'leave' && { until: () => sleep(Number(how)), deadline: 60_000 },
   ended: () => console.log(`ended, ${process.listenerCount('SIGTERM')} handlers are left`),
 })
 await cluster.join([seed])

@@ -277,6 +277,13 @@ test('accepts an ack from a stranger with a warning', () => {
   assert.deepEqual(lone.failed, [])
 })
 
+test('does not warn about an ack in the other IP family', () => {
+  const lone = new LoneDetector({ tcpFallbackPings: false })
+  lone.peers(1)
+  lone.receive(writeAck(lone.nextProbe()[0].seqNo, null), 'fd00::7')
+  assert.deepEqual(lone.logged, [])
+})
+
 // A host with temporary addresses (RFC 8981) sends from them, although it advertises a stable one.
 test("does not warn about an ack from the peer's IPv6 network", () => {
   const lone = new LoneDetector({ tcpFallbackPings: false })

@@ -118,6 +118,14 @@ test('warns once if a live member connects only from an address that it does not
   assert.equal(warnings().length, 1)
 })
 
+test('names the remedy if a member connects in the other IP family', () => {
+  const lone = new LoneGossip({ suspicionMult: 100 })
+  lone.receive(alive({ incarnation: 1, name: 'peer', address: [10, 0, 0, 1] }))
+  askToBeWatched(lone, 1, 'peer', 'fd00::1')
+  lone.advance(20_000)
+  assert.match(lone.logged.join(), /connects from fd00::1.* one IP family/)
+})
+
 /** The choice of watchers by itself, on the member table of a node with the peers `a` and `b`. */
 function choosing() {
   const lone = new LoneGossip({ suspicionMult: 100 })

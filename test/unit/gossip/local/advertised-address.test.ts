@@ -209,3 +209,20 @@ test('shows a first peer the address of the family that they meet in', () => {
   }
   assert.deepEqual([both('10.0.0.2'), both('fd00::2'), both('127.0.0.1')], [['10.0.0.1'], [], []])
 })
+
+test('keeps its address while a slow peer has its state, and no longer', () => {
+  const lone = new LoneGossip({ bind: '[::]:7946' })
+  const self = { name: 'self', ip: '10.0.0.1', port: 7946, bindPort: 7946, otherIp: 'fd00::1' }
+  lone.gossip.receive({ type: 'address-changed', goneFor: undefined, boundIps: [], ...self }, lone.now)
+  lone.command({ type: 'join', seeds: ['10.0.0.2'] })
+  lone.gossip.receive({ type: 'stream-connected', stream: -1 }, lone.now)
+  const newAddresses = (stream: number) => {
+    lone.toDetector.length = 0
+    lone.gossip.receive({ type: 'stream-accepted', stream, ip: 'fd00::3', port: 4_000 }, lone.now)
+    return lone.toDetector.flatMap((mail) => (mail.type === 'self' ? [mail.self.ip] : []))
+  }
+  lone.advance(3_000)
+  assert.deepEqual(newAddresses(1), [])
+  lone.advance(20_000)
+  assert.deepEqual(newAddresses(2), ['fd00::1'])
+})

@@ -87,7 +87,10 @@ test('uses the search domains of the system', {
   const ip = freshIp()
   const dns = await FakeDns.start(
     t,
-    { ips: { 'web-1.pool.example.org': ['10.0.0.7'], 'web-1.eu.pool.example.org': ['10.0.0.8'] } },
+    {
+      ips: { 'web-1.pool.example.org': ['10.0.0.7'], 'web-1.eu.pool.example.org': ['10.0.0.8'] },
+      services: { '_gossip._tcp.web.pool.example.org': [{ target: 'web-1.pool.example.org', port: 7946 }] },
+    },
     ip,
     53,
   )
@@ -97,11 +100,11 @@ test('uses the search domains of the system', {
   writeFileSync(file, `nameserver ${ip}\nsearch example.net pool.example.org\noptions ndots:2 timeout:5\n`)
   const names = pathToFileURL(modulePath('workers/network/dns.ts')).href
   const program = `const { Dns } = await import('${names}')
-    for (const name of ['web-1', 'web-1.eu']) console.log((await new Dns([]).find(name))[0].ip)`
+    for (const name of ['web-1', 'web-1.eu', '_gossip._tcp.web']) console.log((await new Dns([]).find(name))[0].ip)`
   const shell = `mount --bind '${file}' /etc/resolv.conf && exec '${process.execPath}' --input-type=module -e "$0"`
   const { stdout } = await promisify(execFile)('unshare', ['-m', 'sh', '-c', shell, program], {
     timeout: 60_000,
   })
-  assert.equal(stdout, '10.0.0.7\n10.0.0.8\n')
+  assert.equal(stdout, '10.0.0.7\n10.0.0.8\n10.0.0.7\n')
   assert.ok(dns.questions.some((question) => question.startsWith('web-1.example.net ')))
 })
