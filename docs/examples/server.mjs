@@ -1,0 +1,54 @@
+/** A complete service for production. See the guide "Deployment". */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Cluster, handleSignals } from 'folkmoot'
+import { health } from 'folkmoot/dashboard'
+
+const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE, HOST } = process.env
+const { BIND = '[::]:7946', PORT = '8080', DRAIN_DELAY_MS = '5000' } = process.env
+if (!ENVIRONMENT || !CLUSTER_KEY || !SEEDS) throw new Error('Set ENVIRONMENT, CLUSTER_KEY and SEEDS')
+
+const cluster = await Cluster.create({
+  nodeName: NAME,
+  // Addresses are reused, so a seed can lead to another environment.
+  label: `web.${ENVIRONMENT}`,
+  encryptionKeys: [CLUSTER_KEY],
+  seeds: SEEDS.split(','),
+  bind: BIND,
+  advertise: ADVERTISE,
+  // Instances that start together find each other soon after the DNS cache expires.
+  rejoin: { maxInterval: 5000 },
+  ready: false,
+  logger: { ...console, debug() {} },
+})
+
+function application(request, response) {
+  const members = cluster.members({ status: 'alive' }).map(({ name }) => name)
+  response.end(JSON.stringify({ name: cluster.localMember().name, members }))
+}
+
+const checks = health(cluster)
+const server = createServer((request, response) => {
+  // Otherwise a busy keep-alive connection would prevent the server from closing.
+  if (!server.listening) response.setHeader('connection', 'close')
+  checks(request, response, () => application(request, response))
+})
+await once(server.listen(Number(PORT), HOST), 'listening')
+
+async function closeServer() {
+  // /readyz responds with 503 by now, but load balancers need time to notice.
+  await sleep(Number(DRAIN_DELAY_MS))
+  await new Promise((resolve) => server.close(resolve))
+}
+handleSignals(cluster, { drain: { until: closeServer } })
+
+try {
+  const outcome = await cluster.waitForJoin()
+  // Load your data and subscribe to your topics here.
+  cluster.setReady()
+  console.log(`${cluster.localMember().name} is ready: ${outcome}`)
+} catch (error) {
+  // A refusal ends the process, which stops a bad rollout. A signal during the start is not an error.
+  if (cluster.state === 'alive') throw error
+}
