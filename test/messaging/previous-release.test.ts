@@ -1,0 +1,41 @@
+/** Links between this version and 0.4.0, which sends no `hello` and always lists its topics. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { FLOODED, MessagingProcess } from '../../harness/processes/messaging-process.ts'
+import { eventually } from '../helpers/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { ENCRYPTIONS, localMember, PATIENT } from './members.ts'
+
+const MESSAGES = 5_000
+
+for (const [name, options] of Object.entries(ENCRYPTIONS)) {
+  test(`exchanges requests and messages with 0.4.0 ${name}`, { skip: withoutReleased }, async (t) => {
+    const own = await localMember(t, 'new', { ...options, tags: FLOODED })
+    const counts = { received: 0, lost: 0 }
+    own.on('messages-lost', () => counts.lost++)
+    // More topics than one window holds, so that their list takes several round trips.
+    for (let i = 0; i < 20_000; i++) own.subscribe(`room ${i}`, () => undefined)
+    own.subscribe('echo', ({ payload }) => payload)
+    const old = new MessagingProcess(pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href)
+    t.after(() => old.kill())
+    await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...options }, addressOf(own))
+    await own.waitFor({}, 2)
+
+    const large = 'x'.repeat(2 ** 20)
+    assert.equal((await own.request('old', 'echo', large, PATIENT)).text(), large)
+    for (let i = 0; i < MESSAGES; i++) await own.publish('flood', 'text')
+    await eventually('0.4.0 has all messages', async () => (await old.call('counts')).received === MESSAGES)
+
+    await old.call('connect', 'new')
+    // The async handler makes a backlog, so that the old publisher is throttled.
+    await own.subscribe('flood', () => new Promise(setImmediate).then(() => counts.received++)).ready
+    await old.call('connect', 'new')
+    await old.call('flood', 100, MESSAGES)
+    await eventually('this version has all messages', () => counts.received === MESSAGES)
+    assert.deepEqual([counts.lost, (await old.call('counts')).lost], [0, 0])
+    assert.equal((await own.stats()).links['links.violations'] ?? 0, 0)
+  })
+}
