@@ -8,7 +8,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 /** The commits of 0.1.0 to 0.4.0. `last` is the last one without links. */
-export const RELEASES = { first: '4197819', second: 'b968f86', last: 'ad57405', withLinks: 'c0875118' } as const
+export const RELEASES = {
+  first: '4197819',
+  second: 'b968f86',
+  last: 'ad57405',
+  withLinks: 'c0875118',
+} as const
 export type Release = keyof typeof RELEASES
 const here = import.meta.dirname
 

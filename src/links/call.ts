@@ -64,6 +64,8 @@ export interface Caller {
   onQueued(call: Call): void
   onDequeued(call: Call): void
   onSaturated(topic: string): void
+  /** The backlog of the topic waits for handlers that are slow, but not stuck. */
+  onSlow(topic: string): void
 }
 
 /** A message, a request or a gap, from its arrival until its handlers have finished. */

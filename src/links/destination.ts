@@ -53,7 +53,8 @@ export class Destination implements PeerGroup {
     const isOver = this.member === undefined && this.#listed?.status !== 'failed'
     if (isOver && !this.peers.some((peer) => peer.hasLink)) return true
     const isDone = (peer: Peer) =>
-      peer.presence === 'gone' || (!peer.hasGap && peer.outbox.bytes === 0 && peer.isFlushed)
+      peer.presence === 'gone' ||
+      (!peer.hasGap && !peer.mayHideGap && peer.outbox.bytes === 0 && peer.isFlushed)
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
   }
 

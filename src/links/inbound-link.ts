@@ -99,6 +99,16 @@ export class InboundLink extends Link implements Caller {
     this.flushSoon()
   }
 
+  onSlow(topic: string): void {
+    this.#throttles.repeat(topic)
+    this.flushSoon()
+  }
+
+  override tick(): void {
+    super.tick()
+    this.showProgress()
+  }
+
   protected onAuthenticated({ type }: Frame): void {
     if (this.state === 'connecting') this.state = 'open'
     this.#events.onAuthenticated(this)

@@ -24,6 +24,8 @@ import type { MessageHandler } from './types.ts'
 /** Handlers whose promises are pending, and their payloads: for one topic of a sender, and for all its topics. */
 const MAX_RUNNING_HANDLERS = { topic: 1_024, sender: 16_384 } as const
 const MAX_RUNNING_BYTES = { topic: 32 * 2 ** 20, sender: 64 * 2 ** 20 } as const
+/** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
+const STUCK_TICKS = 60
 /** After handlers have run this long, the event loop gets a turn, and then the backlogs take turns. */
 const TIME_SLICE_MS = 10
 
@@ -114,7 +116,10 @@ export class Inbox {
         lane.idleTicks = 0
         this.#schedule(origin, lane)
       }
-      if (Math.max(lane.idleTicks, origin.idleTicks) >= STALL_TICKS) this.#failRequests(lane)
+      const idleTicks = Math.max(lane.idleTicks, origin.idleTicks)
+      const { caller, frame } = lane.backlog.at(lane.backlog.length - 1)
+      if (idleTicks < STUCK_TICKS) caller.onSlow(frame.topic)
+      if (idleTicks >= STALL_TICKS) this.#failRequests(lane)
     }
   }
 

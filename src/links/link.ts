@@ -45,6 +45,8 @@ export abstract class Link implements FrameSink {
   readonly #reader: FrameReader
   #isStarted = false
   #hasReceivedFrame = false
+  /** Bytes have arrived that complete no frame, and the peer has had no sign of them. */
+  #hasPartialFrame = false
   #session: Session | undefined
   /** Control frames go before the frames of topics. */
   readonly #control = new Fifo<Outgoing>()
@@ -74,6 +76,8 @@ export abstract class Link implements FrameSink {
   protected abstract onProgress(): void
   protected abstract onClosed(reason: string): void
 
+  protected onCredit(): void {}
+
   /** Adds the control frames that are made only when they can be sent. */
   protected fillControl(_batch: Batch): void {}
 
@@ -100,6 +104,7 @@ export abstract class Link implements FrameSink {
   read(chunk: Uint8Array): void {
     if (this.isClosed) return
     this.receivedBytes += chunk.length
+    this.#hasPartialFrame = true
     this.context.counters.add('links.received.bytes', chunk.length)
     if (this.#session === undefined) this.#reader.read(chunk)
     else this.#readRecords(this.#session, chunk)
@@ -120,6 +125,7 @@ export abstract class Link implements FrameSink {
   }
 
   onFrame(frame: Frame): void {
+    this.#hasPartialFrame = false
     if (!this.#hasReceivedFrame) {
       this.#hasReceivedFrame = true
       this.onAuthenticated(frame)
@@ -130,6 +136,7 @@ export abstract class Link implements FrameSink {
     if (frame.number > this.sent - this.confirmed) return this.onViolation('the peer has confirmed too much')
     if (this.sent - this.confirmed >= WINDOW_BYTES) this.flushSoon()
     this.confirmed += frame.number
+    this.onCredit()
     this.onProgress()
   }
 
@@ -148,11 +155,25 @@ export abstract class Link implements FrameSink {
     this.flushSoon()
   }
 
+  /** On a slow path, the peer would otherwise take the wait for credit for a stall or a dead connection. */
+  protected showProgress(): void {
+    if (this.#reader.cost > 0) this.sendCredit()
+    else if (this.#hasPartialFrame && this.#hasReceivedFrame) this.send(FRAME.sync)
+    this.#hasPartialFrame = false
+  }
+
   /** Asks the peer to confirm what was sent. */
   sync(): void {
     if (this.isDelivered || this.#syncedThrough >= this.#dataThrough) return
     this.#syncedThrough = this.#dataThrough
     this.send(FRAME.sync)
+  }
+
+  /** Asks for a reply although all was confirmed. Until it comes, the link counts as not delivered. */
+  ping(): void {
+    if (!this.isDelivered) return
+    this.#dataThrough = this.sent + 1
+    this.sync()
   }
 
   /** All frames of one turn go into one write. */
@@ -213,6 +234,14 @@ export abstract class Link implements FrameSink {
       item.dropFrame()
     }
     return batch.isFull
+  }
+
+  /** Writes a last frame before the close, even if the window is full. */
+  protected writeLast(type: number): void {
+    if (this.isClosed || !this.#hasReceivedFrame) return
+    const pieces = [encodeControl(type)]
+    if (this.#session === undefined) this.#write(pieces)
+    else this.#session.write(pieces)
   }
 
   #write(pieces: Uint8Array[]): boolean {

@@ -23,7 +23,7 @@ const MAX_EAGER_TOPICS = 256
 /** JSON escapes a character in at most six bytes. */
 const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
 
-/** The peer that a link sends for. Nothing is called after `onRetired` or `onClosed`. */
+/** The peer that a link sends for. Only `onOverdue` is called after `onRetired`, and nothing after `onClosed`. */
 export interface LinkOwner {
   readonly outbox: Outbox
   /** Messages were lost, and the receiver has not been told. */
@@ -72,6 +72,11 @@ export class OutboundLink extends Link implements Carrier {
     this.#isWatching = true
   }
 
+  /** This process ends with messages that it has not sent. */
+  reportLoss(): void {
+    this.writeLast(FRAME.gap)
+  }
+
   onSkipped({ type, number }: Frame): void {
     if (type === FRAME.response) this.requests.get(number)?.failRemotely('full', true)
   }
@@ -98,6 +103,7 @@ export class OutboundLink extends Link implements Carrier {
     if (type === FRAME.response) return this.requests.get(number)?.respond(payload)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
+    if (type === FRAME.overdue) return this.#owner.onOverdue()
     if (this.state === 'retired') return
     const { outbox } = this.#owner
     switch (type) {
@@ -112,8 +118,6 @@ export class OutboundLink extends Link implements Carrier {
         return this.flushSoon()
       case FRAME.topics:
         return this.#onTopics()
-      case FRAME.overdue:
-        return this.#owner.onOverdue()
       case FRAME.throttle:
         if (!outbox.throttle(topic, number)) return this.onViolation('the peer throttles too many topics')
         return this.flushSoon()
@@ -140,6 +144,10 @@ export class OutboundLink extends Link implements Carrier {
     this.#batch = batch
     this.#owner.outbox.take(batch, this.#onSent)
     this.#batch = undefined
+  }
+
+  protected override onCredit(): void {
+    if (this.state !== 'retired') this.#owner.outbox.onCredit()
   }
 
   protected onProgress(): void {

@@ -119,7 +119,7 @@ export class Outbox {
   /** The lane whose first frame is being sent in parts, and the offset of the next part. */
   #large: Lane | undefined
   #offset = 0
-  /** Ticks since a frame was sent. */
+  /** Ticks since a frame was sent or confirmed. */
   #idleTicks = 0
 
   constructor(memory: LinkContext['memory']) {
@@ -246,6 +246,11 @@ export class Outbox {
     if (lane === undefined || !this.#holdsUp(lane)) return undefined
     lane.room ??= new Promise((resolve) => this.#waiting.set(lane, resolve))
     return lane.room
+  }
+
+  /** The receiver has read something, although perhaps too little to open the window. */
+  onCredit(): void {
+    this.#idleTicks = 0
   }
 
   tick(): void {

@@ -11,6 +11,7 @@ import { type LinkOwner, OutboundLink } from './outbound-link.ts'
 import { Outbox, type Outgoing } from './outbox.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Request, removeRequests } from './request.ts'
+import { SILENT_TICKS, SilenceCheck } from './silence-check.ts'
 import type { LinkInfo } from './types.ts'
 
 const MIN_RETRY_MS = 50
@@ -52,6 +53,9 @@ export class Peer implements LinkOwner {
   readonly #context: LinkContext
   readonly #group: PeerGroup
   readonly #dialer: Dialer
+  readonly #silence: SilenceCheck
+  /** Ticks since a message was skipped for which the link has not been pinged. */
+  #ticksSinceSkip: number | undefined
   #link: OutboundLink | undefined
   /** Links that only wait for responses. */
   #retired: OutboundLink[] = []
@@ -70,6 +74,24 @@ export class Peer implements LinkOwner {
     this.processId = processId
     this.#needsTopics = processId !== SOLE_PROCESS
     this.outbox = new Outbox(context.memory)
+    this.#silence = new SilenceCheck(context, {
+      dial: (link) => {
+        const { member } = group
+        if (member !== undefined)
+          dialer.dial({ link, member, process: processId, onGreeting: () => undefined })
+      },
+      finished: (link) => dialer.finished(link),
+    })
+  }
+
+  /** Whether it has skipped messages, and has no link that could have told it of a new subscription. */
+  get mayHideGap(): boolean {
+    return this.hasSkipped && this.#link?.state !== 'open'
+  }
+
+  /** Whether frames wait for a receiver that can be reached. */
+  get isSending(): boolean {
+    return this.error === undefined && this.outbox.bytes > 0
   }
 
   get hasLink(): boolean {
@@ -133,6 +155,12 @@ export class Peer implements LinkOwner {
     this.#link?.flush()
   }
 
+  /** Writes what the window allows, and tells the receiver if messages remain. */
+  flushLast(): void {
+    this.flush()
+    if (this.hasGap || [...this.outbox].some((item) => !(item instanceof Request))) this.#link?.reportLoss()
+  }
+
   retire(): void {
     this.#link?.retire()
   }
@@ -153,6 +181,7 @@ export class Peer implements LinkOwner {
     if (link?.state === 'connecting' && ++link.ticks > HANDSHAKE_TIMEOUT_TICKS)
       link.close('the handshake timed out')
     else link?.sync()
+    if (link !== undefined && link === this.#link && link.state !== 'connecting') this.#checkSilence(link)
   }
 
   /** Queues the messages of another process of the member, since this one was not known in time. */
@@ -243,9 +272,18 @@ export class Peer implements LinkOwner {
     return infos
   }
 
+  #checkSilence(link: OutboundLink): void {
+    if (this.#silence.tick(link)) return link.close('the connection has died')
+    // Skipping a message relies on the link too, since a dead one reports no new topics.
+    if (this.#ticksSinceSkip === undefined || ++this.#ticksSinceSkip < SILENT_TICKS) return
+    this.#ticksSinceSkip = undefined
+    link.ping()
+  }
+
   #skips({ topic }: Outgoing): boolean {
     if (this.#group.isLocal || this.topics?.has(topic)) return false
     this.hasSkipped = true
+    this.#ticksSinceSkip ??= 0
     return true
   }
 
@@ -271,6 +309,7 @@ export class Peer implements LinkOwner {
   #unlink(): void {
     if (this.#link !== undefined) this.#dialer.finished(this.#link)
     this.#link = undefined
+    this.#silence.reset()
     this.outbox.rewind()
   }
 

@@ -136,7 +136,7 @@ export class Sender {
     for (const request of this.requests.values()) request.abort(error)
     // The link to this process would call handlers here, possibly inside another of its handlers.
     for (const { isLocal, peers } of this.#destinations.values())
-      if (!isLocal) for (const peer of peers) peer.flush()
+      if (!isLocal) for (const peer of peers) peer.flushLast()
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
   }

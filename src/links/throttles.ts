@@ -9,6 +9,8 @@ interface Throttle {
   grant: number
   isAnnounced: boolean
   isSaturated: boolean
+  /** A grant of nothing is due, which shows that this process is not blocked. */
+  isRepeated: boolean
 }
 
 export class Throttles {
@@ -17,7 +19,14 @@ export class Throttles {
 
   onQueued(topic: string): void {
     const known = this.#throttles.get(topic)
-    const throttle = known ?? { topic, calls: 0, grant: 0, isAnnounced: false, isSaturated: false }
+    const throttle = known ?? {
+      topic,
+      calls: 0,
+      grant: 0,
+      isAnnounced: false,
+      isSaturated: false,
+      isRepeated: false,
+    }
     throttle.calls += 1
     if (known !== undefined) return
     this.#throttles.set(topic, throttle)
@@ -40,6 +49,13 @@ export class Throttles {
     this.#changed.add(throttle)
   }
 
+  repeat(topic: string): void {
+    const throttle = this.#throttles.get(topic)
+    if (throttle === undefined) return
+    throttle.isRepeated = true
+    this.#changed.add(throttle)
+  }
+
   fill(batch: Batch): void {
     for (const throttle of this.#changed) {
       if (batch.isFull) return
@@ -49,10 +65,11 @@ export class Throttles {
       if (calls === 0) {
         this.#forget(throttle)
         if (isAnnounced) batch.addControl(FRAME.resume, 0, topic)
-      } else if (grant > 0 || !isAnnounced) batch.addControl(FRAME.throttle, isAnnounced ? grant : 0, topic)
+      } else if (grant > 0 || !isAnnounced || throttle.isRepeated)
+        batch.addControl(FRAME.throttle, isAnnounced ? grant : 0, topic)
       throttle.grant = 0
       throttle.isAnnounced = true
-      throttle.isSaturated = false
+      throttle.isSaturated = throttle.isRepeated = false
     }
   }
 

@@ -29,6 +29,8 @@ export class End {
   isClosed = false
   /** Stands for a full kernel buffer: pieces are read from the writer's memory 100 ms after the write. */
   isBackedUp = false
+  /** A firewall has forgotten the connection: nothing that this end sends arrives, not even its close. */
+  isDropped = false
   readonly #world: LinkWorld
   #lastAt = 0
 
@@ -68,7 +70,7 @@ export class End {
   #send(arrive: () => void, bytes: number): void {
     const { schedule, delay, bytesPerMs } = this.#world
     this.#lastAt = Math.max(this.#lastAt, schedule.now + delay) + bytes / bytesPerMs
-    schedule.at(this.#lastAt, () => this.other.isClosed || arrive())
+    schedule.at(this.#lastAt, () => this.isDropped || this.other.isClosed || arrive())
   }
 }
 

@@ -1,0 +1,87 @@
+/**
+ * Detects a connection that has died without a reset, as when a firewall has forgotten it.
+ *
+ * A blocked receiver is silent too, and must keep its link. So a silent link is compared with a new
+ * connection: if the peer's main thread responds there, it would have responded on the link.
+ */
+import type { LinkContext } from './context.ts'
+import { Link } from './link.ts'
+import { FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+
+/** A link that owes a reply is checked after 3 s of silence. */
+export const SILENT_TICKS = 6
+/** A peer that has just been unblocked gets 1.5 s or more to respond on the link as well. */
+const GRACE_TICKS = 4
+
+/** A connection that carries nothing, and only waits for the peer's first frame. */
+class TrialLink extends Link {
+  hasResponded = false
+  ticks = 0
+  readonly #onEnded: (link: Link) => void
+
+  constructor(context: LinkContext, onEnded: (link: Link) => void) {
+    super(context)
+    this.#onEnded = onEnded
+    this.send(FRAME.hello)
+  }
+
+  onSkipped(): void {}
+  protected handle(): void {}
+  protected fill(): void {}
+  protected onProgress(): void {}
+
+  protected onAuthenticated(): void {
+    this.hasResponded = true
+    this.close('the peer has responded')
+  }
+
+  protected onClosed(): void {
+    this.ticks = 0
+    this.#onEnded(this)
+  }
+}
+
+export interface TrialDialer {
+  dial(link: Link): void
+  finished(link: Link): void
+}
+
+export class SilenceCheck {
+  readonly #context: LinkContext
+  readonly #dialer: TrialDialer
+  #trial: TrialLink | undefined
+  #receivedBytes = 0
+  #silentTicks = 0
+
+  constructor(context: LinkContext, dialer: TrialDialer) {
+    this.#context = context
+    this.#dialer = dialer
+  }
+
+  /** Returns whether the link is dead. */
+  tick({ isDelivered, receivedBytes }: Link): boolean {
+    if (isDelivered || receivedBytes !== this.#receivedBytes) this.reset()
+    else this.#silentTicks += 1
+    this.#receivedBytes = receivedBytes
+    const trial = this.#trial
+    if (trial === undefined) {
+      if (this.#silentTicks >= SILENT_TICKS) this.#startTrial()
+      return false
+    }
+    trial.ticks += 1
+    if (trial.hasResponded) return trial.ticks >= GRACE_TICKS
+    if (trial.isClosed || trial.ticks > HANDSHAKE_TIMEOUT_TICKS) this.reset()
+    return false
+  }
+
+  reset(): void {
+    this.#trial?.close('the link is no longer checked')
+    this.#trial = undefined
+    this.#silentTicks = 0
+  }
+
+  #startTrial(): void {
+    this.#trial = new TrialLink(this.#context, (link) => this.#dialer.finished(link))
+    this.#dialer.dial(this.#trial)
+  }
+}
