@@ -23,7 +23,7 @@ const packr = Object.assign(new Packr(options), { int64AsType: 'auto' })
 /** A MessagePack codec for objects, arrays, strings, numbers, booleans, null, bytes and dates. */
 export const msgpack: Codec = {
   // A copy, since msgpackr reuses its buffer.
-  encode: (value) => Uint8Array.from(packr.pack(plain(value))),
+  encode: (value) => new Uint8Array(packr.pack(plain(value))),
   decode: (payload) => {
     // Any member can send these bytes. msgpackr allocates memory for any length in them, and
     // compiles code for some of its extensions. This check prevents both.
