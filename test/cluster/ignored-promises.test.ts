@@ -66,7 +66,7 @@ test('logs responses that are late, too long or repeated', async (t) => {
     cluster.query(name, '', { timeout: 300 })
     await logged(name, 'lone', reason)
   }
-  assert.equal(log.filter((line) => line.includes('query')).length, 3, log.join('\n'))
+  assert.equal(log.filter((line) => line.startsWith('query ')).length, 3, log.join('\n'))
 })
 
 test('rejects respond() for a caller that awaits it, without a report', async (t) => {
