@@ -6,7 +6,7 @@ import { PayloadUnreadable } from '../errors/errors.ts'
 import { messageOf } from '../util/error-text.ts'
 
 export interface Payload {
-  /** A copy that you may keep and change. */
+  /** A copy that you may keep, change and transfer. */
   readonly payload: Uint8Array
   /**
    * Decodes the payload as UTF-8.
@@ -33,7 +33,8 @@ interface Fields {
   readonly payload: Uint8Array
 }
 
-const UTF8 = new TextDecoder('utf-8', { fatal: true })
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const BYTE_ORDER_MARK = '\ufeff'
 
 export class Received implements Payload, Fields {
   declare readonly type?: Fields['type']
@@ -53,7 +54,7 @@ export class Received implements Payload, Fields {
   json(): unknown {
     const text = this.text()
     try {
-      return JSON.parse(text)
+      return JSON.parse(text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text)
     } catch (error) {
       throw new PayloadUnreadable(whatIs(this), 'JSON', text === '' ? 'it is empty' : messageOf(error))
     }
@@ -63,6 +64,12 @@ export class Received implements Payload, Fields {
 /** The same fields, with the methods. */
 export function withMethods<Sent extends Fields>(sent: Sent): Sent & Payload {
   return Object.assign(new Received(), sent)
+}
+
+/** For one more receiver: a result of `withMethods()` with a copy of its payload. Other values stay. */
+export function ownCopy<Value>(value: Value): Value {
+  if (!(value instanceof Received)) return value
+  return Object.assign(new Received(), value, { payload: new Uint8Array(value.payload) })
 }
 
 function whatIs({ type, name, from, topic }: Fields): string {

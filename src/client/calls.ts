@@ -2,8 +2,10 @@
  * The application's in-flight calls to the agent. Each ends by its timeout, by its signal, or when
  * the client is closed.
  */
+
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
 import { throwIfAborted } from '../options/checks.ts'
+import { onAbort } from '../util/abort-signals.ts'
 import { errorOf } from './agent-session.ts'
 import type { AgentLink, CheckedSession, Timers } from './link.ts'
 
@@ -18,8 +20,6 @@ export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers
   readonly timeout: number
   /** Why the last attempt to reconnect failed; undefined while connected. */
   failure(): Error | undefined
-  /** Lets many calls end with one signal. */
-  allowMany(signal: AbortSignal): void
   /** Called when the first call begins to wait, and when none waits any more. */
   waits(isWaiting: boolean): void
 }
@@ -47,19 +47,17 @@ export class Calls<Opened extends CheckedSession> {
     run: (session: Opened, over: AbortSignal) => Promise<Value>,
     signal?: AbortSignal,
   ): Promise<Value> {
-    const { link, address, timeout, schedule, waits, allowMany, failure } = this.#context
+    const { link, address, timeout, schedule, waits, failure } = this.#context
     this.assertOpen(call)
     throwIfAborted(call, signal)
-    if (signal !== undefined) allowMany(signal)
     if (this.#waiting.size >= MAX_WAITING_CALLS)
       throw new AgentUnavailable(call, address, `${MAX_WAITING_CALLS} calls are already in flight`)
     const over = new AbortController()
     const end = (reason: unknown) => over.abort(reason)
     const close = () => end(new ClientClosed(call))
-    const abort = () => end(signal?.reason)
     this.#waiting.add(close)
     if (this.#waiting.size === 1) waits(true)
-    signal?.addEventListener('abort', abort, { once: true })
+    const cancelAbort = signal && onAbort(signal, () => end(signal.reason))
     const cancelTimeout = schedule(timeout, () => {
       const cause = failure()
       const reason = `no answer within ${timeout} ms${cause === undefined ? '' : ` (${cause.message})`}`
@@ -76,7 +74,7 @@ export class Calls<Opened extends CheckedSession> {
     } finally {
       cancelWait()
       cancelTimeout()
-      signal?.removeEventListener('abort', abort)
+      cancelAbort?.()
       this.#waiting.delete(close)
       if (this.#waiting.size === 0) waits(false)
     }

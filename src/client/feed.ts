@@ -174,8 +174,8 @@ export class Feed {
       return
     }
     const { name, lTime } = record
-    // The event belongs to the application, and the payload's memory is its own.
-    const payload = record.payload ?? new Uint8Array(0)
+    // A copy, since the decoded payload is a view of the whole record.
+    const payload = new Uint8Array(record.payload ?? [])
     const lamportTime = Number(lTime)
     if ('id' in record) {
       const respond = answerTo(agent, record.id, name)

@@ -13,6 +13,7 @@ import {
   InvalidArgument,
   UnknownMember,
 } from '../errors/errors.ts'
+import { onAbort } from '../util/abort-signals.ts'
 import { textOf } from '../util/bytes.ts'
 import type { Ask } from './actor-client.ts'
 import type { MemberFilter } from './event-types.ts'
@@ -207,7 +208,7 @@ export async function* completedPings(
   const end = () => {
     ask('pings', { type: 'end-pings', reader }).catch(() => undefined)
   }
-  signal?.addEventListener('abort', end, { once: true })
+  const cancelAbort = signal && onAbort(signal, end)
   let crashes = 0
   try {
     while (!signal?.aborted) {
@@ -225,7 +226,7 @@ export async function* completedPings(
       }
     }
   } finally {
-    signal?.removeEventListener('abort', end)
+    cancelAbort?.()
     end()
   }
 }

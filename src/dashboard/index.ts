@@ -2,8 +2,10 @@
  * `folkmoot/dashboard`: the dashboard, its HTTP API and health checks, as handlers for `node:http`,
  * Express and Fastify.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
+import { assertCluster } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { isServerClosed } from './closing-server.ts'
@@ -43,6 +45,7 @@ export interface HealthOptions {
  * app.use('/cluster', dashboard(cluster, { token }))
  */
 export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
+  assertCluster('dashboard', cluster)
   assertKnownOptions('dashboard', options, ['token', 'open', 'path'])
   const { token, open = false, path } = options
   // Clients send it in a header, which carries no other characters.

@@ -1,4 +1,5 @@
 /** Errors of `folkmoot/client`. They arise on the application's own thread. None shows a token. */
+import { printableLine } from '../util/printable.ts'
 import { FolkmootError } from './errors.ts'
 import { type KeyResult, unprinted } from './keys.ts'
 
@@ -11,7 +12,11 @@ export class AgentUnavailable extends FolkmootError {
   readonly address: string
 
   constructor(call: string, address: string, reason: string, cause?: unknown) {
-    super('ERR_AGENT_UNAVAILABLE', `${call}: the agent at ${address} is unavailable: ${reason}`, { cause })
+    super(
+      'ERR_AGENT_UNAVAILABLE',
+      `${call}: the agent at ${address} is unavailable: ${printableLine(reason)}`,
+      { cause },
+    )
     this.address = address
   }
 }
@@ -42,7 +47,7 @@ export class AgentRefused extends FolkmootError {
   readonly detail: string
 
   constructor(call: string, detail: string) {
-    super('ERR_AGENT_REFUSED', `${call}: the agent rejected it: ${detail}`)
+    super('ERR_AGENT_REFUSED', `${call}: the agent rejected it: ${printableLine(detail)}`)
     this.detail = detail
     const known = CODES.find(([reason]) => reason.test(detail))
     if (known !== undefined) this.code = known[1]
@@ -72,7 +77,7 @@ export class KeysUnconfirmed extends FolkmootError {
 
   /** `detail`: the reason, in the words of the agent. */
   constructor(operation: KeysUnconfirmed['operation'], detail: string, result: AgentKeyResult) {
-    super('ERR_KEY_OPERATION_FAILED', `keys.${operation}: ${detail}`)
+    super('ERR_KEY_OPERATION_FAILED', `keys.${operation}: ${printableLine(detail)}`)
     this.operation = operation
     unprinted(this, 'result', result)
   }

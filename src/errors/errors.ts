@@ -2,7 +2,9 @@
  * The errors that an application can catch. Each has a stable `code`. They cross threads as plain
  * objects and are rebuilt from their code, since structured clone keeps neither class nor code.
  */
+
 import { inspect } from 'node:util'
+import { printableLine } from '../util/printable.ts'
 
 const BRAND = Symbol.for('folkmoot.error')
 
@@ -119,7 +121,7 @@ export class JoinFailed extends FolkmootError {
   readonly outcomes: readonly SeedOutcome[]
 
   constructor(outcomes: readonly SeedOutcome[]) {
-    super('ERR_JOIN_FAILED', `no member was reached: ${seedErrors(outcomes)}`)
+    super('ERR_JOIN_FAILED', `no member was reached: ${printableLine(seedErrors(outcomes))}`)
     this.outcomes = outcomes
   }
 }
@@ -136,7 +138,7 @@ export class JoinRefused extends FolkmootError {
   readonly outcomes: readonly SeedOutcome[]
 
   constructor(reason: Refusal, detail: string, outcomes: readonly SeedOutcome[]) {
-    super('ERR_JOIN_REFUSED', `the join was refused (${REFUSALS[reason]}): ${detail}`)
+    super('ERR_JOIN_REFUSED', `the join was refused (${REFUSALS[reason]}): ${printableLine(detail)}`)
     this.reason = reason
     this.detail = detail
     this.outcomes = outcomes
@@ -171,7 +173,7 @@ export class JoinUnconfirmed extends FolkmootError {
   readonly outcomes: readonly SeedOutcome[]
 
   constructor(reason: Doubt, detail: string, outcomes: readonly SeedOutcome[]) {
-    super('ERR_JOIN_UNCONFIRMED', `the join is not confirmed (${reason}): ${detail}`)
+    super('ERR_JOIN_UNCONFIRMED', `the join is not confirmed (${reason}): ${printableLine(detail)}`)
     this.reason = reason
     this.detail = detail
     this.outcomes = outcomes
@@ -524,7 +526,7 @@ export class InvalidPayload extends FolkmootError {
   readonly issues: readonly SchemaIssue[]
 
   constructor(what: string, issues: readonly SchemaIssue[], reason: string) {
-    super('ERR_INVALID_PAYLOAD', `${what} does not match its schema: ${reason}`)
+    super('ERR_INVALID_PAYLOAD', printableLine(`${what} does not match its schema: ${reason}`))
     this.issues = issues
   }
 }
@@ -532,7 +534,10 @@ export class InvalidPayload extends FolkmootError {
 /** `text()` or `json()` cannot decode the payload. */
 export class PayloadUnreadable extends FolkmootError {
   constructor(what: string, form: string, reason = '') {
-    super('ERR_PAYLOAD_UNREADABLE', `the payload of ${what} is not ${form}${reason && `: ${reason}`}`)
+    super(
+      'ERR_PAYLOAD_UNREADABLE',
+      printableLine(`the payload of ${what} is not ${form}${reason && `: ${reason}`}`),
+    )
   }
 }
 

@@ -2,6 +2,7 @@
  * Errors of operations on encryption keys. Fields that can contain keys are not shown when
  * an error is printed.
  */
+import { printableLine } from '../util/printable.ts'
 import { FolkmootError } from './errors.ts'
 
 /** The result of an operation on the keys of all members. */
@@ -52,7 +53,7 @@ export class KeyOperationFailed extends FolkmootError {
       numErrors > 0
         ? `${numErrors}/${numNodes} nodes reported failure${firstError(result.messages)}`
         : `${numResponses}/${numNodes} nodes reported success`
-    super('ERR_KEY_OPERATION_FAILED', `keys.${operation}: ${what}`)
+    super('ERR_KEY_OPERATION_FAILED', `keys.${operation}: ${printableLine(what)}`)
     this.operation = operation
     unprinted(this, 'result', result)
   }
@@ -95,7 +96,7 @@ export class RotationStopped extends FolkmootError {
     key: Uint8Array,
     failed: readonly string[] = [],
   ) {
-    const who = `no confirmation from ${members.join(', ')}${firstError(messages)}`
+    const who = printableLine(`no confirmation from ${members.join(', ')}${firstError(messages)}`)
     super(
       'ERR_ROTATION_STOPPED',
       `the rotation stopped at the step ${step}: ${who}. ${recoveryHint(messages, failed)}`,

@@ -91,8 +91,9 @@ export function payloadOf(
 
 /** The bytes of a response to a query. */
 export function responseOf(response: unknown): Uint8Array {
-  const bytes = typeof response === 'string' ? new TextEncoder().encode(response) : response
-  if (bytes instanceof Uint8Array) return bytes
+  if (typeof response === 'string') return new TextEncoder().encode(response)
+  // A copy, as in `payloadOf()`.
+  if (response instanceof Uint8Array) return new Uint8Array(response)
   throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
 }
 

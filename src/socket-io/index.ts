@@ -1,6 +1,8 @@
 /** `folkmoot/socket.io`: a Socket.IO adapter that needs no broker. */
+
 import { type Adapter, type ClusterMessage, type ClusterResponse, MessageType } from 'socket.io-adapter'
 import type { Cluster } from '../cluster/cluster.ts'
+import { assertCluster } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { type AdapterContext, type Namespace, NamespaceAdapter } from './adapter.ts'
@@ -71,8 +73,7 @@ export async function createAdapter(cluster: Cluster, options: AdapterOptions = 
 }
 
 function checkOptions(cluster: Cluster, options: AdapterOptions) {
-  if (typeof cluster?.publish !== 'function' || typeof cluster.waitForJoin !== 'function')
-    throw new InvalidArgument('createAdapter: the first argument must be a Cluster')
+  assertCluster('createAdapter', cluster)
   assertKnownOptions('createAdapter', options, ['topic', 'tags', 'requestsTimeout'])
   const { topic = 'socket.io', tags, requestsTimeout = 5_000 } = options
   if (typeof topic !== 'string' || topic === '' || Buffer.byteLength(topic) > MAX_TOPIC_BYTES)

@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import { ownCopy } from '../../actors/payload.ts'
 import type { RunInContext } from '../../util/async-context.ts'
 
 /** What happens with the error of a listener. */
@@ -9,7 +10,8 @@ export interface ListenerFailures {
 
 /**
  * Calls listeners as `emitter.emit()` does, but continues after an error. Returns their return
- * values, with a resolved promise for each listener that threw.
+ * values, with a resolved promise for each listener that threw. The last listener gets the event's
+ * payload, and the others get copies.
  */
 export function callEach(
   listeners: readonly unknown[],
@@ -19,10 +21,11 @@ export function callEach(
   failures: ListenerFailures,
 ): unknown[] {
   const returned: unknown[] = []
-  for (const listener of listeners) {
+  for (const [index, listener] of listeners.entries()) {
     if (typeof listener !== 'function') continue
+    const own = index === listeners.length - 1 ? event : ownCopy(event)
     try {
-      const result: unknown = inContext(() => Reflect.apply(listener, emitter, [event]))
+      const result: unknown = inContext(() => Reflect.apply(listener, emitter, [own]))
       if (types.isPromise(result)) result.catch(failures.rejected)
       returned.push(result)
     } catch (error) {

@@ -9,6 +9,7 @@
 
 import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
 import type { Notice } from '../../actors/notices.ts'
+import { ownCopy } from '../../actors/payload.ts'
 import { InvalidPayload } from '../../errors/errors.ts'
 import type { Logger } from '../../options/options.ts'
 import { captureContext } from '../../util/async-context.ts'
@@ -58,6 +59,8 @@ export class Listeners implements EventSink {
   readonly #deliveredMembers: DeliveredMembers
   readonly #eventQueue: EventQueue
   readonly #iterators = new Set<EventIterator>()
+  /** The iterators that were lossless when they were last checked. */
+  readonly #lossless = new Set<EventIterator>()
   readonly #openQueries: OpenQueries
   readonly #resyncCauses: ResyncCauses
   readonly #inContext = captureContext()
@@ -119,10 +122,12 @@ export class Listeners implements EventSink {
       members: () => this.#deliveredMembers.members(),
       ended: () => {
         this.#iterators.delete(iterator)
+        this.#lossless.delete(iterator)
         this.#controlFolding()
       },
     })
     if (!options.signal?.aborted) this.#iterators.add(iterator)
+    if (iterator.isLossless) this.#lossless.add(iterator)
     this.#controlFolding()
     return iterator
   }
@@ -137,7 +142,7 @@ export class Listeners implements EventSink {
     const returned: unknown[] = []
     for (const iterator of this.#iterators) {
       if (!iterator.wants(event.type)) continue
-      iterator.push(event, before)
+      iterator.push(ownCopy(event), before)
       returned.push(undefined)
     }
     this.#controlFolding()
@@ -154,7 +159,7 @@ export class Listeners implements EventSink {
     event: ClusterEvent | OwnersChanged | Resync | Error,
   ): readonly unknown[] {
     if (this.#mainThread.isTraced(type))
-      this.#inContext(() => this.#mainThread.trace(type, { cluster: this.#emitter, event }))
+      this.#inContext(() => this.#mainThread.trace(type, { cluster: this.#emitter, event: ownCopy(event) }))
     const report = (error: unknown) => this.#onFailed(type, event, error)
     return callEach(this.#emitter.rawListeners(type), this.#emitter, event, this.#inContext, {
       threw: (error) => {
@@ -246,8 +251,11 @@ export class Listeners implements EventSink {
 
   /** Lets dispatch fold queued events, unless a lossless iterator is open. */
   #controlFolding(): void {
-    let mayFold = true
-    for (const iterator of this.#iterators) if (iterator.isLossless) mayFold = false
+    for (const iterator of this.#lossless) {
+      if (iterator.isLossless) break
+      this.#lossless.delete(iterator)
+    }
+    const mayFold = this.#lossless.size === 0
     if (mayFold === this.#mayFold) return
     this.#mayFold = mayFold
     this.#replies.credit({ type: 'folding', isAllowed: mayFold })

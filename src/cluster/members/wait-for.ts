@@ -6,6 +6,8 @@
 import type { Member } from '../../actors/member.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
+import { onAbort } from '../../util/abort-signals.ts'
+import { captureContext } from '../../util/async-context.ts'
 import type { MemberFilter } from '../event-types.ts'
 
 /**
@@ -49,20 +51,20 @@ export class MemberWaits<Of = Member> {
     if (this.#waiting.size >= MAX_WAITS)
       throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls are already waiting`)
     throwIfAborted('waitFor', signal)
+    const inContext = captureContext()
     const select = () =>
       typeof selector === 'function'
-        ? this.#members().filter((member) => selector(member))
+        ? inContext(() => this.#members().filter((member) => selector(member)))
         : this.#members({ status: 'alive', ...selector })
     return new Promise((resolve, reject) => {
       const end = () => {
         this.#waiting.delete(wait)
-        signal?.removeEventListener('abort', abort)
+        cancelAbort?.()
       }
       const fail = (error: unknown) => {
         end()
         reject(error)
       }
-      const abort = () => fail(signal?.reason)
       const check = () => {
         // The selector may be a function of the application, and throw.
         try {
@@ -76,7 +78,7 @@ export class MemberWaits<Of = Member> {
       }
       const wait = { check, fail }
       this.#waiting.add(wait)
-      signal?.addEventListener('abort', abort, { once: true })
+      const cancelAbort = signal && onAbort(signal, () => fail(signal.reason))
       check()
     })
   }

@@ -24,7 +24,6 @@ function setUp() {
     timeout: 1_000,
     schedule: timers.schedule,
     failure: () => undefined,
-    allowMany: (signal) => log.push(signal),
     waits: (isWaiting) => log.push(isWaiting),
   })
   const reconnect = () => {
@@ -53,13 +52,13 @@ test('reports when the first call waits and when the last one has ended', async 
 })
 
 test('rejects with the reason of the signal, and leaves no listener on it', async () => {
-  const { calls, log, reconnect } = setUp()
+  const { calls, reconnect } = setUp()
   const controller = new AbortController()
   const { signal } = controller
   const done = calls.make('a', async () => 1, signal)
   reconnect()
   await done
-  assert.deepEqual([log[0], getEventListeners(signal, 'abort')], [signal, []])
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
   const aborted = calls.make('b', async () => 2, signal)
   controller.abort('enough')
   await assert.rejects(aborted, (reason) => reason === 'enough')

@@ -37,7 +37,6 @@ class Bench {
     connectTimeout: 10_000,
     timeout: 30_000,
     random: () => 1,
-    allowMany: () => undefined,
     waits: this.#waits,
     dial: async (_timeout, prepare, ended, over) => {
       const agent = new ScriptedAgent()
