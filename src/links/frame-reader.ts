@@ -119,7 +119,6 @@ export class FrameReader {
     if (large === undefined || length > Math.min(MAX_PART_BYTES, large.length - large.filled))
       return this.#sink.onViolation('a part belongs to no payload')
     if (length === 0) return this.#releaseLarge()
-    this.#stalledTicks = 0
     this.#current = large
     this.#missing = length
   }
@@ -127,6 +126,7 @@ export class FrameReader {
   #fill(assembly: Assembly, bytes: Uint8Array, at: number): number {
     const { frame } = assembly
     const length = Math.min(this.#missing, bytes.length - at)
+    if (assembly === this.#large) this.#stalledTicks = 0
     const isSkipped = frame.payload === EMPTY
     if (!isSkipped) frame.payload.set(bytes.subarray(at, at + length), assembly.filled)
     assembly.filled += length

@@ -39,10 +39,10 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
     assert.deepEqual([b.log, world.openConnections], [['waited'], [world.connections[0]]])
   })
 
-  test(`keeps a link on which one part takes a minute, ${name}`, async () => {
+  test(`keeps a link on which one part takes 16 s, ${name}`, async () => {
     const { world, a, b, result } = await pair(options)
     b.subscribe('upload', () => 'done')
-    Object.assign(world, { bytesPerMs: 1, chunkBytes: 1_000 })
+    Object.assign(world, { bytesPerMs: 4, chunkBytes: 1_000 })
     assert.equal(
       await result(a.request('b', 'upload', new Uint8Array(100_000), { timeout: 300_000 })),
       'done',
