@@ -33,7 +33,7 @@ export const STAGES = {
   package: ['packaging/'],
   /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
   platforms: ['platforms/wine.release', 'platforms/one-address.release'],
-  /** Real processes and timers: needs Serf, Consul, etcd, Chromium and root. */
+  /** Real processes and timers: needs Serf, Consul, etcd, PostgreSQL, Chromium and root. */
   processes: [''],
 } as const satisfies Record<string, readonly string[]>
 
@@ -44,6 +44,7 @@ const LONG_RUNNING = [
   'packaging/checkout',
   'consul/',
   'etcd/',
+  'postgres/',
   'serf/agent/go-tests-commands',
   'serf/agent/recorded-rpc',
   'serf/agent/same-output',

@@ -1,6 +1,6 @@
 /**
- * Errors of Consul and etcd. They arise on the application's own thread. None shows a token,
- * a password or a key.
+ * Errors of Consul, etcd and PostgreSQL. They arise on the application's own thread. None shows a
+ * token, a password or a key.
  */
 import { FolkmootError } from './errors.ts'
 
@@ -27,13 +27,13 @@ export class StoreUnavailable extends FolkmootError {
  * too large. The request had no effect.
  */
 export class StoreRefused extends FolkmootError {
-  /** The HTTP status. */
+  /** The HTTP status, or 0 for PostgreSQL. */
   readonly status: number
   /** The reason, in the words of the store. */
   readonly detail: string
 
   constructor(store: string, request: string, status: number, detail: string) {
-    super('ERR_STORE_REFUSED', `${store} refused ${request} (${status}): ${detail}`)
+    super('ERR_STORE_REFUSED', `${store} refused ${request}${status === 0 ? '' : ` (${status})`}: ${detail}`)
     this.status = status
     this.detail = detail
   }

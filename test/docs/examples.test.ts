@@ -19,7 +19,8 @@ const programs = blocks.filter(({ info }) => info === 'js' || info === 'ts')
 const fragments = blocks.filter(({ info }) => info === 'js fragment' || info === 'ts')
 
 /** Kinds of code blocks that another test runs, or that are data. */
-const KNOWN = /^(js|ts|js fragment|js bundle|js recipe|ts recipe|sh|sh agent|text|json|yaml|ini|dockerfile)$/
+const KNOWN =
+  /^(js|ts|js fragment|js bundle|js recipe|ts recipe|sh|sh agent|text|json|yaml|ini|sql|dockerfile)$/
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   // In this folder the name `folkmoot` leads to the compiled sources.

@@ -1,4 +1,4 @@
-/** The programs of the pages about Consul, etcd and leaders, with real servers. */
+/** The programs of the pages about Consul, etcd, PostgreSQL and leaders, with real servers. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,6 +8,7 @@ import { freshIp } from '../helpers/networks/addresses.ts'
 import { Running } from '../helpers/processes/serf-agent.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
+import { PostgresServer, sql, WITHOUT_POSTGRES } from '../helpers/servers/postgres-server.ts'
 import { type Scope, without } from '../helpers/servers/programs.ts'
 import { blocksOf, root } from './pages.ts'
 
@@ -44,6 +45,21 @@ describe('recipes', { concurrency: 2 }, () => {
     await two.prints('two sees 2')
     two.child.kill('SIGTERM')
     assert.equal(await two.ended(), 0, two.output)
+  })
+
+  test('a job on PostgreSQL moves to the next process at SIGTERM', { skip: WITHOUT_POSTGRES }, async (t) => {
+    const url = (await PostgresServer.start(t)).url()
+    await sql(url, 'CREATE TABLE reports (author text)')
+    const reports = (name: string) =>
+      eventually(`${name} commits`, async () =>
+        (await sql(url, `SELECT FROM reports WHERE author = '${name}'`)).at(0),
+      )
+    const one = start(t, 'postgres.md', ['one'], { DATABASE_URL: url })
+    await reports('one')
+    start(t, 'postgres.md', ['two'], { DATABASE_URL: url })
+    one.child.kill('SIGTERM')
+    assert.equal(await one.ended(), 0, one.output)
+    await reports('two')
   })
 
   test('one process leads, and the next one after a kill', { skip: without('etcd') }, async (t) => {

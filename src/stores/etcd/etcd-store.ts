@@ -43,6 +43,7 @@ export class Etcd implements Leading, AsyncDisposable {
     this.#logger = logger
     this.#leads = new Leads({
       lockOf: (name, ttl) => new EtcdLock(client.ask, { name, holder: this.#holder, ttl }),
+      termOf: (term) => term,
       ttl: TTL_MS,
       clock: CLOCK,
       random: Math.random,

@@ -1,16 +1,16 @@
 /**
- * The call `lead()` of Consul and etcd: its arguments, and the end of all leads when a
+ * The call `lead()` of every store: its arguments, and the end of all leads when a
  * member leaves.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
 import { leadEndingOf } from './cluster-ending.ts'
-import { type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
+import { type EndTerm, type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
 import type { Clock, Lock } from './lock.ts'
 import type { Term } from './term.ts'
 
-export interface Leading {
+export interface Leading<Shown extends Term = Term> {
   /**
    * Runs `work` while this process is the only leader of `name`, and settles with its result once
    * the lock is released. If the term ends first, its signal aborts, and `work` runs again in this
@@ -23,14 +23,16 @@ export interface Leading {
    */
   lead<Value>(
     name: string,
-    work: (term: Term) => Value | PromiseLike<Value>,
+    work: (term: Shown) => Value | PromiseLike<Value>,
     options?: LeadOptions,
   ): Promise<Value>
 }
 
-export interface LeadsOptions {
+export interface LeadsOptions<Shown extends Term, Held extends Lock> {
   /** Throws InvalidArgument for a name that the store cannot have. */
-  lockOf(name: string, ttl: number): Lock
+  lockOf(name: string, ttl: number): Held
+  /** The term as the work receives it. */
+  termOf(term: Term, lock: Held, end: EndTerm): Shown
   readonly ttl: TtlBounds
   readonly clock: Clock
   random(): number
@@ -40,22 +42,22 @@ export interface LeadsOptions {
 const MAX_NAME_CHARS = 128
 
 /** All active `lead()` calls of a process. */
-export class Leads implements Leading {
-  readonly #options: LeadsOptions
+export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implements Leading<Shown> {
+  readonly #options: LeadsOptions<Shown, Held>
   readonly #running = new Set<Promise<unknown>>()
   #ending = new AbortController()
 
-  constructor(options: LeadsOptions) {
+  constructor(options: LeadsOptions<Shown, Held>) {
     this.#options = options
   }
 
-  async lead<Value>(name: string, work: Work<Value>, options: LeadOptions = {}): Promise<Value> {
+  async lead<Value>(name: string, work: Work<Value, Shown>, options: LeadOptions = {}): Promise<Value> {
     if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_CHARS)
       throw new InvalidArgument(`lead: the name must be a string of 1 to ${MAX_NAME_CHARS} characters`)
     if (typeof work !== 'function') throw new InvalidArgument('lead: the work must be a function')
     assertKnownOptions('lead', options, ['ttl', 'signal', 'cluster'])
     assertSignal('lead', options.signal)
-    const { lockOf, clock, random, logger } = this.#options
+    const { lockOf, termOf, clock, random, logger } = this.#options
     const ttl = ttlOf(options.ttl, this.#options.ttl)
     const leaving = options.cluster === undefined ? undefined : leadEndingOf(options.cluster)
     const endings = [options.signal, leaving, this.#ending.signal]
@@ -64,7 +66,10 @@ export class Leads implements Leading {
       logger?.warn(
         `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${error}`,
       )
-    const running = lead({ lock: lockOf(name, ttl), clock, signal, random, interrupted }, work)
+    const lock = lockOf(name, ttl)
+    const running = lead({ lock, clock, signal, random, interrupted }, (term, end) =>
+      work(termOf(term, lock, end)),
+    )
     this.#running.add(running)
     try {
       return await running

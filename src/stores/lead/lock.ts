@@ -1,6 +1,6 @@
 /**
- * The lock of a leader in a store. A session holds it. `../consul/` and `../etcd/` have one
- * implementation each.
+ * The lock of a leader in a store. A session holds it. `../consul/`, `../etcd/` and
+ * `../postgres/` have one implementation each.
  */
 
 /** Keys with their new values. `null` deletes a key. */

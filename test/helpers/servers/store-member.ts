@@ -1,5 +1,5 @@
 /**
- * Members in processes of their own that use Consul or etcd (store-program.ts), so that a test
+ * Members in processes of their own that use a store (store-program.ts), so that a test
  * can kill or stop them.
  */
 import { type ChildProcess, fork } from 'node:child_process'

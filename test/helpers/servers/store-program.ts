@@ -1,6 +1,6 @@
 /**
- * A member that uses Consul or etcd. `StoreMember` (store-member.ts) starts it and calls
- * its functions.
+ * A member that uses Consul, etcd or PostgreSQL. `StoreMember` (store-member.ts) starts it and
+ * calls its functions.
  */
 
 import { existsSync } from 'node:fs'
@@ -13,6 +13,8 @@ import {
   consulPool,
 } from 'folkmoot/consul'
 import { type Etcd, type EtcdOptions, etcd, TermOver } from 'folkmoot/etcd'
+import { type Postgres, postgres } from 'folkmoot/postgres'
+import pg from 'pg'
 import { serveCalls, wallClock } from '../../../harness/processes/child-process.ts'
 
 /** A term as its work saw it. Times are of `wallClock()`. */
@@ -32,7 +34,7 @@ export const LEAD_KEY = 'test/leader'
 const WRITE_EVERY = 100
 
 let cluster: Cluster | undefined
-let store: ConsulNode | Etcd | undefined
+let store: ConsulNode | Etcd | Postgres | undefined
 const terms: SeenTerm[] = []
 
 function member(): Cluster {
@@ -64,6 +66,10 @@ const functions = {
 
   useEtcd(options: EtcdOptions): void {
     store = etcd(options)
+  },
+
+  usePostgres(connectionString: string): void {
+    store = postgres(new pg.Pool({ connectionString }))
   },
 
   async registered(): Promise<void> {
@@ -109,7 +115,7 @@ const functions = {
         if (term.signal.aborted) return
       }
     }
-    void store?.lead(name, work, { ttl })
+    void store?.lead(name, work, { ttl, ...(cluster !== undefined && { cluster }) })
   },
 
   terms(): readonly SeenTerm[] {

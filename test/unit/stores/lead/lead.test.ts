@@ -107,6 +107,14 @@ describe('lead()', () => {
     assert.ok(lasted > 0.5 * ttl, `${lasted} ms`)
   })
 
+  test('does not run the work in a term that was over when the lock was granted', async () => {
+    const lock = new MemoryLock()
+    const late = { ...clock, now: () => (lock.token === 0n ? 0 : ttl) }
+    const tokens: bigint[] = []
+    await lead({ ...candidacy(lock), clock: late }, ({ token }) => tokens.push(token))
+    assert.deepEqual(tokens, [2n])
+  })
+
   test('gives up at its signal: at once while it waits, and after the work while it leads', async () => {
     const lock = new MemoryLock()
     const [one, other] = [new AbortController(), new AbortController()]

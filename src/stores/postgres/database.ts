@@ -1,0 +1,141 @@
+/**
+ * Runs statements through the application's pool. Each has a transaction of its own and leaves
+ * nothing in the session, so it works behind a transaction pooler.
+ */
+import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
+import type { Logger } from '../../options/options.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { CLOCK } from '../lead/clock.ts'
+import { listAt, textAt, valueAt } from '../lead/requests.ts'
+import { Connections, type PooledClient, type PostgresPool } from './pool.ts'
+
+export interface Statement {
+  /** For messages. */
+  readonly purpose: string
+  readonly text: string
+  readonly values: unknown[]
+  /** Milliseconds to wait for a connection, and for each response. */
+  readonly timeout: number
+  readonly signal?: AbortSignal | undefined
+  /** Creates the table, if the statement does not find it. */
+  readonly create: string
+}
+
+const STORE = 'PostgreSQL'
+const UNDEFINED_TABLE = '42P01'
+/** `CREATE TABLE IF NOT EXISTS` fails with these when another process runs it at the same time. */
+const CREATED_BY_ANOTHER = ['23505', '42P07', '42710']
+/** SQLSTATE classes: unsupported, data, constraint, login, database, schema, permission, limit. */
+const PERMANENT_STATE = /^(0A|22|23|28|3D|3F|42|54)[0-9A-Z]{3}$/
+/** PgBouncer reports all its errors with one code. */
+const POOLER_STATE = '08P01'
+const PERMANENT_IN_POOLER = /authentication failed|no such (database|user)/
+
+export class Database {
+  readonly #connections: Connections
+  readonly #logger: Logger | undefined
+  #isUnavailable = false
+
+  constructor(pool: PostgresPool, logger: Logger | undefined) {
+    this.#connections = new Connections(pool)
+    this.#logger = logger
+  }
+
+  /** Resolves with the first row. Rejects with StoreUnavailable, StoreRefused or the signal's reason. */
+  async ask(statement: Statement): Promise<unknown> {
+    try {
+      const row = await this.#run(statement).catch((error) => this.#createAndRun(statement, error))
+      if (this.#isUnavailable) this.#logger?.info(`${STORE} is available again`)
+      this.#isUnavailable = false
+      return row
+    } catch (error) {
+      statement.signal?.throwIfAborted()
+      const state = textAt(error, 'code')
+      const detail = `${messageOf(error)}${state === '' ? '' : ` (${state})`}`.trim()
+      const isPermanent =
+        this.#connections.isEnded ||
+        PERMANENT_STATE.test(state) ||
+        (state === POOLER_STATE && PERMANENT_IN_POOLER.test(detail))
+      if (isPermanent) throw new StoreRefused(STORE, statement.purpose, 0, detail)
+      const unavailable = new StoreUnavailable(STORE, [{ url: 'the pool', error: detail }])
+      if (!this.#isUnavailable) this.#logger?.warn(unavailable.message)
+      this.#isUnavailable = true
+      throw unavailable
+    }
+  }
+
+  /** Only a missing table is created, so a role needs no right to create one that exists. */
+  async #createAndRun(statement: Statement, error: unknown): Promise<unknown> {
+    if (textAt(error, 'code') !== UNDEFINED_TABLE) throw error
+    await this.#run({ ...statement, text: statement.create, values: [] }).catch((failure) => {
+      if (!CREATED_BY_ANOTHER.includes(textAt(failure, 'code'))) throw failure
+    })
+    return this.#run(statement)
+  }
+
+  async #run({ text, values, timeout, signal }: Statement): Promise<unknown> {
+    const client = await within(timeout, signal, 'no connection', (late) => this.#connections.take(late))
+    const query = (sql: string, parameters?: unknown[]) =>
+      within(timeout, signal, 'no response', (late) => responseOf(client, sql, parameters, late))
+    try {
+      const results = await query(beginning(timeout))
+      if (listAt(results, 1, 'rows').length === 0)
+        throw new Error('a connection was returned to the pool with an open transaction')
+      const result = await query(text, values)
+      await query('COMMIT')
+      client.release()
+      return valueAt(result, 'rows', 0)
+    } catch (error) {
+      // The connection may be dead, or lead to a former primary. Closing it also rolls back.
+      client.release(true)
+      throw error
+    }
+  }
+}
+
+/**
+ * Starts a transaction that does not depend on the application's settings. The server enforces the
+ * timeout too, or a paused process would keep the row locked, and abandoned statements would use up
+ * the connections. A lease that is not flushed to disk could be granted twice after a crash.
+ */
+function beginning(timeout: number): string {
+  return `BEGIN ISOLATION LEVEL READ COMMITTED;
+    SELECT 1 WHERE transaction_timestamp() = statement_timestamp();
+    SET LOCAL statement_timeout = ${timeout};
+    SET LOCAL idle_in_transaction_session_timeout = ${timeout};
+    SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'`
+}
+
+function responseOf(
+  client: PooledClient,
+  text: string,
+  values: unknown[] | undefined,
+  late: AbortSignal,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    late.throwIfAborted()
+    late.addEventListener('abort', () => reject(late.reason), { once: true })
+    client.query(text, values).then(resolve, reject)
+  })
+}
+
+/** Calls `start` with a signal that aborts after the timeout, or with `signal`. */
+async function within<Value>(
+  timeout: number,
+  signal: AbortSignal | undefined,
+  missing: string,
+  start: (late: AbortSignal) => Promise<Value>,
+): Promise<Value> {
+  signal?.throwIfAborted()
+  const [late, done] = [new AbortController(), new AbortController()]
+  signal?.addEventListener('abort', () => late.abort(signal.reason), { signal: done.signal })
+  CLOCK.sleep(timeout, done.signal).then(
+    () => late.abort(new Error(`${missing} within ${timeout} ms`)),
+    () => undefined,
+  )
+  try {
+    return await start(late.signal)
+  } finally {
+    done.abort()
+  }
+}

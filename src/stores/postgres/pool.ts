@@ -1,0 +1,87 @@
+/** What Folkmoot uses of the package `pg`, which it does not import, and how it gets a connection. */
+
+/** A connection of `pg`. */
+export interface PostgresClient {
+  query(text: string, values?: unknown[]): PromiseLike<unknown>
+  on?(event: 'error', listener: (error: Error) => void): unknown
+}
+
+export interface PooledClient extends PostgresClient {
+  release(destroy?: boolean): void
+}
+
+/** A `Pool` of `pg`. */
+export interface PostgresPool {
+  readonly totalCount: number
+  readonly waitingCount: number
+  /** Whether `end()` was called. */
+  readonly ending?: boolean
+  connect(): PromiseLike<PooledClient>
+  on(event: 'error', listener: (error: Error) => void): unknown
+}
+
+const guarded = new WeakSet<object>()
+
+/**
+ * `pg` emits `error` when a connection breaks, which ends the process unless something listens.
+ * Queries still reject.
+ */
+export function survivesErrors(emitter: Pick<PostgresClient, 'on'>): void {
+  if (guarded.has(emitter)) return
+  guarded.add(emitter)
+  emitter.on?.('error', () => undefined)
+}
+
+/**
+ * Requests that remain in the pool's queue after their callers have timed out, since `pg` cannot
+ * cancel them. Beyond this number, a caller waits for one of those.
+ */
+const MAX_ABANDONED_REQUESTS = 3
+
+/**
+ * Takes connections from the pool. One that arrives too late for its caller goes to the next
+ * caller, so a retry keeps its place in the queue of a busy pool.
+ */
+export class Connections {
+  readonly #pool: PostgresPool
+  /** At most two for each `lead()` call: a renewal and a write. */
+  readonly #waiting = new Set<(client: PromiseLike<PooledClient>) => void>()
+  #requested = 0
+
+  constructor(pool: PostgresPool) {
+    this.#pool = pool
+    survivesErrors(pool)
+  }
+
+  get isEnded(): boolean {
+    return this.#pool.ending === true
+  }
+
+  /** Rejects with the pool's error, or with the reason of the signal. */
+  take(signal: AbortSignal): Promise<PooledClient> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted()
+      const abort = () => {
+        this.#waiting.delete(resolve)
+        reject(signal.reason)
+      }
+      signal.addEventListener('abort', abort, { once: true })
+      this.#waiting.add(resolve)
+      // Requests outside of the queue are connecting, perhaps forever. The pool's size limits them.
+      const queued = Math.min(this.#requested, this.#pool.waitingCount)
+      if (queued < this.#waiting.size + MAX_ABANDONED_REQUESTS) void this.#request()
+    })
+  }
+
+  async #request(): Promise<void> {
+    this.#requested += 1
+    const outcome = (async () => this.#pool.connect())()
+    const client = await outcome.catch(() => undefined)
+    this.#requested -= 1
+    if (client !== undefined) survivesErrors(client)
+    const [next] = this.#waiting
+    if (next === undefined) return client?.release()
+    this.#waiting.delete(next)
+    next(outcome)
+  }
+}

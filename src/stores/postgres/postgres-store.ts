@@ -1,0 +1,81 @@
+/** Work that only one process does, with its lock in PostgreSQL. */
+import { defer, warn } from '../../../workers/main-thread/event-loop.ts'
+import { sleep } from '../../../workers/runtime/timers.ts'
+import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import type { Logger } from '../../options/options.ts'
+import { CLOCK } from '../lead/clock.ts'
+import type { EndTerm, LeadOptions } from '../lead/lead.ts'
+import { type Leading, Leads } from '../lead/leading.ts'
+import { textAt } from '../lead/requests.ts'
+import type { Term } from '../lead/term.ts'
+import type { Database } from './database.ts'
+import type { PostgresClient } from './pool.ts'
+import { PostgresLock } from './postgres-lock.ts'
+
+export interface PostgresTerm extends Term {
+  /**
+   * Ties the client's open transaction to this term: no other process leads until the transaction
+   * has ended. PostgreSQL closes the connection if the transaction is then idle for the `ttl`.
+   *
+   * @throws {TermOver} If the term has ended. Roll the transaction back.
+   * @throws {InvalidArgument} If the client is not in a transaction.
+   */
+  fence(client: PostgresClient): Promise<void>
+}
+
+const TTL_MS = { min: 2_000, max: 3_600_000, usual: 10_000 }
+/** How long disposal waits for locks to be released. */
+const CLOSE_TIMEOUT_MS = 3_000
+const SERIALIZATION_FAILURE = '40001'
+/** Tells a changed row from other serialization failures, in every language of the server. */
+const ROW_LOCKING = 'ExecLockRows'
+
+/** Leader election through a pool. `postgres()` makes it. */
+export class Postgres implements Leading<PostgresTerm>, AsyncDisposable {
+  readonly #leads: Leads<PostgresTerm, PostgresLock>
+  readonly #logger: Logger | undefined
+  #disposal: Error | undefined
+
+  /** @internal */
+  constructor(database: Database, table: string, logger: Logger | undefined) {
+    this.#logger = logger
+    this.#leads = new Leads({
+      lockOf: (name, ttl) => new PostgresLock(database, table, name, ttl),
+      termOf: (term, lock, end) => ({ ...term, fence: (client) => fence(term, lock, end, client) }),
+      ttl: TTL_MS,
+      clock: CLOCK,
+      random: Math.random,
+      logger,
+    })
+  }
+
+  lead<Value>(
+    name: string,
+    work: (term: PostgresTerm) => Value | PromiseLike<Value>,
+    options?: LeadOptions,
+  ): Promise<Value> {
+    const led =
+      this.#disposal === undefined ? this.#leads.lead(name, work, options) : Promise.reject(this.#disposal)
+    return ignorablePromise('lead', led, { defer, warn }, this.#logger)
+  }
+
+  /** Gives up leadership. The pool stays open. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#disposal ??= new InvalidArgument('postgres: it has been disposed')
+    await Promise.race([this.#leads.end(this.#disposal), sleep(CLOSE_TIMEOUT_MS, { ref: false })])
+  }
+}
+
+async function fence(term: Term, lock: PostgresLock, end: EndTerm, client: PostgresClient): Promise<void> {
+  term.check()
+  const isHeld = await lock.fence(client, term.token).catch((error: unknown) => {
+    term.check()
+    // Above READ COMMITTED, this is how PostgreSQL reports that the token has changed.
+    if (textAt(error, 'code') === SERIALIZATION_FAILURE && textAt(error, 'routine') === ROW_LOCKING)
+      return false
+    throw error
+  })
+  if (!isHeld) end('the session has lost the lock')
+  term.check()
+}
