@@ -3,6 +3,7 @@ import { messageOf } from '../util/error-text.ts'
 import { IdMap } from '../util/id-map.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { LinkContext } from './context.ts'
+import { allocatorFor } from './frame-memory.ts'
 import type { Inbox } from './inbox.ts'
 import { Link } from './link.ts'
 import { type Batch, Outbox, Outgoing } from './outbox.ts'
@@ -73,7 +74,8 @@ export class InboundLink extends Link implements Caller {
   respond(call: Call, value: unknown): void {
     if (call.isAborted || this.isClosed) return
     const { number, topic } = call.frame
-    const frame = encodeChecked('response', FRAME.response, number, '', value ?? undefined)
+    const allocate = allocatorFor(this.context.memory)
+    const frame = encodeChecked('response', allocate, FRAME.response, number, '', value ?? undefined)
     if (this.responses.isFull) return this.send(FRAME.failure, number, 'dropped')
     this.responses.push(new Outgoing(frame, topic))
     this.flushSoon()

@@ -10,6 +10,7 @@ import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
 import { hasLinksMark } from '../wire/messages/link-opener.ts'
+import type { Allocate } from './frame-memory.ts'
 
 /** Frames of other types are ignored, so that later versions can add some. */
 export const FRAME = {
@@ -102,17 +103,14 @@ export function supportsLinks({ delegate }: Pick<Member, 'delegate'>): boolean {
   return hasLinksMark(delegate.min, delegate.max)
 }
 
-/**
- * Encodes a frame for a queue, and copies the payload, so the caller may change it afterwards. The
- * frame has its own memory: one from Node's pool would keep up to 64 KiB alive while it waits.
- */
+/** Copies the payload, so the caller may change it afterwards. */
 export function encodeFrame(
   type: number,
   number = 0,
   topic = '',
   payload: Uint8Array | string = EMPTY,
   length = Buffer.byteLength(payload),
-  allocate: (bytes: number) => Buffer = Buffer.allocUnsafeSlow,
+  allocate: Allocate = Buffer.allocUnsafeSlow,
 ): Buffer {
   const name = topic === '' ? EMPTY : encodeTopic(topic)
   const start = HEADER_BYTES + name.length
@@ -143,6 +141,7 @@ export function payloadStart(frame: Uint8Array): number {
 /** Encodes a payload of the application. Throws InvalidArgument and MessageTooLarge. */
 export function encodeChecked(
   call: string,
+  allocate: Allocate,
   type: number,
   number: number,
   topic: string,
@@ -153,7 +152,7 @@ export function encodeChecked(
   const isMeasured = typeof payload === 'string' && payload.length <= MAX_PAYLOAD_BYTES
   const length = isMeasured ? Buffer.byteLength(payload) : payload.length
   if (length > MAX_PAYLOAD_BYTES) throw new MessageTooLarge(call, length, MAX_PAYLOAD_BYTES)
-  return encodeFrame(type, number, topic, payload, length)
+  return encodeFrame(type, number, topic, payload, length, allocate)
 }
 
 export function checkTopic(call: string, topic: unknown): void {

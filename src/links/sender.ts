@@ -7,6 +7,7 @@ import { IdMap, nextId } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
 import { Destination } from './destination.ts'
 import type { Dialer } from './dialer.ts'
+import { allocatorFor } from './frame-memory.ts'
 import { Outgoing } from './outbox.ts'
 import type { Peer } from './peer.ts'
 import { checkTopic, encodeChecked, FRAME, supportsLinks } from './protocol.ts'
@@ -53,9 +54,9 @@ export class Sender {
    * it without waiting for its subscription to propagate.
    */
   publish(topic: string, payload: unknown, to: readonly Member[] | string): Promise<void> {
-    const { environment, counters } = this.#context
+    const { environment, counters, memory } = this.#context
     checkTopic('publish', topic)
-    const frame = encodeChecked('publish', FRAME.message, 0, topic, payload)
+    const frame = encodeChecked('publish', allocatorFor(memory), FRAME.message, 0, topic, payload)
     const isBroadcast = typeof to !== 'string'
     const message = new Outgoing(frame, topic, isBroadcast)
     const waits: Promise<void>[] = []
@@ -83,7 +84,8 @@ export class Sender {
       if (to !== undefined && typeof name !== 'string')
         throw new InvalidArgument('request: the first argument must be a member or a name')
       this.#lastId = nextId(this.#lastId)
-      const frame = encodeChecked('request', FRAME.request, this.#lastId, topic, payload)
+      const allocate = allocatorFor(this.#context.memory)
+      const frame = encodeChecked('request', allocate, FRAME.request, this.#lastId, topic, payload)
       this.#context.counters.add('links.requests.sent')
       if (name === undefined) {
         this.#context.counters.add('links.requests.failed{reason=not-alive}')
