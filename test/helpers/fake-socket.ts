@@ -1,5 +1,6 @@
 /** A socket without a peer, for the frames of a share. */
 import { Socket } from 'node:net'
+import { TO_ATTACHED_LIMITS } from '../../workers/share/checks/to-attached.ts'
 import { Frames } from '../../workers/share/frames.ts'
 
 export class FakeSocket extends Socket {
@@ -20,16 +21,24 @@ export class FakeSocket extends Socket {
   get messages(): object[] {
     const messages: object[] = []
     const reader = new FakeSocket()
-    new Frames<object, object>(reader, (message) => messages.push(message))
+    framesOf(reader, (message) => messages.push(message))
     reader.emit('data', Buffer.concat(this.written))
     return messages
   }
 }
 
+/** Frames that accept any message. */
+export function framesOf(
+  socket: Socket,
+  receive: (message: object) => void = () => undefined,
+): Frames<object> {
+  return new Frames(socket, TO_ATTACHED_LIMITS, { receive, malformed: () => undefined })
+}
+
 /** The frames of these messages. As in a share, those without a `type` are JSON. */
 export function bytesOf(...messages: object[]): Buffer {
   const socket = new FakeSocket()
-  const frames = new Frames<object, object>(socket, () => undefined)
+  const frames = framesOf(socket)
   for (const message of messages) {
     if ('type' in message) frames.send(message)
     else frames.sendJson(message)

@@ -9,22 +9,35 @@
 import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
 
-/** A delivery can hold the records of a very large cluster. */
-const MAX_FRAME_BYTES = 256 * 1024 * 1024
 const HEADER_BYTES = 4
 const JSON_START = 0x7b
 
-export class Frames<Sent, Received> {
+/** The longest body in each encoding. */
+export interface FrameLimits {
+  readonly mailBytes: number
+  readonly jsonBytes: number
+}
+
+export interface FrameEvents {
+  /** The content of the message is not checked yet. */
+  receive(message: object): void
+  /** A frame was too long or could not be decoded, and the socket is destroyed. */
+  malformed(): void
+}
+
+export class Frames<Sent> {
   readonly socket: Socket
-  readonly #receive: (mail: Received) => void
+  readonly #limits: FrameLimits
+  readonly #events: FrameEvents
   /** The chunks of an incomplete frame. They are joined when it is complete. */
   #chunks: Buffer[] = []
   #length = 0
   #needed = HEADER_BYTES
 
-  constructor(socket: Socket, receive: (mail: Received) => void) {
+  constructor(socket: Socket, limits: FrameLimits, events: FrameEvents) {
     this.socket = socket
-    this.#receive = receive
+    this.#limits = limits
+    this.#events = events
     // Only the end of the connection matters, and `close` reports that.
     socket.on('error', () => undefined)
     keepReadingAfterWriteErrors(socket)
@@ -36,8 +49,11 @@ export class Frames<Sent, Received> {
     return this.socket.writableLength
   }
 
-  send(mail: Sent): void {
-    this.#write(serialize(mail))
+  /** Returns false, and sends nothing, if the body would be longer than `maxBytes`. */
+  send(mail: Sent, maxBytes = Number.POSITIVE_INFINITY): boolean {
+    const body = serialize(mail)
+    if (body.length <= maxBytes) this.#write(body)
+    return body.length <= maxBytes
   }
 
   sendJson(mail: object): void {
@@ -62,10 +78,7 @@ export class Frames<Sent, Received> {
     this.#needed = HEADER_BYTES
     while (bytes.length >= HEADER_BYTES) {
       const length = bytes.readUInt32LE(0)
-      if (length > MAX_FRAME_BYTES) {
-        this.socket.destroy()
-        return
-      }
+      if (length > this.#limits.mailBytes) return this.#refuse()
       this.#needed = HEADER_BYTES + length
       if (bytes.length < this.#needed) break
       // A copy, since views of it may be kept for long.
@@ -80,16 +93,24 @@ export class Frames<Sent, Received> {
 
   /** Returns whether more may follow. */
   #read(body: Buffer): boolean {
-    let mail: Received
-    try {
-      mail = body[0] === JSON_START ? JSON.parse(body.toString()) : deserialize(body)
-      if (typeof mail !== 'object' || mail === null) throw new TypeError('no mail')
-    } catch {
-      this.socket.destroy()
-      return false
-    }
-    this.#receive(mail)
+    const message = this.#decode(body)
+    if (typeof message === 'object' && message !== null) this.#events.receive(message)
+    else this.#refuse()
     return !this.socket.destroyed
+  }
+
+  #decode(body: Buffer): unknown {
+    try {
+      if (body[0] !== JSON_START) return deserialize(body)
+      return body.length > this.#limits.jsonBytes ? undefined : JSON.parse(body.toString())
+    } catch {
+      return undefined
+    }
+  }
+
+  #refuse(): void {
+    this.socket.destroy()
+    this.#events.malformed()
   }
 }
 

@@ -4,11 +4,13 @@ import { connect } from 'node:net'
 import type { Self } from '../../src/actors/mail.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { deferred } from '../../src/util/deferred.ts'
+import { printable } from '../../src/util/printable.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'
+import { isFromHost, isHelloResponse, TO_ATTACHED_LIMITS } from './checks/to-attached.ts'
 import { Frames } from './frames.ts'
-import type { Hello, HelloResponse, MemberState } from './handshake.ts'
+import type { Hello, MemberState } from './handshake.ts'
 import { HostLink, type LinkEvents } from './link.ts'
-import type { ToAttached, ToHost } from './mail.ts'
+import type { ToHost } from './mail.ts'
 import type { Claimant } from './rendezvous.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000
@@ -26,33 +28,41 @@ export interface GreetingEvents extends LinkEvents {
 export class Greeting {
   /** Resolves with whether this process is attached. Rejects with ShareFailed if it is refused. */
   readonly result: Promise<boolean>
-  readonly #frames: Frames<ToHost, ToAttached | HelloResponse>
+  readonly #frames: Frames<ToHost>
   readonly #events: GreetingEvents
   #link: HostLink | undefined
 
-  constructor({ pid, socket: path }: Claimant, events: GreetingEvents) {
+  constructor({ pid, socket: path }: Pick<Claimant, 'pid' | 'socket'>, events: GreetingEvents) {
     const socket = connect(path)
     const timer = setTimeout(() => socket.destroy(), RESPONSE_TIMEOUT_MS)
     const { promise, resolve, reject } = deferred<boolean>()
     this.result = promise
     this.#events = events
-    this.#frames = new Frames(socket, (message) => {
+    // After a dropped message this process would be out of date, so it attaches again.
+    const malformed = () => {
+      socket.destroy()
+      events.malformed()
+    }
+    const receive = (message: object) => {
       clearTimeout(timer)
-      if (!('state' in message)) {
-        if (message.type !== 'begin') return this.#link?.receive(message)
+      if (isFromHost(message)) {
+        if (this.#link !== undefined && message.type !== 'begin') return this.#link.receive(message)
+        if (this.#link !== undefined || message.type !== 'begin') return malformed()
         this.#link = new HostLink(pid, this.#frames, message, events)
         events.attached(this.#link)
         return resolve(true)
       }
+      if (this.#link !== undefined || !isHelloResponse(message)) return malformed()
       if (message.state === 'welcome') return
-      if (message.state === 'wait') return events.wait(message.reason, message.self)
+      if (message.state === 'wait') return events.wait(printable(message.reason), message.self)
       socket.destroy()
       if (message.state === 'vacant') events.vacant(message.member)
       if (message.state !== 'refused') return
       // 0.3.0 refuses every other version.
       if (message.protocol === undefined) events.wait(`the host process ${pid} has Folkmoot 0.3.0`)
-      else reject(new ShareFailed(message.reason))
-    })
+      else reject(new ShareFailed(printable(message.reason)))
+    }
+    this.#frames = new Frames(socket, TO_ATTACHED_LIMITS, { receive, malformed })
     this.repeat()
     socket.once('close', () => {
       clearTimeout(timer)

@@ -68,8 +68,3 @@ export interface MemberState {
   /** The number of processes that remain. */
   processes: number
 }
-
-export function isHello(message: object): message is Hello {
-  if (!('tags' in message) || typeof message.tags !== 'object' || message.tags === null) return false
-  return Object.values(message.tags).every((value) => typeof value === 'string')
-}

@@ -9,16 +9,20 @@
 import type { Reply } from '../../src/actors/actor.ts'
 import type { Command, SharedState } from '../../src/actors/commands.ts'
 import type { Self, ToDispatch, ToMainThread, ToRelay } from '../../src/actors/mail.ts'
+import { InvalidArgument } from '../../src/errors/errors.ts'
+import { serializeError } from '../../src/errors/serialize.ts'
 import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'
 import { VERSION } from '../../src/util/version.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 import { admissionOf } from './admission.ts'
+import { DroppedMessages } from './dropped.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from './handshake.ts'
 import { CLOCKS_BYTES, type Replica, type ToAttached, type ToHost } from './mail.ts'
 import { memberStateOf } from './member-state.ts'
 import { type Done, MemberTags } from './member-tags.ts'
+import { ProcessLinks } from './process-links.ts'
 import { Processes, type Tags } from './processes.ts'
 import { Succession } from './succession.ts'
 
@@ -70,10 +74,11 @@ export class HostState {
   readonly #self: Self
   readonly #processes = new Processes()
   readonly #tags: MemberTags
-  /** The open queries and ping readers of each attached process. */
+  readonly #dropped = new DroppedMessages('to-host')
+  /** The open queries, ping readers and links of each attached process. */
   readonly #attached = new Map<
     number,
-    { queries: Set<number>; readers: Set<number>; linkId: number | undefined }
+    { queries: Set<number>; readers: Set<number>; links: ProcessLinks; linkId: number | undefined }
   >()
   readonly #waiting = new Map<number, Hello>()
   /** The number of processes of the previous host process that have not returned yet. */
@@ -139,20 +144,25 @@ export class HostState {
 
   receive(id: number, mail: ToHost): void {
     const { send, tell, disconnect } = this.#environment
-    if (!this.#attached.has(id)) return disconnect(id)
+    const attached = this.#attached.get(id)
+    if (attached === undefined) return disconnect(id)
     switch (mail.type) {
-      case 'command':
+      case 'command': {
         // The process repeats commands without a reply at the next host process.
         if (this.#isHeld(mail.command)) break
-        this.command(id, this.#renumbered(id, mail.command), (reply) =>
-          send(id, { type: 'reply', number: mail.number, reply }),
-        )
+        const command = this.#renumbered(id, mail.command)
+        this.command(id, command, (reply) => {
+          if (!reply.ok && command.type === 'query') attached.queries.delete(command.query)
+          if (!reply.ok && command.type === 'next-pings') attached.readers.delete(command.reader)
+          send(id, { type: 'reply', number: mail.number, reply })
+        })
         break
+      }
       case 'control':
         tell({ ...mail.mail, facade: id })
         break
       case 'relay':
-        if (!this.#isClosing) this.#environment.relay(mail.mail)
+        if (!this.#isClosing) this.#relay(attached.links, mail.mail)
         break
       case 'beat':
         send(id, { type: 'beat' })
@@ -164,6 +174,18 @@ export class HostState {
       default:
         mail satisfies never
     }
+  }
+
+  /** A message was dropped. If it is a command with this `number`, its call is rejected. */
+  malformed(id: number, number?: number): void {
+    const { send, disconnect } = this.#environment
+    this.#dropped.add()
+    if (!this.#attached.has(id)) return disconnect(id)
+    if (number === undefined) return
+    const error = new InvalidArgument(
+      'the host process has refused an argument that is malformed or too long',
+    )
+    send(id, { type: 'reply', number, reply: { ok: false, error: serializeError(error) } })
   }
 
   /** Runs a command of the process with this ID. */
@@ -191,6 +213,9 @@ export class HostState {
       case 'respond':
         ask({ ...command, facade: id }, done)
         break
+      case 'metrics':
+        ask(command, (reply) => done(this.#dropped.addTo(command, reply)))
+        break
       default:
         ask(command, done)
     }
@@ -208,6 +233,7 @@ export class HostState {
     const id = isQuery ? Math.floor(mail.query / ID_RANGE) : facade
     if (id === HOST_ID) return false
     if (mail.type === 'query-ended') this.#attached.get(id)?.queries.delete(mail.query)
+    this.#attached.get(id)?.links.onMail(mail)
     const { send, memory } = this.#environment
     const own = isQuery ? { ...mail, query: mail.query % ID_RANGE } : mail
     send(id, { type: 'mail', mail: own, clocks: memory.slice(0, CLOCKS_BYTES) })
@@ -264,6 +290,14 @@ export class HostState {
     return this.#isClosing || (phase !== 'choosing' && (type === 'user-event' || type === 'query'))
   }
 
+  #relay(links: ProcessLinks, mail: ToRelay): void {
+    // Mail about a link that gossip has just closed is normal.
+    if (mail.type === 'link-share' || !links.has(mail.stream)) return
+    if (mail.type === 'link-close' || links.onWrite(mail)) return this.#environment.relay(mail)
+    this.#dropped.add()
+    this.#environment.relay({ type: 'link-close', stream: mail.stream })
+  }
+
   #respond(id: number, response: HelloResponse): void {
     this.#environment.respond(id, { ...response, protocol: PROTOCOL })
   }
@@ -290,7 +324,12 @@ export class HostState {
     }
     if (hello.hasLeft) processes.leave(id)
     this.#waiting.delete(id)
-    this.#attached.set(id, { queries: new Set(), readers: new Set(), linkId: hello.linkId })
+    this.#attached.set(id, {
+      queries: new Set(),
+      readers: new Set(),
+      links: new ProcessLinks(),
+      linkId: hello.linkId,
+    })
     this.#respond(id, { state: 'welcome' })
     send(id, { type: 'begin', self: this.#self, replica: this.#replica() })
     this.#updateLinks()
@@ -405,6 +444,8 @@ export class HostState {
     }
     if ('reader' in command) return { ...command, reader: moved(command.reader, readers) }
     if ('query' in command) return { ...command, query: moved(command.query, queries) }
-    return 'ticket' in command ? { ...command, ticket: moved(command.ticket) } : command
+    return 'ticket' in command && command.ticket !== undefined
+      ? { ...command, ticket: moved(command.ticket) }
+      : command
   }
 }

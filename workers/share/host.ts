@@ -12,11 +12,12 @@ import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
 import type { Placement } from '../runtime/placement.ts'
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../runtime/timers.ts'
+import { isHello, isNumberedCommand, isToHost, TO_HOST_LIMITS } from './checks/to-host.ts'
 import { Frames } from './frames.ts'
-import { BUILD, type Hello, isHello } from './handshake.ts'
+import { BUILD } from './handshake.ts'
 import { HOST_ID, type HostStart, HostState } from './host-state.ts'
 import { LocalServer } from './local-server.ts'
-import type { ToAttached, ToHost } from './mail.ts'
+import type { ToAttached } from './mail.ts'
 import { memberPath } from './rendezvous.ts'
 
 /** A process with more unread bytes is disconnected. */
@@ -33,7 +34,7 @@ export class Host {
   readonly #settings: Settings
   readonly #memory: Uint8Array
   readonly #server: LocalServer
-  readonly #connections = new Map<number, Frames<ToAttached, ToHost | Hello>>()
+  readonly #connections = new Map<number, Frames<ToAttached>>()
   /** Undefined until the member has begun. */
   #state: HostState | undefined
   #lastId = HOST_ID
@@ -94,11 +95,19 @@ export class Host {
     }
     const id = ++this.#lastId
     const silent = setTimeout(() => socket.destroy(), HELLO_TIMEOUT_MS)
-    const frames = new Frames<ToAttached, ToHost | Hello>(socket, (message) => {
-      clearTimeout(silent)
-      if ('type' in message) this.#state?.receive(id, message)
-      else if (isHello(message)) this.#state?.hello(id, message)
-      else socket.destroy()
+    const frames = new Frames<ToAttached>(socket, TO_HOST_LIMITS, {
+      receive: (message) => {
+        clearTimeout(silent)
+        if (isToHost(message)) this.#state?.receive(id, message)
+        else if ('type' in message)
+          this.#state?.malformed(id, isNumberedCommand(message) ? message.number : undefined)
+        else if (isHello(message)) this.#state?.hello(id, message)
+        else {
+          this.#state?.malformed(id)
+          socket.destroy()
+        }
+      },
+      malformed: () => this.#state?.malformed(id),
     })
     this.#connections.set(id, frames)
     socket.once('close', () => {

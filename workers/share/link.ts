@@ -3,9 +3,12 @@ import type { Reply } from '../../src/actors/actor.ts'
 import type { Command } from '../../src/actors/commands.ts'
 import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { Actors } from '../../src/cluster/environment.ts'
-import { ActorExited } from '../../src/errors/errors.ts'
+import { ActorExited, InvalidArgument } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
+import { isReplyTo } from './checks/replies.ts'
+import type { FromHost } from './checks/to-attached.ts'
+import { TO_HOST_LIMITS } from './checks/to-host.ts'
 import type { Frames } from './frames.ts'
 import type { Readiness, Replica, ToAttached, ToHost } from './mail.ts'
 
@@ -20,6 +23,8 @@ export interface LinkEvents {
   /** The host process is about to exit, and asks this one to start the member's thread. */
   prepare(link: HostLink): void
   dismiss(): void
+  /** A message of the host process was dropped. */
+  malformed(): void
   /** The host process has exited, or has closed the member. */
   lost(link: HostLink): void
 }
@@ -37,9 +42,9 @@ export class HostLink implements Actors {
   /** Undefined unless the host process has closed the member gracefully. */
   successor: Mail<'closed'>['successor'] | undefined
   readonly #pid: number
-  readonly #frames: Pick<Frames<ToHost, never>, 'send' | 'socket'>
+  readonly #frames: Pick<Frames<ToHost>, 'send' | 'socket'>
   readonly #events: LinkEvents
-  readonly #waiting = new Map<number, { resolve(reply: Reply<unknown>): void; reject(error: Error): void }>()
+  readonly #waiting = new Map<number, { resolve(reply: unknown): void; reject(error: Error): void }>()
   /** The queries that the member has started, until they end. */
   readonly #queries = new Set<number>()
   readonly #timer: NodeJS.Timeout
@@ -51,7 +56,7 @@ export class HostLink implements Actors {
 
   constructor(
     pid: number,
-    frames: Pick<Frames<ToHost, never>, 'send' | 'socket'>,
+    frames: Pick<Frames<ToHost>, 'send' | 'socket'>,
     { self, replica }: Mail<'begin'>,
     events: LinkEvents,
   ) {
@@ -78,12 +83,24 @@ export class HostLink implements Actors {
     if (this.#isSilent) return Promise.reject(this.#silence())
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId
-      const replied = (reply: Reply<unknown>) => {
+      const replied = (reply: unknown) => {
+        if (!isReplyTo(command.type, reply)) {
+          this.#events.malformed()
+          return reject(new ShareFailed(`the host process ${this.#pid} has sent a malformed reply`))
+        }
         if (command.type === 'query' && reply.ok) this.#queries.add(command.query)
         resolve(reply)
       }
       this.#waiting.set(id, { resolve: replied, reject })
-      this.#frames.send({ type: 'command', number: id, command })
+      if (
+        this.#frames.send(
+          { type: 'command', number: id, command: withBooleans(command) },
+          TO_HOST_LIMITS.mailBytes,
+        )
+      )
+        return
+      this.#waiting.delete(id)
+      reject(new InvalidArgument(`the arguments take more than ${TO_HOST_LIMITS.mailBytes} bytes`))
     })
   }
 
@@ -108,7 +125,7 @@ export class HostLink implements Actors {
     await closed
   }
 
-  receive(mail: Exclude<ToAttached, { type: 'begin' }>): void {
+  receive(mail: Exclude<FromHost, { type: 'begin' }>): void {
     this.#lastSeenAt = performance.now()
     if (this.#isSilent) this.#events.silent(undefined)
     this.#isSilent = false
@@ -176,4 +193,13 @@ export class HostLink implements Actors {
         this.#events.receive({ type: 'query-ended', query, silent: [], how: 'deadline' })
     this.#events.lost(this)
   }
+}
+
+/** JavaScript callers may pass any value for these options, and the host process accepts booleans. */
+function withBooleans(command: Command): Command {
+  if (command.type === 'user-event') return { ...command, coalesce: Boolean(command.coalesce) }
+  if (command.type === 'force-leave') return { ...command, prune: Boolean(command.prune) }
+  if (command.type !== 'join') return command
+  const { ignoreOldEvents = null, ...join } = command
+  return ignoreOldEvents === null ? join : { ...join, ignoreOldEvents: Boolean(ignoreOldEvents) }
 }

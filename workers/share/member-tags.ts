@@ -7,6 +7,9 @@ import { type SerializedError, serializeError } from '../../src/errors/serialize
 import type { TagsSet } from './mail.ts'
 import type { Processes, Tags } from './processes.ts'
 
+/** Beyond this, the tag that an operator removed first is no longer hidden. */
+const MAX_HIDDEN_TAGS = 1_024
+
 export type Done = (reply: Reply<unknown>) => void
 
 export class MemberTags {
@@ -57,7 +60,13 @@ export class MemberTags {
   override({ set, remove }: TagChange, done: Done): void {
     const processes = this.#processes
     const before = processes.overrides
-    processes.overrides = { ...before, ...set, ...Object.fromEntries(remove.map((name) => [name, null])) }
+    const all = Object.entries({
+      ...before,
+      ...set,
+      ...Object.fromEntries(remove.map((name) => [name, null])),
+    })
+    const evicted = new Set(all.filter(([, value]) => value === null).slice(0, -MAX_HIDDEN_TAGS))
+    processes.overrides = Object.fromEntries(all.filter((entry) => !evicted.has(entry)))
     this.#publish((result) => {
       if (isRefusal(result)) processes.overrides = before
       done(result)

@@ -19,6 +19,7 @@ import type { Supervisor } from '../main-thread/supervisor.ts'
 import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
 import { AcceptedEvents, isAcceptedEvent } from './accepted-events.ts'
 import { CallQueue, type QueuedCall } from './call-queue.ts'
+import { DroppedMessages } from './dropped.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
 import { HostLink, HostMoved, SILENCE_MS } from './link.ts'
 import type { TagsSet } from './mail.ts'
@@ -46,6 +47,7 @@ export class SharedActors implements Actors {
   readonly #rendezvous: Rendezvous
   readonly #search: Search
   readonly #queue = new CallQueue()
+  readonly #dropped = new DroppedMessages('from-host')
   readonly #accepted = new AcceptedEvents()
   /** The latest message of each type for the actors that are being searched for. */
   readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
@@ -110,6 +112,7 @@ export class SharedActors implements Actors {
         if (error !== undefined) this.#log('error', error.message)
         this.#show(error === undefined ? this.#memberConnection : 'isolated')
       },
+      malformed: () => this.#dropped.add(),
       lost: (link) => this.#lost(link),
     })
   }
@@ -180,7 +183,7 @@ export class SharedActors implements Actors {
     if (this.#end !== undefined) return call.reject(this.#end)
     if (actors === undefined || this.#mustHold(command)) return this.#queue.add(call)
     actors.ask(this.#received?.withOrigin(command) ?? command).then(
-      (reply) => this.#settle(call, reply),
+      (reply) => this.#settle(call, this.#dropped.addTo(command, reply)),
       (error: unknown) => (error instanceof HostMoved ? this.#send(call) : call.reject(error)),
     )
   }

@@ -1,8 +1,7 @@
 /** Messages over a local socket. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Frames } from '../../../workers/share/frames.ts'
-import { bytesOf, FakeSocket } from '../../helpers/fake-socket.ts'
+import { bytesOf, FakeSocket, framesOf } from '../../helpers/fake-socket.ts'
 
 test('frames arrive wherever the stream is split', () => {
   const messages = [{ type: 'first', bytes: Uint8Array.of(1, 2, 3) }, { state: 'second' }]
@@ -10,7 +9,7 @@ test('frames arrive wherever the stream is split', () => {
   for (let at = 1; at < bytes.length; at++) {
     const socket = new FakeSocket()
     const received: object[] = []
-    new Frames<object, object>(socket, (message) => received.push(message))
+    framesOf(socket, (message) => received.push(message))
     socket.emit('data', bytes.subarray(0, at))
     socket.emit('data', bytes.subarray(at))
     assert.deepEqual(received, messages, `split at ${at}`)
@@ -20,6 +19,6 @@ test('frames arrive wherever the stream is split', () => {
 test('a failed write does not discard what can still be read', () => {
   const socket = new FakeSocket()
   socket.writeError = new Error('EPIPE')
-  new Frames<object, object>(socket, () => undefined).send({})
+  framesOf(socket).send({})
   assert.equal(socket.errored, null)
 })

@@ -324,9 +324,48 @@ describe('links', () => {
     assert.equal(host.relayed.length, lists)
   })
 
+  const accepted = (stream: number) =>
+    ({
+      type: 'link-accepted',
+      stream,
+      source: 'a',
+      sender: 1,
+      secret: undefined,
+      greeting: new Uint8Array(3),
+    }) as const
+
+  test('a process uses only its own links, and an impossible count of read bytes closes one', () => {
+    const host = new LoneHost()
+    for (const id of [1, 2]) host.hello(id)
+    host.state.route(accepted(7), 1)
+    host.state.route({ type: 'link-data', stream: 7, bytes: new Uint8Array(10) }, 1)
+    const write = (id: number, read: number) => {
+      host.relayed.length = 0
+      host.state.receive(id, {
+        type: 'relay',
+        mail: { type: 'link-write', stream: 7, bytes: new Uint8Array(1), read },
+      })
+      return host.relayed.map(({ type }) => type).join()
+    }
+    assert.deepEqual(
+      [write(2, 0), write(1, 10), write(1, 11), write(1, 9)],
+      ['', 'link-write', 'link-close', 'link-close'],
+    )
+  })
+
+  test('an operator hides at most 1,024 tags', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    for (let i = 0; i < 1_030; i++)
+      host.command(1, { type: 'set-tags', tags: {}, operator: { set: {}, remove: [`t${i}`] } })
+    const hidden = Object.keys(host.got(1, 'replica').at(-1)?.replica.overrides ?? {})
+    assert.deepEqual([hidden.length, hidden[0]], [1_024, 't6'])
+  })
+
   test('the messages of a process reach the relay until the member closes', () => {
     const host = new LoneHost()
     host.hello(1)
+    for (const stream of [1, 2]) host.state.route(accepted(stream), 1)
     host.relayed.length = 0
     const close = (stream: number) =>
       host.state.receive(1, { type: 'relay', mail: { type: 'link-close', stream } })
