@@ -82,7 +82,7 @@ export interface ConflictLost {
   readonly votesForUs: number
 }
 
-/** Another member claims this member's name, and no member voted. Nothing changes. */
+/** Another member claims this member's name, and neither got a vote. Nothing changes. */
 export interface ConflictUnresolved {
   readonly type: 'conflict-unresolved'
   readonly name: string

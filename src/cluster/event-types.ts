@@ -48,7 +48,7 @@ export interface ClusterEvents {
   'host-recovered': [HostStall]
   /** This member lost its name to another one, and shuts down. */
   'conflict-lost': [ConflictLost]
-  /** Another member claims this member's name, and no member voted. */
+  /** Another member claims this member's name, and neither got a vote. */
   'conflict-unresolved': [ConflictUnresolved]
   /** The snapshot could not be read or written, and will be retried. */
   'disk-error': [DiskError]

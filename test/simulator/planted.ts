@@ -81,7 +81,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'the loser of a vote stays': {
     source: 'src/dispatch/queries/name-conflict-vote.ts',
-    changes: [['if (ours >= majority)', 'if (ours >= 0)']],
+    changes: [['if (ours > theirs ||', 'if (ours >= 0 ||']],
     scenario: { nodes: 5, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
   },
   'Serf misses a death': {

@@ -1,9 +1,10 @@
 /**
  * The vote on this node's name, like Serf's `resolveNodeConflict`. If another member has the same
- * name, all members are asked which address they have for it. This node keeps its name if it wins
- * more than half of the responses.
+ * name, all members are asked which address they have for it. This node gives up its name if the
+ * rival has more votes, or as many and the lower address. Serf requires a majority, which both
+ * rivals can miss.
  *
- * Without any response, nothing is decided. Serf gives up its name in that case, so a member that
+ * Without a vote for either, nothing is decided. Serf gives up its name in that case, so a member that
  * is partitioned, or alone with its rival, would shut down.
  */
 import type { QueryAnswer } from '../../actors/commands.ts'
@@ -14,7 +15,8 @@ import type { Facades } from '../delivery/facades.ts'
 import { CONFLICT_QUERY } from './internal-queries.ts'
 import type { OutgoingQueries } from './outgoing-queries.ts'
 
-type Vote = 'own' | 'other'
+/** `neither`: the voter has a third address for the name, or none. */
+type Vote = 'own' | 'other' | 'neither'
 
 export class NameConflictVote {
   readonly #name: string
@@ -49,33 +51,32 @@ export class NameConflictVote {
     }
     this.#outgoingQueries.start(request, {
       onStarted: () => undefined,
-      onRefused: () => this.#decide(other, []),
+      onRefused: () => this.#decide(own, other, []),
       onAnswers: (answers) => {
-        for (const answer of answers) votes.push(...voteOf(answer, own))
+        for (const answer of answers) votes.push(...voteOf(answer, own, other))
       },
-      onEnded: () => this.#decide(other, votes),
+      onEnded: () => this.#decide(own, other, votes),
     })
   }
 
-  #decide({ ip: address, port }: NoticeAddress, votes: readonly Vote[]): void {
+  #decide(own: NoticeAddress, { ip: address, port }: NoticeAddress, votes: readonly Vote[]): void {
     this.isRunning = false
     const name = this.#name
     const ours = votes.filter((vote) => vote === 'own').length
-    if (votes.length === 0) return this.#facades.notice({ type: 'conflict-unresolved', name, address, port })
-    const majority = Math.floor(votes.length / 2) + 1
-    if (ours >= majority) return
+    const theirs = votes.filter((vote) => vote === 'other').length
+    if (ours + theirs === 0) return this.#facades.notice({ type: 'conflict-unresolved', name, address, port })
+    const winsTie = own.ip === address ? own.port < port : own.ip < address
+    if (ours > theirs || (ours === theirs && winsTie)) return
     const result = { votes: votes.length, votesForUs: ours }
     this.#facades.notice({ type: 'conflict-lost', name, address, port, ...result })
   }
 }
 
-/**
- * The vote in a response; none if it is malformed. A member that does not know the name votes
- * against this node.
- */
-function voteOf({ payload }: QueryAnswer, own: NoticeAddress): Vote[] {
+/** The vote in a response; none if it is malformed. */
+function voteOf({ payload }: QueryAnswer, own: NoticeAddress, other: NoticeAddress): Vote[] {
   const seen = readConflictResponse(payload)
   if (seen === undefined) return []
-  const isOwn = seen !== null && formatIp(seen.address) === own.ip && seen.port === own.port
-  return [isOwn ? 'own' : 'other']
+  const names = ({ ip, port }: NoticeAddress) =>
+    seen !== null && formatIp(seen.address) === ip && seen.port === port
+  return [names(own) ? 'own' : names(other) ? 'other' : 'neither']
 }

@@ -19,14 +19,16 @@ const OURS = seen(Uint8Array.of(10, 0, 0, 1))
 const THEIRS = seen(Uint8Array.of(10, 0, 0, 2))
 const MAPPED = seen(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 1))
 
-function vote(...payloads: Uint8Array[]): Notice[] {
+const vote = (...payloads: Uint8Array[]) => voteAt(OWN, RIVAL, payloads)
+
+function voteAt(own: typeof OWN, rival: typeof OWN, payloads: Uint8Array[]): Notice[] {
   const queries: QueryHandlers[] = []
   const notices: Notice[] = []
   const outgoingQueries = { start: (_request: unknown, handlers: QueryHandlers) => queries.push(handlers) }
   const delivery = { notice: (notice: Notice) => notices.push(notice) }
   const votes = new NameConflictVote('twin', outgoingQueries, delivery)
-  votes.start(OWN, RIVAL)
-  votes.start(OWN, RIVAL)
+  votes.start(own, rival)
+  votes.start(own, rival)
   assert.equal(queries.length, 1, 'one vote at a time')
   queries[0].onStarted(3_200)
   for (const [i, payload] of payloads.entries()) queries[0].onAnswers([{ from: `m${i}`, payload }], [])
@@ -45,10 +47,17 @@ test('keeps the name with a majority', () => {
   assert.deepEqual(vote(OURS, MAPPED, THEIRS), [])
 })
 
-test('loses the name without a majority', () => {
-  assert.deepEqual(typesOf(vote(OURS, THEIRS)), ['conflict-lost'])
-  assert.deepEqual(typesOf(vote(OURS, NOBODY)), ['conflict-lost'])
-  assert.deepEqual(typesOf(vote(seen(Uint8Array.of(10, 0, 0, 1), 7947))), ['conflict-lost'])
+test('of two rivals with the same voters, exactly one loses', () => {
+  const third = seen(Uint8Array.of(10, 0, 0, 1), 7947)
+  const outcomes = (...payloads: Uint8Array[]) =>
+    [voteAt(OWN, RIVAL, payloads), voteAt(RIVAL, OWN, payloads)].map((notices) => typesOf(notices).join())
+  assert.deepEqual(outcomes(OURS, THEIRS), ['', 'conflict-lost'])
+  assert.deepEqual(outcomes(OURS, NOBODY), ['', 'conflict-lost'])
+  assert.deepEqual(outcomes(THEIRS, third, third), ['conflict-lost', ''])
+  assert.deepEqual(outcomes(third, NOBODY), ['conflict-unresolved', 'conflict-unresolved'])
+})
+
+test('loses the name with fewer votes', () => {
   assert.deepEqual(vote(THEIRS, THEIRS, OURS), [
     { type: 'conflict-lost', name: 'twin', address: '10.0.0.2', port: 7946, votes: 3, votesForUs: 1 },
   ])
