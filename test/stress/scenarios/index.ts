@@ -2,6 +2,7 @@
 import type { Scenario } from '../pool.ts'
 import { calls } from './busy-application.ts'
 import { churn } from './churn.ts'
+import { deployment } from './deployment.ts'
 import { flood, quota } from './event-flood.ts'
 import { everything } from './everything.ts'
 import { freeze } from './frozen-processes.ts'
@@ -27,6 +28,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lossy,
   flap,
   partition,
+  deployment,
   halves,
   freeze,
   restart,
