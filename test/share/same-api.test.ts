@@ -20,6 +20,7 @@ import {
   type Transport,
   typed,
 } from 'folkmoot'
+import { INTERNALS } from '../../src/cluster/internals.ts'
 import { checkout } from '../helpers/checkout.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
@@ -641,7 +642,7 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
 
 test('the table has every method, property and event of Cluster', async (t) => {
   const cluster = await startLocal(t, { nodeName: 'listed' })
-  const inherited = [...Reflect.ownKeys(new EventEmitter()), 'constructor']
+  const inherited = [...Reflect.ownKeys(new EventEmitter()), 'constructor', INTERNALS]
   const members = [cluster, Cluster.prototype, Object.getPrototypeOf(Cluster.prototype)]
     .flatMap(Reflect.ownKeys)
     .filter((key) => !inherited.includes(key))
