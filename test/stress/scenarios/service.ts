@@ -53,6 +53,7 @@ async function start(pool: StressPool, tally: Tally): Promise<Instance[]> {
   await eventually('all see all at the start', async () => (await differing(instances)).length === 0, {
     within: BOUND_MS,
   })
+  pool.log(`${instances.length} processes see each other`)
   return instances
 }
 
@@ -71,12 +72,13 @@ async function playRounds(pool: StressPool, instances: Instance[], tally: Tally)
   })
   let turn = pool.random.below(instances.length)
   do {
-    for (const fault of Object.values(FAULTS)) {
+    for (const [name, fault] of Object.entries(FAULTS)) {
       const victim = instances[turn++ % instances.length]
       const [sender, bystander] = pool.pickSome(
         instances.filter((instance) => instance !== victim),
         2,
       )
+      pool.log(`${name}: ${victim.name}`)
       await customers.visit(async () => {
         await fault({ victim, sender, bystander, instances, customers, tally })
         await sleep(calm)

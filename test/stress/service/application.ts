@@ -151,7 +151,8 @@ if (reporting === 'listener') {
   })
 }
 
-const app = Fastify()
+// After a pause, an overdue idle timer would reset a connection on which a request has arrived.
+const app = Fastify({ keepAliveTimeout: 0 })
 app.addHook('onRequest', (request, _, done) => tenants.run(String(request.headers[TENANT_HEADER]), done))
 
 app.post<{ Body: Order }>('/orders', async ({ body }): Promise<OrderResult> => {
@@ -214,7 +215,8 @@ const CONTROLS = {
       Buffer.allocUnsafe(POOLED_BYTES)
       if (index % BURST_SLICE === 0) await turn()
     }
-    await Promise.all(calls)
+    // A subscriber whose handlers hang holds up its publisher, and only the judge releases them.
+    if (burst.kind !== 'jobs') await Promise.all(calls)
   },
   holdJobs(holds: boolean) {
     holdsJobs = holds

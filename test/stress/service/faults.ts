@@ -66,7 +66,7 @@ const flood: Fault = async ({ victim, sender, bystander, customers, tally }) => 
     async () => {
       const earlier = running
       running = (await victim.call('counts')).hanging
-      return running > 0 && running === earlier
+      return running >= MAX_HANDLERS_PER_SENDER && running === earlier
     },
     { every: 300 },
   )

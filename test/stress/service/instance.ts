@@ -11,6 +11,7 @@ import type { Tally } from './tally.ts'
 
 const PROGRAM = new URL('./application.js', import.meta.url)
 const MAX_LINE_CHARACTERS = 4_096
+const STACK_FRAME = /^ {4}at /
 
 export interface InstanceOptions {
   /** The specifier of the build of Folkmoot to run. */
@@ -25,7 +26,7 @@ export class Instance {
   readonly name: string
   readonly reporting: Reporting
   readonly call: Calls<Controls>['call']
-  /** Lines on standard output and standard error. */
+  /** Lines on standard output and standard error, without the stack frames that follow a warning. */
   logLines = 0
   /** Where its member listens. */
   address = ''
@@ -49,7 +50,7 @@ export class Instance {
     for (const input of [this.#child.stdout, this.#child.stderr]) {
       if (input === null) continue
       createInterface({ input }).on('line', (line) => {
-        this.logLines += 1
+        if (!STACK_FRAME.test(line)) this.logLines += 1
         const isRaw = line.includes('\u001b') || line.startsWith(FORGED_LINE)
         const isLong = line.length > MAX_LINE_CHARACTERS
         tally.observe('logText', !isRaw && !isLong, () => `${name}, ${line.length} characters: ${line}`)
