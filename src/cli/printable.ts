@@ -4,7 +4,7 @@
  * In a pipe, the bytes stay unchanged for scripts.
  */
 import { aligned, columns, goJson } from '../agent/go/text.ts'
-import { hex, printable, UNPRINTABLE } from '../util/printable.ts'
+import { hex, printable, replaceUnprintable } from '../util/printable.ts'
 
 /**
  * JSON without control characters. JSON itself escapes those below 32, and the others get
@@ -15,7 +15,7 @@ export function printableJson(value: unknown): string {
 }
 
 function escapedJson(json: string): string {
-  return json.replace(UNPRINTABLE, (character) =>
+  return replaceUnprintable(json, (character) =>
     character === '\n' ? character : `\\u${hex(character.charCodeAt(0), 4)}`,
   )
 }

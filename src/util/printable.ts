@@ -1,17 +1,38 @@
 /**
  * Makes text from the network safe to print. Control characters could manipulate the terminal, and
- * line breaks could forge log lines.
+ * line breaks could forge log lines. It uses no regular expression, because the detector's thread
+ * loads this file.
  */
 
 /** Control characters, line separators, bidirectional marks and lone surrogates. */
-export const UNPRINTABLE =
-  /[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]|\p{Surrogate}/gu
+function isUnprintable(code: number): boolean {
+  if (code < 0xa0) return code < 0x20 || code >= 0x7f
+  if (code === 0x061c || code === 0x200e || code === 0x200f || code === 0xfeff) return true
+  return (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) || isSurrogate(code)
+}
+
+function isSurrogate(code: number): boolean {
+  return code >= 0xd800 && code <= 0xdfff
+}
+
+export function replaceUnprintable(text: string, replace: (character: string) => string): string {
+  let result = ''
+  let start = 0
+  for (let at = 0; at < text.length; at++) {
+    const code = text.codePointAt(at) ?? 0
+    if (code > 0xffff) at += 1
+    if (!isUnprintable(code)) continue
+    result += text.slice(start, at) + replace(text[at])
+    start = at + 1
+  }
+  return result + text.slice(start)
+}
 
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
 /** Escapes control characters as `\x1b`, `\n` or `\u202e`, except for those in `kept`. */
 export function printable(text: string, kept = ''): string {
-  return text.replace(UNPRINTABLE, (character) => (kept.includes(character) ? character : escaped(character)))
+  return replaceUnprintable(text, (character) => (kept.includes(character) ? character : escaped(character)))
 }
 
 const MAX_LINE_CHARS = 2_000
@@ -22,7 +43,9 @@ export function printableLine(text: string, ending = ''): string {
   const room = MAX_LINE_CHARS - ending.length
   const line = printable(text.slice(0, room + 1))
   if (line.length <= room) return line + ending
-  return line.slice(0, room - TRUNCATED.length).replace(/\p{Surrogate}$/u, '') + TRUNCATED + ending
+  const end = room - TRUNCATED.length
+  const splitsPair = (line.codePointAt(end - 1) ?? 0) > 0xffff
+  return line.slice(0, splitsPair ? end - 1 : end) + TRUNCATED + ending
 }
 
 function escaped(character: string): string {
