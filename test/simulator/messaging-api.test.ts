@@ -110,7 +110,7 @@ test('counts messages and requests, and emits handler-failed', async (t) => {
   )
   assert.deepEqual(
     failures.map(({ kind, name, reason }) => [kind, name, reason]),
-    [['message', 'json', 'threw']],
+    Array(2).fill(['message', 'json', 'threw']),
   )
   const { links } = await sim.settled(b.stats())
   assert.deepEqual(
