@@ -7,18 +7,25 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '../cluster/cluster.ts'
-import { INTERNALS } from '../cluster/internals.ts'
+import { type ClusterInternals, INTERNALS } from '../cluster/internals.ts'
 
 /** How long a probe waits for the current state of the join. Kubernetes gives it 1 s. */
 const JOIN_WAIT_MS = 200
 
+type StartUp = Pick<ClusterInternals, 'isStarting' | 'hasTriedToJoin'>
+
+/** A `Cluster` from a copy of 0.4 or older does not report its start-up. */
+const STARTED: StartUp = { isStarting: false, hasTriedToJoin: true }
+
 export class HealthChecks {
+  readonly #startUp: StartUp
   readonly #cluster: Cluster
   readonly #expect: number
   #wasReady = false
 
   constructor(cluster: Cluster, expect: number) {
     this.#cluster = cluster
+    this.#startUp = cluster[INTERNALS] ?? STARTED
     this.#expect = expect
     void this.#checkJoin()
   }
@@ -35,8 +42,7 @@ export class HealthChecks {
       await Promise.race([this.#checkJoin(), sleep(JOIN_WAIT_MS, undefined, { ref: false })])
     const expect = this.#expect
     const alive = cluster.members({ status: 'alive' }).length
-    const ready =
-      this.#takesWork && (this.#wasReady || (cluster[INTERNALS].hasTriedToJoin && alive >= expect))
+    const ready = this.#takesWork && (this.#wasReady || (this.#startUp.hasTriedToJoin && alive >= expect))
     this.#wasReady ||= ready
     sendJson(response, ready ? 200 : 503, { ready, state: cluster.state, alive, expect })
     return true
@@ -45,12 +51,12 @@ export class HealthChecks {
   get #takesWork(): boolean {
     const cluster = this.#cluster
     // With `share`, the member is ready as soon as any of its processes is.
-    if (cluster.state !== 'alive' || cluster[INTERNALS].isStarting) return false
+    if (cluster.state !== 'alive' || this.#startUp.isStarting) return false
     return cluster.members({ name: cluster.localMember().name, ready: true }).length > 0
   }
 
-  #checkJoin(): Promise<unknown> {
-    return this.#cluster.waitForJoin().catch(() => undefined)
+  async #checkJoin(): Promise<void> {
+    if (this.#startUp !== STARTED) await this.#cluster.waitForJoin().catch(() => undefined)
   }
 }
 

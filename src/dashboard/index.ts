@@ -5,7 +5,6 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Cluster } from '../cluster/cluster.ts'
-import { assertCluster } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { isServerClosed } from './closing-server.ts'
@@ -45,7 +44,9 @@ export interface HealthOptions {
  * app.use('/cluster', dashboard(cluster, { token }))
  */
 export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
-  assertCluster('dashboard', cluster)
+  // The dashboard needs only the public API, which has had all that it uses since 0.4.
+  if (typeof cluster?.links !== 'function')
+    throw new InvalidArgument('dashboard: the first argument must be a Cluster of folkmoot 0.4 or newer')
   assertKnownOptions('dashboard', options, ['token', 'open', 'path'])
   const { token, open = false, path } = options
   // Clients send it in a header, which carries no other characters.

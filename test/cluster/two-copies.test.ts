@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { Cluster, typed } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
-import { dashboard } from 'folkmoot/dashboard'
+import { dashboard, health } from 'folkmoot/dashboard'
 import { registerMetrics } from 'folkmoot/metrics/prometheus'
 import { createAdapter } from 'folkmoot/socket.io'
 import { Registry } from 'prom-client'
@@ -78,6 +78,10 @@ test('add-ons work with an older Cluster, or reject it at once', { skip: without
   assert.throws(() => typed(cluster, {}), refusal)
   await assert.rejects(createAdapter(cluster), refusal)
   await assert.rejects(serveAgent(cluster, { address: '127.0.0.1:0' }), refusal)
-  assert.throws(() => dashboard(cluster, { open: true }), refusal)
+  assert.throws(() => dashboard(cluster, { open: true }), { ...refusal, message: /0\.4 or newer/ })
+  const server = createServer(health(cluster)).listen(0, '127.0.0.1')
+  t.after(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  assert.equal((await fetch(`http://127.0.0.1:${Object(server.address()).port}/readyz`)).status, 200)
   await assertHasMetrics(t, cluster)
 })
