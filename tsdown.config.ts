@@ -2,13 +2,13 @@
  * Builds the package that users install into `lib/`: ES modules with the threads and the command, and the library again in CommonJS for hosts that
  * cannot load ES modules. Names and line breaks stay, so that an uncaught error shows a readable line.
  *
- * `entry-points.json` lists what can be imported. `exports` of package.json is written from it with each build.
+ * `paths` of tsconfig.json lists what can be imported. `exports` of package.json is written from it with each build.
  */
 import { join } from 'node:path'
 import { decode, encode, type SourceMapSegment } from '@jridgewell/sourcemap-codec'
 import { defineConfig } from 'tsdown'
-import entryPoints from './entry-points.json' with { type: 'json' }
-import { pageModule } from './src/dashboard/view/build.mjs'
+import { DASHBOARD_PAGE } from './src/dashboard/view/build.mjs'
+import tsconfig from './tsconfig.json' with { type: 'json' }
 
 /** A thread starts from one of these files, or from its copy in a bundle. */
 const THREADS = {
@@ -20,7 +20,7 @@ const THREADS = {
 
 /** From the file's name in `lib/` to its source. */
 const LIBRARY = Object.fromEntries(
-  Object.entries(entryPoints.compilerOptions.paths).map(([specifier, [source]]) => [
+  Object.entries(tsconfig.compilerOptions.paths).map(([specifier, [source]]) => [
     specifier.replace(/^folkmoot\/?/, '') || 'index',
     source,
   ]),
@@ -41,14 +41,6 @@ function exportsOf(): Record<string, unknown> {
     ['./package.json', './package.json'],
   ]
   return Object.fromEntries([...library, ...threads, ...others])
-}
-
-/** The dashboard's page is a module that is made now. */
-const pageText = pageModule()
-const DASHBOARD_PAGE = {
-  name: 'dashboard-page',
-  resolveId: (specifier: string) => (specifier === './page-text.js' ? '\0page-text' : undefined),
-  load: (id: string) => (id === '\0page-text' ? pageText : undefined),
 }
 
 /**

@@ -3,14 +3,14 @@
  * the README import by that name are the same modules that tests import by path, and no bundle has
  * to be built for them.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkout } from './helpers/checkout.ts'
 
 const read = (file: string) => JSON.parse(readFileSync(join(checkout, file), 'utf8'))
 
 const { name, version, type } = read('package.json')
-const paths: Record<string, string[]> = read('entry-points.json').compilerOptions.paths
+const paths: Record<string, string[]> = read('tsconfig.json').compilerOptions.paths
 const exported = Object.entries(paths).map(([specifier, [source]]) => [
   specifier.replace(name, '.'),
   source.replace(/\.ts$/, '.js'),
@@ -21,8 +21,7 @@ const exports = {
   './workers/*': './workers/*.js',
   './package.json': './package.json',
 }
-const manifest = JSON.stringify({ name, version, type, exports }, null, 2)
-const file = join(checkout, 'dist', 'package.json')
-// Threads of another run may read it now, and end if it is cut short.
-writeFileSync(`${file}.${process.pid}`, `${manifest}\n`)
-renameSync(`${file}.${process.pid}`, file)
+writeFileSync(
+  join(checkout, 'dist', 'package.json'),
+  JSON.stringify({ name, version, type, exports }, null, 2),
+)

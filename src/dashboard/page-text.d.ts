@@ -1,4 +1,4 @@
-/** The module that `page/build.mjs` creates. */
+/** The module that `view/build.mjs` creates. */
 
 /** The page with its script and its style. */
 export const html: string

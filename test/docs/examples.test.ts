@@ -75,7 +75,7 @@ test('accepts all code fragments by their types', () => {
       .map((known) => `declare const ${known};`)
       .join(' ')
   for (const [i, block] of fragments.entries()) names.set(join(root, 'test', `fragment-${i}.ts`), block)
-  const { paths } = JSON.parse(readFileSync(join(root, 'entry-points.json'), 'utf8')).compilerOptions
+  const { paths } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8')).compilerOptions
   const options: ts.CompilerOptions = {
     target: ts.ScriptTarget.ES2023,
     lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],

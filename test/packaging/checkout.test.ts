@@ -31,7 +31,7 @@ describe('a fresh clone', { concurrency: 2, skip }, () => {
 
       await inCheckout('npm ci --prefer-offline')
       assert.ok(existsSync(join(checkout, 'lib', 'index.js')), 'the package is built')
-      // The build writes the exports of entry-points.json into package.json.
+      // The build writes the paths of tsconfig.json into package.json.
       assert.equal(await inCheckout('git status --porcelain'), '', 'the build changes no committed file')
       const [demo, tests] = await Promise.all([
         inCheckout('npm start -- --for 10'),

@@ -34,7 +34,6 @@ const keptIn = join(tmpdir(), 'folkmoot-packaging')
 const SOURCES = [
   'package.json',
   'tsconfig.json',
-  'entry-points.json',
   'tsdown.config.ts',
   'README.md',
   'README.ko.md',
@@ -151,7 +150,7 @@ function isLibraryCurrent(): boolean {
       ? Math.max(...readdirSync(path).map((name) => changedAt(join(path, name))))
       : statSync(path).mtimeMs
   const library = join(root, 'lib', 'index.d.ts')
-  const inputs = ['src', 'workers', 'entry-points.json', 'tsdown.config.ts']
+  const inputs = ['src', 'workers', 'tsconfig.json', 'tsdown.config.ts']
   return existsSync(library) && inputs.every((input) => changedAt(join(root, input)) <= changedAt(library))
 }
 

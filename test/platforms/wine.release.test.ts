@@ -17,7 +17,6 @@ import { run } from '../packaging/workshop.ts'
 import { Wine } from './wine.ts'
 
 const SHIMS: Record<string, string> = {
-  tsc: 'node node_modules/typescript/bin/tsc',
   tsdown: 'node node_modules/tsdown/dist/run.mjs',
 }
 

@@ -1,16 +1,14 @@
 /**
  * Makes the page one text, with its script and its style in it, and that text a module: so it comes along with every bundle of a program, and needs no path of its own.
- * `node build.mjs FILE` writes the module.
  */
 import { createHash } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Rolldown } from 'tsdown'
 
 const here = import.meta.dirname
 
-export async function pageModule() {
+async function pageModule() {
   const { output } = await Rolldown.build({
     input: join(here, 'main.tsx'),
     platform: 'browser',
@@ -46,5 +44,15 @@ function hashOf(text) {
   return `sha256-${createHash('sha256').update(text).digest('base64')}`
 }
 
-const [program, file] = process.argv.slice(1)
-if (program === fileURLToPath(import.meta.url)) writeFileSync(file, await pageModule())
+let page
+
+/** The build plugin that provides the module `page-text.js`. */
+export const DASHBOARD_PAGE = {
+  name: 'dashboard-page',
+  resolveId: (specifier) => (specifier === './page-text.js' ? '\0page-text' : undefined),
+  load(id) {
+    if (id !== '\0page-text') return undefined
+    page ??= pageModule()
+    return page
+  },
+}
