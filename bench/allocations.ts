@@ -4,7 +4,6 @@
  * in every run. None changes by more than a tenth.
  */
 
-import { aliveMessage, eventMessage } from '../harness/messages.ts'
 import type { Mailbox } from '../src/actors/actor.ts'
 import type { ToDetector, ToGossip } from '../src/actors/mail.ts'
 import { Detector } from '../src/detector/detector.ts'
@@ -15,6 +14,7 @@ import { fillFrom, SeededRandom } from '../src/util/random.ts'
 import { makeCompound, PacketReader } from '../src/wire/framing/packet.ts'
 import { Claim, readAlive } from '../src/wire/messages/claim.ts'
 import { readPing, writeAck, writePing } from '../src/wire/messages/pings.ts'
+import { aliveMessage, eventMessage } from '../test/harness/messages.ts'
 
 /** The number of calls until V8 has optimized the code. */
 const WARM = 8_000

@@ -7,7 +7,6 @@
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { aliveMessage, eventMessage, stateOf } from '../harness/messages.ts'
 import { EVENT, STATUS, writeMemberRecord } from '../src/actors/event-records.ts'
 import { MemberTable } from '../src/gossip/table/member-table.ts'
 import { ByteBuffer } from '../src/util/byte-buffer.ts'
@@ -19,6 +18,7 @@ import { writeSuspect } from '../src/wire/messages/claim.ts'
 import { writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../src/wire/tags.ts'
+import { aliveMessage, eventMessage, stateOf } from '../test/harness/messages.ts'
 
 export type Counts = Record<string, number>
 

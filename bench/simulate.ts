@@ -19,7 +19,7 @@ import {
   SMALL_POOLS,
   scenarioOf,
   shrink,
-} from '../harness/simulated/simulator.ts'
+} from '../test/harness/simulated/simulator.ts'
 import { runCampaign } from './simulated/campaign.ts'
 import { runPool } from './simulated/measure.ts'
 

@@ -5,7 +5,6 @@
  */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { type Hosts, stateWith } from '../../harness/messages.ts'
 import { Counters } from '../../src/util/counters.ts'
 import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { StreamReader } from '../../src/wire/framing/stream-reader.ts'
@@ -13,6 +12,7 @@ import { MESSAGE } from '../../src/wire/message-types.ts'
 import { Claim, readPushPullNode } from '../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../src/wire/messages/pings.ts'
 import { Reader } from '../../src/wire/msgpack/reader.ts'
+import { type Hosts, stateWith } from '../../test/harness/messages.ts'
 import type { ServeReport } from './process.ts'
 
 const FRAMING = { compression: false, label: new Uint8Array(0) }

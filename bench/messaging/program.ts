@@ -1,5 +1,5 @@
 /** One process of the messaging benchmark: the sender, the responder or the second subscriber. */
-import { serveCalls } from '../../harness/processes/child-process.ts'
+import { serveCalls } from '../../test/harness/processes/child-process.ts'
 import { CLIENTS, type Client, type Role, type SystemName } from './clients.ts'
 
 export interface Requests {

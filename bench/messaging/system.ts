@@ -1,7 +1,7 @@
 /** One messaging system on loopback: three Node.js processes, and its broker if it has one. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { cpuOf } from '../../harness/processes/process-cost.ts'
+import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { isBroker, startBroker } from './brokers.ts'
 import type { Role, SystemName } from './clients.ts'
 import type { BenchFunctions } from './program.ts'

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { mainThreadTime, ownCpuMs } from '../../harness/processes/process-cost.ts'
+import { mainThreadTime, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
 import { Peer } from '../load/process.ts'
 import { PackedCluster, packedSimulate } from './packed.ts'
 

@@ -6,8 +6,8 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Cluster } from 'folkmoot'
-import { runInOwnNetwork, trafficSoFar } from '../../harness/processes/own-network.ts'
-import { memoryOf, ownCpuMs } from '../../harness/processes/process-cost.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
+import { memoryOf, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
 import { PackedCluster } from './packed.ts'
 
 export interface ManyMembers {

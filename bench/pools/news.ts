@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { runInOwnNetwork, trafficSoFar } from '../../harness/processes/own-network.ts'
-import { cpuOf } from '../../harness/processes/process-cost.ts'
-import { median } from '../../harness/report/statistics.ts'
+import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
+import { median } from '../../test/harness/report/statistics.ts'
 import { type AskingMember, type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
 
 export interface NewsOrder {

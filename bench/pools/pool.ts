@@ -6,7 +6,7 @@
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { releasedFolder } from '../../harness/released.ts'
+import { releasedFolder } from '../../test/harness/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'

@@ -1,8 +1,9 @@
 /** False positives in simulated clusters that lose a quarter of all datagrams. */
-import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber } from '../../harness/report/statistics.ts'
-import { isFailure, restingPool } from '../../harness/simulated/pool.ts'
+
 import type { ClusterOptions } from '../../src/options/options.ts'
+import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber } from '../../test/harness/report/statistics.ts'
+import { isFailure, restingPool } from '../../test/harness/simulated/pool.ts'
 
 const LOSS = 0.25
 const FULL = { members: 64, minutes: 100, clusters: 16 }

@@ -2,7 +2,7 @@
  * Received and sent user events: the processor time of a receiving member at rising rates, lost
  * events, and the processor time of a sending member. Folkmoot and Serf take turns.
  */
-import { cpuOf } from '../../harness/processes/process-cost.ts'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import {
   type Aim,
   aim,
@@ -12,7 +12,7 @@ import {
   type Section,
   type Table,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
+} from '../../test/harness/report/report.ts'
 import {
   formatNumber,
   median,
@@ -21,7 +21,7 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../pools/measured-member.ts'

@@ -1,9 +1,9 @@
 /** Latency, throughput and cost of user events in a cluster of real processes. */
 import { pathToFileURL } from 'node:url'
-import { BUNDLE } from '../../harness/processes/member-host.ts'
-import { releasedFolder } from '../../harness/released.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber } from '../../harness/report/statistics.ts'
+import { BUNDLE } from '../../test/harness/processes/member-host.ts'
+import { releasedFolder } from '../../test/harness/released.ts'
+import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber } from '../../test/harness/report/statistics.ts'
 import { eventStreams, type Stream } from '../pools/event-stream.ts'
 
 const FULL = { processes: 8, rates: [1_000, 'loop'], durationMs: 5_000 } as const

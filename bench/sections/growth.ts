@@ -3,8 +3,8 @@
  * trial has a process of its own.
  */
 
-import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber, median, spreadOf } from '../../harness/report/statistics.ts'
+import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber, median, spreadOf } from '../../test/harness/report/statistics.ts'
 import { costOf, type Operation } from '../pools/growth-program.ts'
 
 interface Row {

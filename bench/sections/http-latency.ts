@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { killAtExit } from '../../harness/processes/child-process.ts'
+import { killAtExit } from '../../test/harness/processes/child-process.ts'
 import {
   type Aim,
   aim,
@@ -14,8 +14,14 @@ import {
   type Result,
   type Section,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
-import { formatNumber, medianWithin, quantile, ratios, spreadOf } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import {
+  formatNumber,
+  medianWithin,
+  quantile,
+  ratios,
+  spreadOf,
+} from '../../test/harness/report/statistics.ts'
 import type { Beside, Listening } from '../load/http-server.ts'
 import { Peer } from '../load/process.ts'
 

@@ -1,8 +1,9 @@
 /** The two experiments of the Lifeguard paper in virtual time. The aims are the paper's ratios. */
-import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber, median, quantile } from '../../harness/report/statistics.ts'
-import { CONFIGURATIONS, interval, threshold } from '../../harness/simulated/lifeguard.ts'
+
 import type { ClusterOptions } from '../../src/options/options.ts'
+import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber, median, quantile } from '../../test/harness/report/statistics.ts'
+import { CONFIGURATIONS, interval, threshold } from '../../test/harness/simulated/lifeguard.ts'
 
 const FULL = {
   members: 128,

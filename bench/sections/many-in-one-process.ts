@@ -1,7 +1,7 @@
 /** Many members in one process and thread, as in a test with hundreds of members. */
 
-import { hasNamespaces } from '../../harness/processes/own-network.ts'
-import type { Context, Result, Section } from '../../harness/report/report.ts'
+import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import type { Context, Result, Section } from '../../test/harness/report/report.ts'
 import { type ManyMembers, measureMany } from '../pools/many-in-one-process.ts'
 
 const SIZES = [100, 200]

@@ -1,8 +1,8 @@
 /** Many real members of one process join at the same moment. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ownCpuMs } from '../../harness/processes/process-cost.ts'
-import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { quantile, spreadOf } from '../../harness/report/statistics.ts'
+import { ownCpuMs } from '../../test/harness/processes/process-cost.ts'
+import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import { PackedCluster } from '../pools/packed.ts'
 
 const AIM_MS = 3_000

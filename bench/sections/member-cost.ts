@@ -5,8 +5,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber, median, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
+import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber, median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import type { Held, ProcessCost } from '../pools/cost-program.ts'
 
 const PROGRAM = fileURLToPath(new URL('../pools/cost-program.js', import.meta.url))

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type { ClusterOptions } from 'folkmoot'
-import { BUNDLE } from '../../harness/processes/member-host.ts'
-import { releasedFolder } from '../../harness/released.ts'
+import { BUNDLE } from '../../test/harness/processes/member-host.ts'
+import { releasedFolder } from '../../test/harness/released.ts'
 import {
   type Aim,
   aim,
@@ -13,8 +13,8 @@ import {
   type Result,
   type Section,
   type Table,
-} from '../../harness/report/report.ts'
-import { formatNumber, quantile, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatNumber, quantile, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { fanOut } from '../messaging/fan-out.ts'
 import {
   FLOOD_MESSAGE_BYTES,

@@ -11,8 +11,8 @@ import {
   type Spread,
   type Table,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
-import { formatCell, ratios, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatCell, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { type BrokerName, brokerVersion, isBroker } from '../messaging/brokers.ts'
 import type { SystemName } from '../messaging/clients.ts'
 import { type Sample, System } from '../messaging/system.ts'

@@ -4,7 +4,6 @@
  */
 import { randomFillSync } from 'node:crypto'
 import { Bench } from 'tinybench'
-import type { Context, Result, Section } from '../../harness/report/report.ts'
 import { BroadcastQueue } from '../../src/gossip/broadcast/broadcast-queue.ts'
 import { MemberTable } from '../../src/gossip/table/member-table.ts'
 import { Counters } from '../../src/util/counters.ts'
@@ -12,6 +11,7 @@ import { SeededRandom } from '../../src/util/random.ts'
 import type { Framing } from '../../src/wire/framing/framing.ts'
 import { Keyring } from '../../src/wire/framing/keyring.ts'
 import { PacketReader, writePacket } from '../../src/wire/framing/packet.ts'
+import type { Context, Result, Section } from '../../test/harness/report/report.ts'
 import { claims, compression, probes, serf } from './micro-codec.ts'
 import { buffers, listeners, mail, mirrors } from './micro-members.ts'
 

@@ -5,8 +5,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasNamespaces } from '../../harness/processes/own-network.ts'
-import { serfVersion } from '../../harness/report/machine.ts'
+import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
   aim,
@@ -15,8 +15,8 @@ import {
   type Section,
   type Table,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
-import { formatNumber, median, quantile } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatNumber, median, quantile } from '../../test/harness/report/statistics.ts'
 import { type Known, type News, type NewsOrder, news } from '../pools/news.ts'
 import type { MemberKind } from '../pools/pool.ts'
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'

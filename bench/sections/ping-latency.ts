@@ -4,10 +4,10 @@
  * answered pings per second, and the processor time of each.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf } from '../../harness/processes/process-cost.ts'
-import { serfVersion } from '../../harness/report/machine.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { formatNumber, median, quantile, spreadOf } from '../../harness/report/statistics.ts'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
+import { serfVersion } from '../../test/harness/report/machine.ts'
+import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber, median, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import type { MeasuredMember } from '../pools/measured-member.ts'

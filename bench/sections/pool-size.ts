@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { Progress } from '../../harness/report/progress.ts'
+import { Progress } from '../../test/harness/report/progress.ts'
 import {
   type Aim,
   aim,
@@ -14,8 +14,8 @@ import {
   type Result,
   type Section,
   type Table,
-} from '../../harness/report/report.ts'
-import { formatNumber } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatNumber } from '../../test/harness/report/statistics.ts'
 import { type TableCosts, tableCosts } from '../pools/large-table.ts'
 import type { Outcome, Scale, ScaleOrder, Scenario } from '../simulated/pool-size.ts'
 

@@ -2,8 +2,8 @@
  * Clusters of real processes, one of Folkmoot members and one of Serf agents: the time until all
  * list each other, and the cost of an idle member. Each cluster has its own network namespace.
  */
-import { hasNamespaces } from '../../harness/processes/own-network.ts'
-import { serfVersion } from '../../harness/report/machine.ts'
+import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
   aim,
@@ -12,8 +12,8 @@ import {
   type Section,
   type Table,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
-import { formatNumber } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatNumber } from '../../test/harness/report/statistics.ts'
 import type { MemberKind } from '../pools/pool.ts'
 import { type Trial, trial } from '../pools/trial.ts'
 

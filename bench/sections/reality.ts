@@ -1,7 +1,8 @@
 /** The simulator compared with real processes, with and without packet loss. */
 import { fileURLToPath } from 'node:url'
-import { hasNamespaces, runInOwnNetwork } from '../../harness/processes/own-network.ts'
-import { serfVersion } from '../../harness/report/machine.ts'
+import type { ClusterOptions } from '../../src/options/options.ts'
+import { hasNamespaces, runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
+import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
   aim,
@@ -9,10 +10,9 @@ import {
   type Result,
   type Section,
   type Table,
-} from '../../harness/report/report.ts'
-import { detection } from '../../harness/simulated/detection.ts'
-import { spread } from '../../harness/simulated/spread.ts'
-import type { ClusterOptions } from '../../src/options/options.ts'
+} from '../../test/harness/report/report.ts'
+import { detection } from '../../test/harness/simulated/detection.ts'
+import { spread } from '../../test/harness/simulated/spread.ts'
 import type { LossyOrder, LossyTimes } from '../simulated/real-counterpart.ts'
 
 const PROGRAM = fileURLToPath(new URL('../simulated/real-counterpart.js', import.meta.url))

@@ -1,7 +1,7 @@
 /** The traffic of a simulated cluster while it forms, at rest, and for one event. */
-import type { Result, Section } from '../../harness/report/report.ts'
-import { median } from '../../harness/report/statistics.ts'
-import { World } from '../../harness/simulated/simulator.ts'
+import type { Result, Section } from '../../test/harness/report/report.ts'
+import { median } from '../../test/harness/report/statistics.ts'
+import { World } from '../../test/harness/simulated/simulator.ts'
 
 type Counts = Record<string, number>
 

@@ -3,8 +3,8 @@
  * size, so that other work on the machine affects both.
  */
 import { type ChildProcess, fork } from 'node:child_process'
-import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { cpuOf } from '../../harness/processes/process-cost.ts'
+import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import {
   type Aim,
   aim,
@@ -12,8 +12,8 @@ import {
   type Result,
   type Section,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
-import { formatCell, median, ratios, spreadOf, valuesOf } from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/report.ts'
+import { formatCell, median, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { brokerVersion, startBroker } from '../messaging/brokers.ts'
 import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
 

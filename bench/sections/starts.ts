@@ -4,11 +4,11 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { isRunning, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { aim, type Context, type Result, type Section } from '../../harness/report/report.ts'
-import { spreadOf } from '../../harness/report/statistics.ts'
 import { HANDSHAKE, REQUEST_HEADER } from '../../src/agent/rpc/records.ts'
 import { RpcWriter } from '../../src/agent/rpc/writer.ts'
+import { isRunning, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { spreadOf } from '../../test/harness/report/statistics.ts'
 
 const LIB = new URL('../../../lib/', import.meta.url)
 const CLI = fileURLToPath(new URL('folkmoot.js', LIB))

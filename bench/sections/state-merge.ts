@@ -4,7 +4,7 @@
  * per member until the application lists all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf, memoryOf, resetPeak } from '../../harness/processes/process-cost.ts'
+import { cpuOf, memoryOf, resetPeak } from '../../test/harness/processes/process-cost.ts'
 import {
   type Aim,
   aim,
@@ -13,7 +13,7 @@ import {
   type Result,
   type Section,
   unmeasuredAim,
-} from '../../harness/report/report.ts'
+} from '../../test/harness/report/report.ts'
 import {
   formatNumber,
   median,
@@ -22,7 +22,7 @@ import {
   ratios,
   spreadOf,
   valuesOf,
-} from '../../harness/report/statistics.ts'
+} from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import type { MeasuredMember } from '../pools/measured-member.ts'

@@ -7,9 +7,9 @@
  * all datagrams can be lost in a scenario.
  */
 
-import { showTable } from '../../harness/report/markdown.ts'
-import { formatNumber, quantile } from '../../harness/report/statistics.ts'
-import { campaign } from '../../harness/simulated/campaigns.ts'
+import { showTable } from '../../test/harness/report/markdown.ts'
+import { formatNumber, quantile } from '../../test/harness/report/statistics.ts'
+import { campaign } from '../../test/harness/simulated/campaigns.ts'
 
 /** The share of the clusters that can have more than ten members. */
 const LARGE = 0.06

@@ -21,11 +21,13 @@
  * `--compare` measures once more with some settings changed, and prints both.
  */
 import { writeFileSync } from 'node:fs'
-import { showTable } from '../../harness/report/markdown.ts'
-import type { Table } from '../../harness/report/report.ts'
-import { quantile } from '../../harness/report/statistics.ts'
-import { svg } from '../../harness/report/svg.ts'
-import { detection } from '../../harness/simulated/detection.ts'
+import type { Profile } from '../../src/options/defaults.ts'
+import type { ClusterOptions } from '../../src/options/options.ts'
+import { showTable } from '../../test/harness/report/markdown.ts'
+import type { Table } from '../../test/harness/report/report.ts'
+import { quantile } from '../../test/harness/report/statistics.ts'
+import { svg } from '../../test/harness/report/svg.ts'
+import { detection } from '../../test/harness/simulated/detection.ts'
 import {
   deathsKnown,
   eventsArrived,
@@ -33,12 +35,10 @@ import {
   queryAnswered,
   type Tries,
   tagsKnown,
-} from '../../harness/simulated/known.ts'
-import { interval } from '../../harness/simulated/lifeguard.ts'
-import type { Step } from '../../harness/simulated/pool.ts'
-import { spread } from '../../harness/simulated/spread.ts'
-import type { Profile } from '../../src/options/defaults.ts'
-import type { ClusterOptions } from '../../src/options/options.ts'
+} from '../../test/harness/simulated/known.ts'
+import { interval } from '../../test/harness/simulated/lifeguard.ts'
+import type { Step } from '../../test/harness/simulated/pool.ts'
+import { spread } from '../../test/harness/simulated/spread.ts'
 
 export interface PoolFlags {
   nodes: string

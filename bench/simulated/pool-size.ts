@@ -2,10 +2,10 @@
  * Plays scenarios in a simulated cluster of one size: `node --expose-gc pool-size.js ORDER` prints
  * their outcomes. Each cluster has its own process, so that its memory and CPU time can be measured.
  */
-import { heldBytes, ownCpuMs } from '../../harness/processes/process-cost.ts'
-import { median } from '../../harness/report/statistics.ts'
-import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
-import type { SimulatedNode, Transition } from '../../harness/simulated/simulator.ts'
+import { heldBytes, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
+import { median } from '../../test/harness/report/statistics.ts'
+import { Meter, type Pool, restingPool } from '../../test/harness/simulated/pool.ts'
+import type { SimulatedNode, Transition } from '../../test/harness/simulated/simulator.ts'
 
 export interface ScaleOrder {
   members: number

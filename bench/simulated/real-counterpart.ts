@@ -1,7 +1,7 @@
 /** Measures with real processes what the simulator predicts. It runs in its own network namespace. */
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../harness/report/statistics.ts'
+import { median } from '../../test/harness/report/statistics.ts'
 import { type MemberKind, ProcessPool, starterOf } from '../pools/pool.ts'
 
 export interface LossyOrder {

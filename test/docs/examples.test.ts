@@ -10,7 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import ts from 'typescript'
-import { killGroup } from '../../harness/processes/child-process.ts'
+import { killGroup } from '../harness/processes/child-process.ts'
 import { type Block, blocksOf, pages, patternOf, root } from './pages.ts'
 
 const IS_WINDOWS = process.platform === 'win32'

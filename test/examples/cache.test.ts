@@ -4,7 +4,7 @@ import { fork } from 'node:child_process'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Calls, kill } from '../../harness/processes/child-process.ts'
+import { Calls, kill } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import {
   inNamespace,

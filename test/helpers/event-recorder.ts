@@ -1,6 +1,6 @@
 /** Records what a `Cluster` shows of user events, for `EventRule`. Works in real and virtual time. */
 import type { Cluster } from 'folkmoot'
-import type { EventRecord, Observation } from '../../harness/simulated/event-rule.ts'
+import type { EventRecord, Observation } from '../harness/simulated/event-rule.ts'
 
 export interface RecorderOptions {
   /** Unique for each start of a process. */

@@ -1,7 +1,7 @@
 /** Members for the messaging tests. They are stopped after the test. */
 import type { TestContext } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
-import { MessagingProcess } from '../../harness/processes/messaging-process.ts'
+import { MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 
 /** Request options for a test that is not about timeouts. */

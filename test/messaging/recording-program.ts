@@ -1,7 +1,7 @@
 /** Runs the application of the simulator's link rules in a real process, and appends its history to a file. */
 import { openSync, writeSync } from 'node:fs'
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { serveCalls } from '../../harness/processes/child-process.ts'
+import { serveCalls } from '../harness/processes/child-process.ts'
 import { type Application, applicationOn, TOPICS } from '../simulator/links/application.ts'
 import type { Entry, Fact } from '../simulator/links/history.ts'
 

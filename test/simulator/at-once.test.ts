@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { quantile } from '../../harness/report/statistics.ts'
-import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
-import { CALM, type SimulatedNode } from '../../harness/simulated/simulator.ts'
+import { quantile } from '../harness/report/statistics.ts'
+import { Meter, type Pool, restingPool } from '../harness/simulated/pool.ts'
+import { CALM, type SimulatedNode } from '../harness/simulated/simulator.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 
 const BEFORE = { extraGossipRounds: 0 }

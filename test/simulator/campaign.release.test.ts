@@ -1,8 +1,8 @@
 /** The whole campaign, on all cores. `SCALE` multiplies its seeds, and `SEED` selects others. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { campaign } from '../../harness/simulated/campaigns.ts'
-import { FAULTS } from '../../harness/simulated/simulator.ts'
+import { campaign } from '../harness/simulated/campaigns.ts'
+import { FAULTS } from '../harness/simulated/simulator.ts'
 import { SCALE, SEED, scaled } from '../helpers/scale.ts'
 import { assertFewFalsePositives, CAMPAIGN_SEEDS, missingFrom, NETWORK_FAULTS, POOLS } from './campaigns.ts'
 

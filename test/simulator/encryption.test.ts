@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../harness/simulated/simulator.ts'
 import type { Actor } from '../../src/actors/actor.ts'
 import type { ToGossip } from '../../src/actors/mail.ts'
 import { CALM } from '../../src/simulator/network.ts'
+import { World } from '../harness/simulated/simulator.ts'
 
 const MINUTE = 60_000
 const keyOf = (number: number) => new Uint8Array(32).fill(number)

@@ -1,8 +1,8 @@
 /** A tenth of a large cluster becomes unreachable, in virtual time. `SCALE=10` has 1,000 members. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Meter } from '../../harness/simulated/pool.ts'
 import { World } from '../../src/simulator/world.ts'
+import { Meter } from '../harness/simulated/pool.ts'
 import { scaled } from '../helpers/scale.ts'
 
 const MEMBERS = scaled(100)

@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 import { SEED, scaled } from '../helpers/scale.ts'
 
 const MINUTE = 60_000

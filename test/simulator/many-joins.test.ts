@@ -1,7 +1,7 @@
 /** Many joins at once, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../harness/simulated/simulator.ts'
+import { World } from '../harness/simulated/simulator.ts'
 import { IS_RELEASE, SEED, scaled } from '../helpers/scale.ts'
 import { joinAtOnce, moveName, spreadUnderChurn } from './many-joins.ts'
 import { seedRange } from './stored-seeds.ts'

@@ -1,5 +1,5 @@
 /** Scenarios with many members at once. Each result depends only on the seed. */
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 import { statsIn } from '../helpers/stats.ts'
 
 const MINUTE = 60_000

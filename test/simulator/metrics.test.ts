@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { type Metric, metricsOf } from '../../src/metrics/metrics.ts'
 import type { Report } from '../../src/util/counters.ts'
 import { helpOf } from '../../src/util/metric-names.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 
 const SECOND = 1_000
 const LABEL = 'blue'

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 import { statsIn } from '../helpers/stats.ts'
 
 const MINUTE = 60_000

@@ -1,5 +1,5 @@
 /** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
-import type { Scenario } from '../../harness/simulated/simulator.ts'
+import type { Scenario } from '../harness/simulated/simulator.ts'
 import type { Bug } from '../mutations/replacement.ts'
 import type { Trial } from './trials.ts'
 

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { SETTLE_MS, sendState, stateOf } from '../../src/simulator/preformed-pool.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 
 const MEMBERS = 512
 const FEW = 128

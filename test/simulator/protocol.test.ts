@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { suspicionMin } from '../../src/gossip/table/protocol-rules.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 
 const LAN = { probeInterval: 1_000, suspicionMult: 4, suspicionMaxTimeoutMult: 6 }

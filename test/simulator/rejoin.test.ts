@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 import { statsIn } from '../helpers/stats.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
-import { freeze, kill } from '../../harness/processes/child-process.ts'
+import { freeze, kill } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'

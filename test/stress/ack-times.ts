@@ -1,12 +1,12 @@
 /** Pings a member from the scenario's process, and measures the times until its acks. */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { quantile } from '../../harness/report/statistics.ts'
 import { Counters } from '../../src/util/counters.ts'
 import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { encodeTree } from '../../src/wire/index.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
 import { readAck } from '../../src/wire/messages/pings.ts'
+import { quantile } from '../harness/report/statistics.ts'
 import type { StressPool } from './pool.ts'
 
 const PINGS_PER_SECOND = 50

@@ -7,7 +7,7 @@ import {
   run,
   type Scope,
   works,
-} from '../../../harness/processes/namespaces.ts'
+} from '../../harness/processes/namespaces.ts'
 import { IS_CI } from '../scale.ts'
 
 export { hasNamespaces, inNamespace, NetworkNamespace, type Place, type Scope }

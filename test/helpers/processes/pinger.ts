@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { killAtExit } from '../../../harness/processes/child-process.ts'
+import { killAtExit } from '../../harness/processes/child-process.ts'
 
 export interface Target {
   name: string

@@ -5,7 +5,7 @@
  */
 import { getHeapCodeStatistics } from 'node:v8'
 import { isMainThread, threadId } from 'node:worker_threads'
-import { heldBytes } from '../../../harness/processes/process-cost.ts'
+import { heldBytes } from '../../harness/processes/process-cost.ts'
 import { loadInThreads } from './in-threads.ts'
 import { writeHeld } from './thread-memory.ts'
 

@@ -1,5 +1,5 @@
 /** Sends HTTP requests for a test, from the network namespace in which it runs. */
-import { serveCalls } from '../../../harness/processes/child-process.ts'
+import { serveCalls } from '../../harness/processes/child-process.ts'
 
 const functions = { http: async (method: string, url: string) => (await fetch(url, { method })).text() }
 

@@ -1,7 +1,7 @@
 /** A process with one member that records its user events: see `judged-processes.ts`. */
 import type { Cluster, ClusterOptions } from 'folkmoot'
-import { serveCalls } from '../../../harness/processes/child-process.ts'
-import type { EventRecord } from '../../../harness/simulated/event-rule.ts'
+import { serveCalls } from '../../harness/processes/child-process.ts'
+import type { EventRecord } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../event-recorder.ts'
 
 const library: typeof import('folkmoot') = await import(process.argv[2])

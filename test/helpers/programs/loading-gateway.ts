@@ -4,8 +4,8 @@
  */
 import { Agent, get } from 'node:http'
 import { Cluster } from 'folkmoot'
-import { serveCalls } from '../../../harness/processes/child-process.ts'
-import type { EventRecord } from '../../../harness/simulated/event-rule.ts'
+import { serveCalls } from '../../harness/processes/child-process.ts'
+import type { EventRecord } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../event-recorder.ts'
 import { LOAD_TOLERANT } from '../local.ts'
 

@@ -5,8 +5,8 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import type { Cluster, ClusterOptions, Connection, Drained, QueryEvent } from 'folkmoot'
-import { serveCalls } from '../../../harness/processes/child-process.ts'
-import type { EventRecord } from '../../../harness/simulated/event-rule.ts'
+import { serveCalls } from '../../harness/processes/child-process.ts'
+import type { EventRecord } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../event-recorder.ts'
 
 const TYPES = [

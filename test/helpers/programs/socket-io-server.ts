@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
-import { serveCalls } from '../../../harness/processes/child-process.ts'
+import { serveCalls } from '../../harness/processes/child-process.ts'
 import { addressOf } from '../local.ts'
 
 /** Longer than any wait of a test, so that an operation that needs its timeout fails the test. */

@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { isRunning, kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { isRunning, kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { checkout } from '../checkout.ts'
 import { IS_CI } from '../scale.ts'
 

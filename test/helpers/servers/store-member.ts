@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
-import { Calls, kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
 import type { Scope } from './programs.ts'
 import type { StoreFunctions } from './store-program.ts'
 

@@ -15,7 +15,7 @@ import {
 import { type Etcd, type EtcdOptions, etcd, TermOver } from 'folkmoot/etcd'
 import { type Postgres, postgres } from 'folkmoot/postgres'
 import pg from 'pg'
-import { serveCalls, wallClock } from '../../../harness/processes/child-process.ts'
+import { serveCalls, wallClock } from '../../harness/processes/child-process.ts'
 
 /** A term as its work saw it. Times are of `wallClock()`. */
 export interface SeenTerm {

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { kill, killAtExit } from '../../../harness/processes/child-process.ts'
+import { kill, killAtExit } from '../../harness/processes/child-process.ts'
 import {
   inNamespace,
   type NetworkNamespace,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { type SimulatedProcess, type Simulation, type SimulationOptions, simulate } from 'folkmoot/simulator'
-import { type EventRecord, EventRule } from '../../../harness/simulated/event-rule.ts'
+import { type EventRecord, EventRule } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../../helpers/event-recorder.ts'
 
 /** Longer than three push/pulls and two reconnects of the `lan` profile. */

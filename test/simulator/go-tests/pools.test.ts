@@ -4,13 +4,13 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type PendingReply, type SimulatedNode, World } from '../../../harness/simulated/simulator.ts'
 import type { Actor } from '../../../src/actors/actor.ts'
 import type { ToGossip } from '../../../src/actors/mail.ts'
 import { addMessage, eachMessage } from '../../../src/actors/message-batches.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'
+import { type PendingReply, type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { statsIn } from '../../helpers/stats.ts'
 
 const HOUR = 3_600_000

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../../harness/simulated/simulator.ts'
 import type { NewQuery } from '../../../src/actors/mail.ts'
+import { World } from '../../harness/simulated/simulator.ts'
 import { LoneDispatch, queryMessage } from '../../helpers/actors/dispatch-alone.ts'
 import { LoneGossip, utf8 } from '../../helpers/actors/gossip-alone.ts'
 

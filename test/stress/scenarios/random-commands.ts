@@ -1,5 +1,5 @@
 /** Agents of both kinds under random commands of both command lines. Every command must succeed. */
-import { wallClock } from '../../../harness/processes/child-process.ts'
+import { wallClock } from '../../harness/processes/child-process.ts'
 import { type Program, run } from '../../helpers/processes/serf-agent.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import { AgentMember } from '../pool-members.ts'

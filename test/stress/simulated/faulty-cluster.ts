@@ -5,11 +5,11 @@
  * miss a member. An encrypted one changes its keys, and has freezes of up to a minute.
  */
 
-import { type SimulatedNode, World } from '../../../harness/simulated/simulator.ts'
 import type { Transition } from '../../../src/simulator/node/application.ts'
 import type { SeededRandom } from '../../../src/util/random.ts'
 import { STATE } from '../../../src/wire/message-types.ts'
 import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
+import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 import { Visitors } from './visitors.ts'
 
 const MINUTE = 60_000

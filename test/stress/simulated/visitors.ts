@@ -1,5 +1,5 @@
 /** Members that join and leave a simulated cluster all the time. */
-import type { SimulatedNode, World } from '../../../harness/simulated/simulator.ts'
+
 import type { NetworkNode, SimulatedStream, StreamReceiver } from '../../../src/simulator/network.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { makeCompound, PacketReader } from '../../../src/wire/framing/packet.ts'
@@ -9,6 +9,7 @@ import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
 import { writeLeave } from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
+import type { SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 
 const VISITORS = 60
 const SILENT = 8

@@ -1,9 +1,9 @@
 /** The benchmark report: medians and ratios, plots, the page, and the comparison of two runs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compare } from '../../../harness/report/compare.ts'
-import { page, show } from '../../../harness/report/markdown.ts'
-import type { Plot, Report } from '../../../harness/report/report.ts'
+import { compare } from '../../harness/report/compare.ts'
+import { page, show } from '../../harness/report/markdown.ts'
+import type { Plot, Report } from '../../harness/report/report.ts'
 import {
   formatCell,
   growthOf,
@@ -12,8 +12,8 @@ import {
   ratios,
   slopeOf,
   spreadOf,
-} from '../../../harness/report/statistics.ts'
-import { svg } from '../../../harness/report/svg.ts'
+} from '../../harness/report/statistics.ts'
+import { svg } from '../../harness/report/svg.ts'
 
 const PLOT: Plot = {
   name: 'plot',

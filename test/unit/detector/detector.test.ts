@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { aliveMessage } from '../../../harness/messages.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing, writeNack, writePing } from '../../../src/wire/messages/pings.ts'
+import { aliveMessage } from '../../harness/messages.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)

@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../../harness/simulated/simulator.ts'
 import { MainThreadWatchdog } from '../../../src/detector/main-thread-watchdog.ts'
 import { STALL_TAG } from '../../../src/gossip/leave/main-thread-stall.ts'
 import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'
+import { World } from '../../harness/simulated/simulator.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
 const AFTER = 2_000

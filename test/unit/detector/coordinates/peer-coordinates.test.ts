@@ -1,13 +1,13 @@
 /** Coordinates in the acks of this node and of its peers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { World } from '../../../../harness/simulated/simulator.ts'
 import { originOf, VIVALDI } from '../../../../src/detector/coordinates/coordinate.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
 import { readAck, writeAck, writePing } from '../../../../src/wire/messages/pings.ts'
+import { World } from '../../../harness/simulated/simulator.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)

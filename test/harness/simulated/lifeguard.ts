@@ -8,7 +8,7 @@
  *     LHA-Suspicion   a suspicion is long until others confirm it            suspicionMaxTimeoutMult 1
  *     buddy           a ping to a suspect tells it about the suspicion       buddy false
  */
-import type { ClusterOptions } from '../../src/options/options.ts'
+import type { ClusterOptions } from '../../../src/options/options.ts'
 import { isFailure, Meter, type Pool, restingPool } from './pool.ts'
 import type { SimulatedNode } from './simulator.ts'
 

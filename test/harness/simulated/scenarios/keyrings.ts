@@ -4,10 +4,10 @@
  * all members have responded, as an operator would do.
  */
 
-import { InvariantBroken } from '../../../src/simulator/checks/events.ts'
-import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
-import type { World } from '../../../src/simulator/world.ts'
-import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
+import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
+import type { World } from '../../../../src/simulator/world.ts'
+import { writeKeyRequest } from '../../../../src/wire/messages/internal-queries.ts'
 
 /**
  * In small clusters, one query in ten does not reach all members, although each is sent

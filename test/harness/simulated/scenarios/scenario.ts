@@ -4,8 +4,8 @@
  * removed without making the others impossible, so a failing scenario can be made smaller.
  */
 
-import { DELAYS, type Weather } from '../../../src/simulator/network.ts'
-import { SeededRandom } from '../../../src/util/random.ts'
+import { DELAYS, type Weather } from '../../../../src/simulator/network.ts'
+import { SeededRandom } from '../../../../src/util/random.ts'
 
 /** The kinds of faults. */
 export const FAULTS = [

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import type { Cluster, ClusterOptions, MemberPath, MemberStatus, Stats } from 'folkmoot'
-import type { Finding } from '../../src/agent/commands/doctor.ts'
+import type { Finding } from '../../../src/agent/commands/doctor.ts'
 import { hang, work } from './busy-thread.ts'
 import { serveCalls, wallClock } from './child-process.ts'
 import { MemberHistory } from './member-history.ts'
@@ -225,7 +225,7 @@ const functions = {
 
   /** The findings of `folkmoot doctor`. */
   async diagnose(name: string): Promise<Finding[]> {
-    const { diagnose } = await import('../../src/agent/commands/doctor.ts')
+    const { diagnose } = await import('../../../src/agent/commands/doctor.ts')
     return diagnose(member(name), Date.now)
   },
 

@@ -2,11 +2,11 @@
  * Plays the episodes of a scenario: ordinary operations with user events, on a whole network or
  * during a partition. They come after the faults, so the cluster has a history.
  */
-import { GOSSIP_LIFETIME_MS } from '../../../src/gossip/events/stream-starts.ts'
-import type { ClusterOptions } from '../../../src/options/options.ts'
-import { CALM } from '../../../src/simulator/network.ts'
-import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
-import type { World } from '../../../src/simulator/world.ts'
+import { GOSSIP_LIFETIME_MS } from '../../../../src/gossip/events/stream-starts.ts'
+import type { ClusterOptions } from '../../../../src/options/options.ts'
+import { CALM } from '../../../../src/simulator/network.ts'
+import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
+import type { World } from '../../../../src/simulator/world.ts'
 import type { Applications } from './applications.ts'
 import type { Episode, Scenario } from './scenario.ts'
 

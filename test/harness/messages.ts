@@ -1,16 +1,16 @@
 /** The messages of made-up clusters. Member `i` is always the same. */
 
-import { MESSAGE, STATE } from '../src/wire/message-types.ts'
+import { MESSAGE, STATE } from '../../src/wire/message-types.ts'
 import {
   type AliveFields,
   writeAlive,
   writePushPullHeader,
   writePushPullNode,
-} from '../src/wire/messages/claim.ts'
-import { writePushPullState } from '../src/wire/messages/push-pull-state.ts'
-import { type Origin, writeUserEvent } from '../src/wire/messages/user-events.ts'
-import { Writer } from '../src/wire/msgpack/writer.ts'
-import { encodeTags } from '../src/wire/tags.ts'
+} from '../../src/wire/messages/claim.ts'
+import { writePushPullState } from '../../src/wire/messages/push-pull-state.ts'
+import { type Origin, writeUserEvent } from '../../src/wire/messages/user-events.ts'
+import { Writer } from '../../src/wire/msgpack/writer.ts'
+import { encodeTags } from '../../src/wire/tags.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 

@@ -1,7 +1,7 @@
 /** Simulated clusters for measurements: formed, at rest, and with their traffic counted. */
 
-import { retransmitLimit } from '../../src/gossip/table/protocol-rules.ts'
-import type { Numbers } from '../../src/options/defaults.ts'
+import { retransmitLimit } from '../../../src/gossip/table/protocol-rules.ts'
+import type { Numbers } from '../../../src/options/defaults.ts'
 import { quantile } from '../report/statistics.ts'
 import { type SimulatedNode, type Transition, World, type WorldOptions } from './simulator.ts'
 

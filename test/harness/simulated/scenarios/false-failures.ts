@@ -5,9 +5,9 @@
  * flight. Packet loss, blackouts and TCP faults are no excuse. The observing process must be
  * healthy too: a partitioned one is right to report the others.
  */
-import type { Network } from '../../../src/simulator/network.ts'
-import type { Transition } from '../../../src/simulator/node/application.ts'
-import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
+import type { Network } from '../../../../src/simulator/network.ts'
+import type { Transition } from '../../../../src/simulator/node/application.ts'
+import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 
 /** Probe intervals for which a process must have been healthy. */
 const HEALTHY_INTERVALS = 10

@@ -4,8 +4,8 @@
  * milliseconds, or Infinity if it was not known to all before the limit.
  */
 
-import { MAX_PORT_TEST_MEMBERS } from '../../src/detector/probe/checks.ts'
-import type { ClusterOptions } from '../../src/options/options.ts'
+import { MAX_PORT_TEST_MEMBERS } from '../../../src/detector/probe/checks.ts'
+import type { ClusterOptions } from '../../../src/options/options.ts'
 import { Meter, type Pool, restingPool } from './pool.ts'
 import type { SimulatedNode } from './simulator.ts'
 

@@ -9,7 +9,7 @@ import { inNamespace } from './namespaces.ts'
 
 const PROGRAM = new URL('./member-program.js', import.meta.url)
 /** The bundle that users get, seen from dist/. */
-export const BUNDLE = new URL('../../../lib/index.js', import.meta.url).href
+export const BUNDLE = new URL('../../../../lib/index.js', import.meta.url).href
 /** CI runs the bundle, which also starts faster. Elsewhere the bundle may be stale. */
 export const DEFAULT_LIBRARY = process.env.CI === 'true' ? BUNDLE : 'folkmoot'
 

@@ -3,10 +3,10 @@
  * that they receive to `EventRule`. They use only what a real application has.
  */
 
-import { InvariantBroken } from '../../../src/simulator/checks/events.ts'
-import type { Transition } from '../../../src/simulator/node/application.ts'
-import type { PendingReply, SimulatedNode } from '../../../src/simulator/node/node.ts'
-import type { World } from '../../../src/simulator/world.ts'
+import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
+import type { Transition } from '../../../../src/simulator/node/application.ts'
+import type { PendingReply, SimulatedNode } from '../../../../src/simulator/node/node.ts'
+import type { World } from '../../../../src/simulator/world.ts'
 import { EventRule, type Observation, type Violation } from '../event-rule.ts'
 import type { Habit } from './scenario.ts'
 

@@ -5,9 +5,9 @@
  * for the last member. Three more rounds allow for ticks at different times.
  */
 import assert from 'node:assert/strict'
-import { retransmitLimit } from '../../src/gossip/table/protocol-rules.ts'
-import type { Numbers } from '../../src/options/defaults.ts'
-import type { ClusterOptions } from '../../src/options/options.ts'
+import { retransmitLimit } from '../../../src/gossip/table/protocol-rules.ts'
+import type { Numbers } from '../../../src/options/defaults.ts'
+import type { ClusterOptions } from '../../../src/options/options.ts'
 import { quantile } from '../report/statistics.ts'
 import { curve, Meter, type Pool, restingPool, type Step } from './pool.ts'
 
