@@ -162,7 +162,7 @@ const COMMAND_LINE = {
 }
 
 /** Members and short commands share these small modules. */
-const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|actors\/(member|event-records)|util\/(abort-signals|async-queue|bytes|durations|fifo|printable))\.ts$/) }
+const SHARED = { name: 'shared', test: matching(/\/src\/(wire\/(address|tags|msgpack\/(reader|writer))|mail\/(member|event-records)|util\/(abort-signals|async-queue|bytes|durations|fifo|printable))\.ts$/) }
 
 interface ModuleGraph {
   getModuleInfo(id: string): { importers: string[] } | null

@@ -4,10 +4,10 @@
  * in every run. None changes by more than a tenth.
  */
 
-import type { Mailbox } from '../src/actors/actor.ts'
-import type { ToDetector, ToGossip } from '../src/actors/mail.ts'
 import { Detector } from '../src/detector/detector.ts'
 import { Gossip } from '../src/gossip/gossip.ts'
+import type { Mailbox } from '../src/mail/actor.ts'
+import type { ToDetector, ToGossip } from '../src/mail/mail.ts'
 import { checkOptions } from '../src/options/options.ts'
 import { Counters } from '../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../src/util/random.ts'

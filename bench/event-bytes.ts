@@ -8,9 +8,9 @@
  */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { ToDetector, ToGossip } from '../src/actors/mail.ts'
-import { addMessage, eachOutgoing } from '../src/actors/message-batches.ts'
 import type * as GossipModule from '../src/gossip/gossip.ts'
+import type { ToDetector, ToGossip } from '../src/mail/mail.ts'
+import { addMessage, eachOutgoing } from '../src/mail/message-batches.ts'
 import { checkOptions } from '../src/options/options.ts'
 import { ByteBuffer } from '../src/util/byte-buffer.ts'
 import { fillFrom, SeededRandom } from '../src/util/random.ts'

@@ -1,6 +1,6 @@
 /** Thread entry of the detector. */
 import { workerData } from 'node:worker_threads'
-import type { ToDetector, ToGossip } from '../src/actors/mail.ts'
+import type { ToDetector, ToGossip } from '../src/mail/mail.ts'
 import { DetectorRuntime } from './runtime/detector-runtime.ts'
 import { PortMailbox, readPort } from './runtime/ports.ts'
 import { contextOf, serve, type ThreadData } from './runtime/thread.ts'

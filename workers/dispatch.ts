@@ -1,6 +1,6 @@
 /** Thread entry of dispatch. */
 import { workerData } from 'node:worker_threads'
-import type { ToDispatch, ToGossip } from '../src/actors/mail.ts'
+import type { ToDispatch, ToGossip } from '../src/mail/mail.ts'
 import { DispatchRuntime } from './runtime/dispatch-runtime.ts'
 import { PortMailbox, readPort } from './runtime/ports.ts'
 import { contextOf, serve, type ThreadData } from './runtime/thread.ts'

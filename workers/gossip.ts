@@ -1,6 +1,6 @@
 /** Thread entry of gossip. */
 import { workerData } from 'node:worker_threads'
-import type { ToDetector, ToDispatch, ToGossip } from '../src/actors/mail.ts'
+import type { ToDetector, ToDispatch, ToGossip } from '../src/mail/mail.ts'
 import { GossipRuntime } from './runtime/gossip-runtime.ts'
 import { PortMailbox, readPort } from './runtime/ports.ts'
 import { contextOf, serve, type ThreadData } from './runtime/thread.ts'

@@ -5,8 +5,6 @@
 
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Bench } from 'tinybench'
-import type { SeenEvent } from '../../src/actors/event-records.ts'
-import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/actors/event-records.ts'
 import { EventQueue, emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { DeliveredMembers } from '../../src/cluster/members/delivered-members.ts'
 import { MemberSelection } from '../../src/cluster/members/member-selection.ts'
@@ -14,6 +12,8 @@ import { Mirror } from '../../src/cluster/members/mirror.ts'
 import { ownerOf, ownersOf } from '../../src/cluster/members/owner.ts'
 import { SeenEvents } from '../../src/gossip/events/event-buffer.ts'
 import { SuspicionTimers } from '../../src/gossip/membership/suspicion.ts'
+import type { SeenEvent } from '../../src/mail/event-records.ts'
+import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 

@@ -6,8 +6,8 @@
  * no event, unless its tags have changed, and neither is one that came and went.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type DeliveredState, eventsBetween, stateAfter } from '../actors/event-folding.ts'
-import { EVENT, MEMBER_EVENTS } from '../actors/event-records.ts'
+import { type DeliveredState, eventsBetween, stateAfter } from '../mail/event-folding.ts'
+import { EVENT, MEMBER_EVENTS } from '../mail/event-records.ts'
 import type { MemberKind } from './event-filters.ts'
 import type { RpcMember } from './rpc/records.ts'
 

@@ -2,8 +2,7 @@
  * One connection to an agent: its requests in the terms of a `Cluster`. Nothing else of the
  * client knows the protocol.
  */
-import type { QueryAnswer, QueryRequest } from '../actors/commands.ts'
-import type { NetworkCoordinate } from '../actors/network-types.ts'
+
 import { RpcClient, RpcClosed, type RpcConnection } from '../agent/rpc/client.ts'
 import { RpcError } from '../agent/rpc/errors.ts'
 import { RpcMalformed } from '../agent/rpc/reader.ts'
@@ -17,6 +16,8 @@ import {
 } from '../agent/rpc/records.ts'
 import { type AgentKeyResult, AgentRefused, AgentUnavailable, KeysUnconfirmed } from '../errors/agent.ts'
 import { type FolkmootError, isFolkmootError } from '../errors/errors.ts'
+import type { QueryAnswer, QueryRequest } from '../mail/commands.ts'
+import type { NetworkCoordinate } from '../mail/network-types.ts'
 import { messageOf } from '../util/error-text.ts'
 
 type KeyOperation = KeysUnconfirmed['operation']

@@ -3,8 +3,9 @@
  * queue is full, its member events are dropped, since the member list replaces them; if there are
  * none, the oldest event is. The reader then first gets one `lagged` event with that list.
  */
-import { isMemberEventType } from '../actors/event-records.ts'
+
 import { eventsSettings } from '../cluster/events/events-options.ts'
+import { isMemberEventType } from '../mail/event-records.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import { AsyncQueue } from '../util/async-queue.ts'
 import type { ClientEvent, ClientEventType } from './event-types.ts'

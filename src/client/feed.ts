@@ -6,9 +6,9 @@
  *     connected     `reconnected`, and the changes of the list as events
  */
 
-import { isMemberEventType } from '../actors/event-records.ts'
-import { withMethods } from '../actors/payload.ts'
 import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
+import { isMemberEventType } from '../mail/event-records.ts'
+import { withMethods } from '../mail/payload.ts'
 import type { AgentSession } from './agent-session.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
 import type { CheckedSession } from './link.ts'

@@ -11,9 +11,6 @@ import { type Client, start } from './client.ts'
 import { dial } from './dial.ts'
 import { Hold } from './hold.ts'
 
-export type { MemberStatus, VersionRange } from '../actors/member.ts'
-export type { NetworkCoordinate } from '../actors/network-types.ts'
-export type { Payload } from '../actors/payload.ts'
 export type {
   ForceLeaveOptions,
   JoinOptions,
@@ -30,6 +27,9 @@ export {
   ClientClosed,
   KeysUnconfirmed,
 } from '../errors/agent.ts'
+export type { MemberStatus, VersionRange } from '../mail/member.ts'
+export type { NetworkCoordinate } from '../mail/network-types.ts'
+export type { Payload } from '../mail/payload.ts'
 export type { Logger } from '../options/options.ts'
 export { tagValues } from '../wire/tags.ts'
 export type { AgentControl, LogLevel, MonitorOptions } from './agent-control.ts'

@@ -3,10 +3,11 @@
  * against complete lists. Redundant events are dropped: an agent reports changes up to three
  * seconds late, when a list may already have shown them.
  */
-import { type DeliveredState, eventsBetween } from '../actors/event-folding.ts'
-import { EVENT, MEMBER_EVENT_TYPES, type MemberEventType } from '../actors/event-records.ts'
-import type { MemberStatus } from '../actors/member.ts'
+
 import type { RpcMember } from '../agent/rpc/records.ts'
+import { type DeliveredState, eventsBetween } from '../mail/event-folding.ts'
+import { EVENT, MEMBER_EVENT_TYPES, type MemberEventType } from '../mail/event-records.ts'
+import type { MemberStatus } from '../mail/member.ts'
 import type { MemberEvent } from './event-types.ts'
 import { type Member, memberOf } from './member.ts'
 

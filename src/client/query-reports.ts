@@ -2,7 +2,7 @@
  * Tracks the agent's reports about one query. An agent ends a query only at its deadline. Here it
  * ends sooner, as in a `Cluster`, once all selected members have responded.
  */
-import type { QueryAnswer, QueryProgress, QueryRequest } from '../actors/commands.ts'
+import type { QueryAnswer, QueryProgress, QueryRequest } from '../mail/commands.ts'
 import type { QuerySink } from './agent-session.ts'
 import type { Member } from './member.ts'
 

@@ -1,7 +1,7 @@
 /** The base class of `Cluster` and `Client`: the methods that read the member list. */
 import { EventEmitter } from 'node:events'
-import type { Member } from '../actors/member.ts'
 import { InvalidArgument } from '../errors/errors.ts'
+import type { Member } from '../mail/member.ts'
 import type { MemberFilter } from './event-types.ts'
 import { MemberSelection } from './members/member-selection.ts'
 import { ownerOf, ownersOf } from './members/owner.ts'

@@ -3,14 +3,14 @@
  * the real thread; the simulator has one in virtual time.
  */
 
-import type { Reply } from '../actors/actor.ts'
-import type { Command } from '../actors/commands.ts'
-import type { EventPosition } from '../actors/event-position.ts'
-import type { DeliveryControl, ToFacade, ToRelay } from '../actors/mail.ts'
-import type { Member } from '../actors/member.ts'
-import type { StreamEvents, Transport } from '../actors/transport.ts'
 import type { ActorExited } from '../errors/errors.ts'
 import type { LinkStreams } from '../links/context.ts'
+import type { Reply } from '../mail/actor.ts'
+import type { Command } from '../mail/commands.ts'
+import type { EventPosition } from '../mail/event-position.ts'
+import type { DeliveryControl, ToFacade, ToRelay } from '../mail/mail.ts'
+import type { Member } from '../mail/member.ts'
+import type { StreamEvents, Transport } from '../mail/transport.ts'
 import type { DiscoverySettings } from '../options/discovery.ts'
 import type { Logger, Settings } from '../options/options.ts'
 import type { ClusterEvents, HandledEvent, HandledMessage } from './event-types.ts'

@@ -1,6 +1,8 @@
 /** The events of a cluster, and the options of its methods. */
-import type { MemberEventType } from '../actors/event-records.ts'
-import type { Member, MemberStatus } from '../actors/member.ts'
+
+import type { SchemaIssue } from '../errors/errors.ts'
+import type { MemberEventType } from '../mail/event-records.ts'
+import type { Member, MemberStatus } from '../mail/member.ts'
 import type {
   ConflictLost,
   ConflictUnresolved,
@@ -12,9 +14,8 @@ import type {
   NameConflict,
   Notice,
   Restarted,
-} from '../actors/notices.ts'
-import type { Payload, PayloadMethod } from '../actors/payload.ts'
-import type { SchemaIssue } from '../errors/errors.ts'
+} from '../mail/notices.ts'
+import type { Payload, PayloadMethod } from '../mail/payload.ts'
 import type { HostStallAction } from '../options/options.ts'
 import type { MemberBefore } from './members/member.ts'
 
@@ -302,7 +303,7 @@ export type {
   MemberRestart,
   NameConflict,
   Restarted,
-} from '../actors/notices.ts'
+} from '../mail/notices.ts'
 
 /**
  * The event loop was blocked for longer than `hostStall.after`, or has resumed. Both events are

@@ -3,9 +3,6 @@
  * detector knows of the network between the members.
  */
 
-import type { CompletedPingBatch, MemberLife } from '../actors/commands.ts'
-import type { Member } from '../actors/member.ts'
-import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../actors/network-types.ts'
 import {
   ActorExited,
   ClusterClosed,
@@ -13,6 +10,9 @@ import {
   InvalidArgument,
   UnknownMember,
 } from '../errors/errors.ts'
+import type { CompletedPingBatch, MemberLife } from '../mail/commands.ts'
+import type { Member } from '../mail/member.ts'
+import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../mail/network-types.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { textOf } from '../util/bytes.ts'
 import type { Ask } from './actor-client.ts'

@@ -1,7 +1,7 @@
 /** `stats()`, `metrics()` and `history()`. */
 
-import type { HistoryEntry } from '../actors/history-entry.ts'
 import { type ActorName, InvalidArgument } from '../errors/errors.ts'
+import type { HistoryEntry } from '../mail/history-entry.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
 import { flatten, type Report } from '../util/counters.ts'
 import type { Ask } from './actor-client.ts'

@@ -3,9 +3,9 @@
  * last events with the members that suspected others.
  */
 
-import type { HistoryEntry } from '../actors/history-entry.ts'
-import type { Member } from '../actors/member.ts'
 import type { ClusterEvent, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
+import type { HistoryEntry } from '../mail/history-entry.ts'
+import type { Member } from '../mail/member.ts'
 import { EventLog } from './event-log.ts'
 import type { EventRecord, MemberRecord, MessageRecord, NoticeRecord, SnapshotRecord } from './records.ts'
 

@@ -1,6 +1,7 @@
 /** The coordinates, round trips and network paths of all members as one list. */
-import type { MemberPath, NetworkCoordinate } from '../actors/network-types.ts'
+
 import { distance } from '../detector/coordinates/coordinate.ts'
+import type { MemberPath, NetworkCoordinate } from '../mail/network-types.ts'
 import type { PathRecord } from './records.ts'
 
 /** The part of `Cluster` that is needed here. */

@@ -1,9 +1,9 @@
 /** Handles the facade's commands: metrics, coordinates, round trips, paths and pings. */
 
-import type { Reply } from '../actors/actor.ts'
-import type { Answer, CommandType, DetectorCommand, PingReply } from '../actors/commands.ts'
 import { NoResponse } from '../errors/errors.ts'
 import { serializeError } from '../errors/serialize.ts'
+import type { Reply } from '../mail/actor.ts'
+import type { Answer, CommandType, DetectorCommand, PingReply } from '../mail/commands.ts'
 import { toLatin } from '../util/bytes.ts'
 import type { Report } from '../util/counters.ts'
 import type { DetectorContext } from './context.ts'

@@ -1,8 +1,8 @@
 /**
  * The services shared by all parts of the detector. None of them decides whether a peer is alive.
  */
-import type { Clock } from '../actors/actor.ts'
-import { LocalNode } from '../actors/local-node.ts'
+import type { Clock } from '../mail/actor.ts'
+import { LocalNode } from '../mail/local-node.ts'
 import { framingOf } from '../options/encryption.ts'
 import type { Settings } from '../options/options.ts'
 import { Counters } from '../util/counters.ts'

@@ -7,7 +7,7 @@
  *     time is up --> wake --> socket is read --> ack: cancelled
  *                                            '-> wake: expired
  */
-import type { Clock, TimedPart } from '../actors/actor.ts'
+import type { Clock, TimedPart } from '../mail/actor.ts'
 
 export class DeadlineQueue implements TimedPart {
   readonly #clock: Clock

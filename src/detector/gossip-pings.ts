@@ -2,7 +2,7 @@
  * Pings that gossip requests during a join. Gossip receives a mail for each ack. It retries by
  * itself, so these pings have no timeout.
  */
-import type { ToDetector } from '../actors/mail.ts'
+import type { ToDetector } from '../mail/mail.ts'
 import type { DetectorContext } from './context.ts'
 
 /** Beyond this, the oldest is evicted. */

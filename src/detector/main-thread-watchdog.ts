@@ -7,7 +7,7 @@
  *        ^                                                                   |
  *        '-- heartbeats for half a second, or for `after` if it is shorter --'
  */
-import type { TimedPart } from '../actors/actor.ts'
+import type { TimedPart } from '../mail/actor.ts'
 import type { DetectorContext } from './context.ts'
 import type { IndirectPings } from './probe/indirect-pings.ts'
 import type { Prober } from './probe/prober.ts'

@@ -3,7 +3,7 @@
  * addresses other than the source of the ping.
  */
 
-import type { Clock } from '../actors/actor.ts'
+import type { Clock } from '../mail/actor.ts'
 import { TokenBucket } from '../util/rate-limits.ts'
 import { parseIp } from '../wire/address.ts'
 import { Networks } from '../wire/networks.ts'

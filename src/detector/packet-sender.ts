@@ -3,7 +3,7 @@
  * on pings and acks.
  */
 
-import type { Clock } from '../actors/actor.ts'
+import type { Clock } from '../mail/actor.ts'
 import type { Counters } from '../util/counters.ts'
 import { isUnicast } from '../wire/address.ts'
 import type { Checksum, Framing } from '../wire/framing/framing.ts'

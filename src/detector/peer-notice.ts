@@ -14,7 +14,7 @@
  * many peers have acknowledged and how many are still pending. It declares this node dead only when
  * none is pending, because a Serf agent that receives the death before the leave reports a failure.
  */
-import type { TimedPart } from '../actors/actor.ts'
+import type { TimedPart } from '../mail/actor.ts'
 import { checksumFor } from '../wire/framing/framing.ts'
 import { makeCompound } from '../wire/framing/packet.ts'
 import type { DetectorContext } from './context.ts'

@@ -2,8 +2,8 @@
  * Copies of the broadcasts of the last gossip tick, which the next pings and acks carry. Unlike in
  * memberlist, they do not count towards the retransmit limit, so gossip needs no report about them.
  */
-import type { Clock } from '../actors/actor.ts'
-import { eachMessage } from '../actors/message-batches.ts'
+import type { Clock } from '../mail/actor.ts'
+import { eachMessage } from '../mail/message-batches.ts'
 import { COMPOUND } from '../wire/framing/framing.ts'
 import { makeCompound } from '../wire/framing/packet.ts'
 

@@ -3,8 +3,8 @@
  * probes, indirect pings, `cluster.ping()`, peer notices and gossip's pings. It corresponds to
  * memberlist's `setAckHandler` and `invokeAckHandler`.
  */
-import type { Clock, TimedPart } from '../actors/actor.ts'
-import type { LocalNode } from '../actors/local-node.ts'
+import type { Clock, TimedPart } from '../mail/actor.ts'
+import type { LocalNode } from '../mail/local-node.ts'
 import type { Counters } from '../util/counters.ts'
 import type { Random } from '../util/random.ts'
 import type { Ack } from '../wire/messages/pings.ts'

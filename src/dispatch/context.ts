@@ -1,5 +1,5 @@
 /** The services shared by all parts of dispatch. */
-import type { Clock } from '../actors/actor.ts'
+import type { Clock } from '../mail/actor.ts'
 import type { Settings } from '../options/options.ts'
 import { Counters } from '../util/counters.ts'
 import type { DispatchEnvironment } from './environment.ts'

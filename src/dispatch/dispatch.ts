@@ -3,12 +3,13 @@
  * gossip: it sends and answers queries, maintains the files, and resolves name conflicts. It has
  * its own view of the members, so it never has to ask gossip.
  */
-import { type Actor, firstWake, type TimedPart } from '../actors/actor.ts'
-import type { Answer, CommandType, DispatchCommand } from '../actors/commands.ts'
-import type { DeliveredStates } from '../actors/event-folding.ts'
-import type { ToDispatch } from '../actors/mail.ts'
-import type { NameConflict, NoticeAddress } from '../actors/notices.ts'
+
 import { serializeError } from '../errors/serialize.ts'
+import { type Actor, firstWake, type TimedPart } from '../mail/actor.ts'
+import type { Answer, CommandType, DispatchCommand } from '../mail/commands.ts'
+import type { DeliveredStates } from '../mail/event-folding.ts'
+import type { ToDispatch } from '../mail/mail.ts'
+import type { NameConflict, NoticeAddress } from '../mail/notices.ts'
 import type { Settings } from '../options/options.ts'
 import type { Report } from '../util/counters.ts'
 import { formatIp } from '../wire/address.ts'

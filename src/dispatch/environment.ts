@@ -1,9 +1,9 @@
 /** Dispatch's I/O: ports and files in a worker thread, a virtual disk in the simulator. */
 
-import type { Mailbox } from '../actors/actor.ts'
-import type { QueryProgress, SendReply } from '../actors/commands.ts'
-import type { EventDelivery, FileOperation, MirrorUpdate, ToGossip } from '../actors/mail.ts'
-import type { MemberRecords } from '../actors/packed-members.ts'
+import type { Mailbox } from '../mail/actor.ts'
+import type { QueryProgress, SendReply } from '../mail/commands.ts'
+import type { EventDelivery, FileOperation, MirrorUpdate, ToGossip } from '../mail/mail.ts'
+import type { MemberRecords } from '../mail/packed-members.ts'
 import type { Log } from '../util/log-limiter.ts'
 import type { Random } from '../util/random.ts'
 

@@ -3,8 +3,8 @@
  * respond to a query and who can relay a response, and answers internal queries without gossip.
  */
 
-import { EVENT, EventReader, STATUS } from '../actors/event-records.ts'
-import { type MemberRecords, PackedMembers } from '../actors/packed-members.ts'
+import { EVENT, EventReader, STATUS } from '../mail/event-records.ts'
+import { type MemberRecords, PackedMembers } from '../mail/packed-members.ts'
 import { isEqual } from '../util/bytes.ts'
 import type { Random } from '../util/random.ts'
 import { decodeTags } from '../wire/tags.ts'

@@ -11,7 +11,7 @@
  * Every gossip turn writes the four numbers. No atomics are needed, since nothing reads them while
  * gossip runs.
  */
-import type { Verification } from '../actors/commands.ts'
+import type { Verification } from '../mail/commands.ts'
 import { MAX_KEYS } from '../wire/framing/keyring.ts'
 import { MAX_TAGS_BYTES } from '../wire/tags.ts'
 

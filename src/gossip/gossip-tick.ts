@@ -9,7 +9,7 @@
  * A dead member is told only that it is dead, so that it can refute. Its address may belong to a
  * member of another cluster by now, and this cluster's broadcasts would merge the two.
  */
-import { addMessage } from '../actors/message-batches.ts'
+import { addMessage } from '../mail/message-batches.ts'
 import { ByteBuffer } from '../util/byte-buffer.ts'
 import { packetsOf } from './broadcast/broadcasts.ts'
 import { ExtraRounds } from './broadcast/extra-rounds.ts'

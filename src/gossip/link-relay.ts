@@ -3,9 +3,9 @@
  * gossip checks the opener, and then only passes bytes between the socket and the main thread of a
  * process. The protocol is in `src/links/`.
  */
-import type { TimedPart } from '../actors/actor.ts'
-import type { LinkOpener } from '../actors/commands.ts'
-import type { FromRelay, SharedProcess, ToRelay } from '../actors/mail.ts'
+import type { TimedPart } from '../mail/actor.ts'
+import type { LinkOpener } from '../mail/commands.ts'
+import type { FromRelay, SharedProcess, ToRelay } from '../mail/mail.ts'
 import { isEqual, textOf } from '../util/bytes.ts'
 import { writeStream } from '../wire/framing/stream-writer.ts'
 import { readOffer, SOLE_PROCESS, writeGreeting } from '../wire/messages/link-opener.ts'

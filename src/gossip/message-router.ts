@@ -3,7 +3,7 @@
  * Serf's `delegate.NotifyMsg`. Malformed messages are counted.
  */
 
-import { eachMessage, isFannedOut } from '../actors/message-batches.ts'
+import { eachMessage, isFannedOut } from '../mail/message-batches.ts'
 import { MESSAGE, SERF } from '../wire/message-types.ts'
 import { Claim, readAlive, readSuspect } from '../wire/messages/claim.ts'
 import { IntentCursor, readIntent } from '../wire/messages/user-events.ts'

@@ -10,8 +10,8 @@
  * ones.
  */
 
-import type { RestoredState, SnapshotMember, StateBeforeCrash } from '../actors/commands.ts'
-import { EventReader, STATUS } from '../actors/event-records.ts'
+import type { RestoredState, SnapshotMember, StateBeforeCrash } from '../mail/commands.ts'
+import { EventReader, STATUS } from '../mail/event-records.ts'
 import { fromLatin } from '../util/bytes.ts'
 import { parseAddress, parseIp } from '../wire/address.ts'
 import { encodeTags } from '../wire/tags.ts'

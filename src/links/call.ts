@@ -1,5 +1,5 @@
 /** The records of the inbox: each received call, and the sender and topic that it counts toward. */
-import { Received } from '../actors/payload.ts'
+import { Received } from '../mail/payload.ts'
 import { Fifo } from '../util/fifo.ts'
 import type { IdMap } from '../util/id-map.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from './protocol.ts'

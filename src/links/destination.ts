@@ -1,5 +1,5 @@
 /** A member that this process sends to. It has one peer, or with `share` one for each of its processes. */
-import type { Member } from '../actors/member.ts'
+import type { Member } from '../mail/member.ts'
 import { hashOf } from '../util/bytes.ts'
 import { MAX_PROCESSES, SOLE_PROCESS } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'

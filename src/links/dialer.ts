@@ -1,6 +1,6 @@
 /** Opens the streams of outbound links: the opener, the greeting, and then the link takes over. */
-import type { LinkOpener } from '../actors/commands.ts'
-import type { Member } from '../actors/member.ts'
+import type { LinkOpener } from '../mail/commands.ts'
+import type { Member } from '../mail/member.ts'
 import { messageOf } from '../util/error-text.ts'
 import { type Greeting, readGreeting, writeOffer } from '../wire/messages/link-opener.ts'
 import type { LinkContext, LinkStreams } from './context.ts'

@@ -2,7 +2,7 @@
  * Another process, as this one sends to it: its queue, its topics, and the link to it. The opposite
  * direction has a separate link, so two processes that dial each other at once do not conflict.
  */
-import type { Member } from '../actors/member.ts'
+import type { Member } from '../mail/member.ts'
 import { backoffDelay } from '../util/backoff.ts'
 import { SOLE_PROCESS } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'

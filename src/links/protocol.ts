@@ -6,9 +6,10 @@
  * A payload above `MAX_PART_BYTES` does not follow its header. It is sent in `part` frames, with
  * other frames in between. A link has one such payload at a time in each direction.
  */
-import type { Member } from '../actors/member.ts'
+
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
+import type { Member } from '../mail/member.ts'
 import { hasLinksMark } from '../wire/messages/link-opener.ts'
 import type { Allocate } from './frame-memory.ts'
 

@@ -1,5 +1,5 @@
 /** The receiving half of links: the links that other processes have dialled. */
-import type { FromRelay } from '../actors/mail.ts'
+import type { FromRelay } from '../mail/mail.ts'
 import { writeProcesses } from '../wire/messages/link-opener.ts'
 import { Origin } from './call.ts'
 import type { LinkContext } from './context.ts'

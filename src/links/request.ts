@@ -1,6 +1,7 @@
 /** A request of this process, from the call until it is settled. */
-import { Received } from '../actors/payload.ts'
+
 import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
+import { Received } from '../mail/payload.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import type { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'

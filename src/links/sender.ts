@@ -1,7 +1,8 @@
 /** The sending half of links: `publish()` and `request()`. */
-import type { Member } from '../actors/member.ts'
+
 import { InvalidArgument } from '../errors/errors.ts'
 import { RequestFailed } from '../errors/links.ts'
+import type { Member } from '../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
 import { IdMap, nextId } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'

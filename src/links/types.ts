@@ -1,5 +1,5 @@
 /** The types that applications see of links. */
-import type { Payload } from '../actors/payload.ts'
+import type { Payload } from '../mail/payload.ts'
 
 /** A published message or a request, as its handler receives it. */
 export interface Message extends Payload {

@@ -1,6 +1,7 @@
 /** Options about what the threads load: their own files, and a custom transport. */
-import type { Transport } from '../actors/transport.ts'
+
 import { InvalidOption } from '../errors/errors.ts'
+import type { Transport } from '../mail/transport.ts'
 import { parseIp } from '../wire/address.ts'
 
 /** The threads of a member: one for each actor, or one for all of them. */

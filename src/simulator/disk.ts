@@ -4,7 +4,7 @@
  * can interrupt a write, and a power failure loses what was not synced.
  */
 
-import type { FileOperation, FileOutcome } from '../actors/mail.ts'
+import type { FileOperation, FileOutcome } from '../mail/mail.ts'
 import type { SeededRandom } from '../util/random.ts'
 import type { Schedule } from './schedule.ts'
 

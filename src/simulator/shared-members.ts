@@ -3,8 +3,8 @@
  * each other would not fit into memory.
  */
 
-import { EventReader, withRow } from '../actors/event-records.ts'
-import type { MemberRecords } from '../actors/packed-members.ts'
+import { EventReader, withRow } from '../mail/event-records.ts'
+import type { MemberRecords } from '../mail/packed-members.ts'
 import { hashOf, isEqualRange } from '../util/bytes.ts'
 import type { Template } from '../util/columns.ts'
 import { grownLength, NumberColumn, partOf } from '../util/columns.ts'

@@ -3,10 +3,11 @@
  * checked as they happen. A run depends only on its seed and on the calls, and the hash of its
  * transitions shows whether two runs are equal.
  */
-import type { Actor } from '../actors/actor.ts'
-import type { ResolvedAddress, ToGossip } from '../actors/mail.ts'
+
 import type { RowFilter } from '../gossip/environment.ts'
 import type { MemberTable } from '../gossip/table/member-table.ts'
+import type { Actor } from '../mail/actor.ts'
+import type { ResolvedAddress, ToGossip } from '../mail/mail.ts'
 import { type ClusterOptions, checkOptions } from '../options/options.ts'
 import { SeededRandom } from '../util/random.ts'
 import { InvariantChecks } from './checks/checks.ts'

@@ -8,7 +8,6 @@ import { type TestContext, test } from 'node:test'
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
-import { withMethods } from '../../src/actors/payload.ts'
 import {
   Cluster,
   ClusterClosed,
@@ -20,6 +19,7 @@ import {
   type TypedEvent,
   typed,
 } from '../../src/index.ts'
+import { withMethods } from '../../src/mail/payload.ts'
 import fc from '../helpers/fast-check.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
 

@@ -3,12 +3,12 @@
  * what happens to them.
  */
 
-import type { Change, HistoryEntry } from '../../src/actors/history-entry.ts'
-import type { Member, MemberStatus } from '../../src/actors/member.ts'
-import type { MemberPath, NetworkCoordinate } from '../../src/actors/network-types.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import type { ClusterEvent, MemberEvent } from '../../src/cluster/event-types.ts'
 import type { LinkInfo } from '../../src/links/types.ts'
+import type { Change, HistoryEntry } from '../../src/mail/history-entry.ts'
+import type { Member, MemberStatus } from '../../src/mail/member.ts'
+import type { MemberPath, NetworkCoordinate } from '../../src/mail/network-types.ts'
 
 const PROTOCOL = { min: 1, max: 5, current: 2 }
 const DELEGATE = { min: 2, max: 5, current: 5 }

@@ -5,9 +5,9 @@
  * never lists itself as gone, each event comes once, and all queues are bounded.
  */
 import assert from 'node:assert/strict'
-import { type DeliveredState, isLegal, stateAfter } from '../../src/actors/event-folding.ts'
-import { EVENT, EventReader, STATUS } from '../../src/actors/event-records.ts'
-import { readPeerUpdates } from '../../src/actors/message-batches.ts'
+import { type DeliveredState, isLegal, stateAfter } from '../../src/mail/event-folding.ts'
+import { EVENT, EventReader, STATUS } from '../../src/mail/event-records.ts'
+import { readPeerUpdates } from '../../src/mail/message-batches.ts'
 import { SeededRandom } from '../../src/util/random.ts'
 import { type Body, encodeTree, type SerfTree, type Tree } from '../../src/wire/index.ts'
 import { LoneDetector } from '../helpers/actors/detector-alone.ts'

@@ -2,14 +2,15 @@
  * Links in virtual time: real `Links` on real gossip actors, which only relay. The test decides who
  * is a member. Unlike the simulator, it has shared members, crashes of gossip, and raw connections.
  */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { LinkOpener } from '../../src/actors/commands.ts'
-import type { FromRelay, ToGossip } from '../../src/actors/mail.ts'
-import type { Member, MemberStatus } from '../../src/actors/member.ts'
+
 import { Gossip } from '../../src/gossip/gossip.ts'
 import type { LinkStreams } from '../../src/links/context.ts'
 import { Links } from '../../src/links/links.ts'
 import type { MessageHandler, RequestOptions } from '../../src/links/types.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { LinkOpener } from '../../src/mail/commands.ts'
+import type { FromRelay, ToGossip } from '../../src/mail/mail.ts'
+import type { Member, MemberStatus } from '../../src/mail/member.ts'
 import { type ClusterOptions, checkOptions } from '../../src/options/options.ts'
 import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'

@@ -1,4 +1,4 @@
-import type { Member } from '../../src/actors/member.ts'
+import type { Member } from '../../src/mail/member.ts'
 
 const versions = { min: 1, max: 5, current: 5 }
 

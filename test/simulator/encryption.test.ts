@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Actor } from '../../src/actors/actor.ts'
-import type { ToGossip } from '../../src/actors/mail.ts'
+import type { Actor } from '../../src/mail/actor.ts'
+import type { ToGossip } from '../../src/mail/mail.ts'
 import { CALM } from '../../src/simulator/network.ts'
 import { World } from '../harness/simulated/simulator.ts'
 

@@ -5,16 +5,6 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type DeliveredState, deliveredStateOf, isLegal, stateAfter } from '../../src/actors/event-folding.ts'
-import {
-  EVENT,
-  EventReader,
-  type MemberEventKind,
-  STATUS,
-  writeMemberRecord,
-  writeUserEvent,
-} from '../../src/actors/event-records.ts'
-import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../src/actors/mail.ts'
 import type { ClusterEvent, ClusterEventType } from '../../src/cluster/event-types.ts'
 import type { DeliveryPolicy, EventIterator } from '../../src/cluster/events/event-iterator.ts'
 import { Listeners } from '../../src/cluster/events/listeners.ts'
@@ -22,6 +12,16 @@ import { DeliveredMembers } from '../../src/cluster/members/delivered-members.ts
 import { Mirror } from '../../src/cluster/members/mirror.ts'
 import { type CoalesceRules, Coalescing } from '../../src/dispatch/delivery/coalescing.ts'
 import { SubscriptionOverflow } from '../../src/errors/errors.ts'
+import { type DeliveredState, deliveredStateOf, isLegal, stateAfter } from '../../src/mail/event-folding.ts'
+import {
+  EVENT,
+  EventReader,
+  type MemberEventKind,
+  STATUS,
+  writeMemberRecord,
+  writeUserEvent,
+} from '../../src/mail/event-records.ts'
+import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../src/mail/mail.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { userEvent } from '../helpers/actors/user-event.ts'
 import fc from '../helpers/fast-check.ts'

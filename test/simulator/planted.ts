@@ -21,7 +21,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['return incarnation > known', 'return incarnation >= known']],
   },
   'coalescer losing a change': {
-    source: 'src/actors/waiting-members.ts',
+    source: 'src/mail/waiting-members.ts',
     changes: [
       [
         'foldEvents(waiting.known, [...waiting.events, event])',

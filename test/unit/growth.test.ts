@@ -1,10 +1,10 @@
 /** Work that must not grow faster than the cluster: counted, since times depend on the machine. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EventReader } from '../../src/actors/event-records.ts'
 import { ReaderFolding } from '../../src/cluster/events/reader-folding.ts'
 import { MemberSelection } from '../../src/cluster/members/member-selection.ts'
 import { Cluster, EventTooLarge, TagsTooLarge } from '../../src/index.ts'
+import { EventReader } from '../../src/mail/event-records.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 import { LoneDispatch } from '../helpers/actors/dispatch-alone.ts'
 import { madeUpMember } from '../helpers/made-up-member.ts'

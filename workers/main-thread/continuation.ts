@@ -2,13 +2,14 @@
  * Resumes a member whose actors have stopped: after a thread crashed, or in another process of a
  * share.
  */
-import type { RestoredState, SharedState, StateBeforeCrash } from '../../src/actors/commands.ts'
-import type { EventPosition } from '../../src/actors/event-position.ts'
-import type { EventSummary } from '../../src/actors/event-summary.ts'
-import type { Self } from '../../src/actors/mail.ts'
+
 import type { ActorEvents } from '../../src/cluster/environment.ts'
 import { BindFailed } from '../../src/errors/errors.ts'
 import { CrashMemory, type SavedState } from '../../src/gossip/crash-memory.ts'
+import type { RestoredState, SharedState, StateBeforeCrash } from '../../src/mail/commands.ts'
+import type { EventPosition } from '../../src/mail/event-position.ts'
+import type { EventSummary } from '../../src/mail/event-summary.ts'
+import type { Self } from '../../src/mail/mail.ts'
 import { isAddressFixed } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { decodeTags } from '../../src/wire/tags.ts'

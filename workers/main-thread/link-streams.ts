@@ -1,7 +1,7 @@
 /** The sockets of the links that the main thread dials, or the streams of a custom transport. */
 import { isIP } from 'node:net'
-import type { StreamEvents, Transport } from '../../src/actors/transport.ts'
 import type { LinkStreams } from '../../src/links/context.ts'
+import type { StreamEvents, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { parseIp } from '../../src/wire/address.ts'

@@ -1,12 +1,12 @@
 /** Runs `WatchConnections` on the main thread, with real sockets or a custom transport. */
 import { isIP } from 'node:net'
-import type { WatcherList } from '../../src/actors/mail.ts'
-import type { StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
 import {
   type ToWatchConnections,
   WatchConnections,
   type WatchStreams,
 } from '../../src/gossip/failure/watch-connections.ts'
+import type { WatcherList } from '../../src/mail/mail.ts'
+import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isLoopback } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'

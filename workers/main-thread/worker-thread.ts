@@ -4,10 +4,10 @@
  */
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
 import { type Remote, releaseProxy, wrap } from 'comlink'
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
 import type { Placement } from '../runtime/placement.ts'
 import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from '../runtime/ports.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'

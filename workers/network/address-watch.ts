@@ -15,7 +15,7 @@
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
-import type { AddressChange } from '../../src/actors/mail.ts'
+import type { AddressChange } from '../../src/mail/mail.ts'
 import { isAddressFixed, isUnspecified } from '../../src/options/addresses.ts'
 import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'

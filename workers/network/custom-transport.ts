@@ -2,7 +2,7 @@
  * Loads a custom transport from its module, in the thread of the actor that uses it, before that
  * actor binds its sockets.
  */
-import type { Transport } from '../../src/actors/transport.ts'
+import type { Transport } from '../../src/mail/transport.ts'
 import type { TransportModule } from '../../src/options/threads.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 

@@ -2,7 +2,7 @@
  * The transports of this package: UDP and TCP, which members use by default, and a
  * network in memory.
  */
-import type { Transport } from '../../src/actors/transport.ts'
+import type { Transport } from '../../src/mail/transport.ts'
 import { TcpServer } from './tcp-server.ts'
 import { Udp } from './udp.ts'
 

@@ -9,8 +9,8 @@
  * As with a datagram socket, at most 1,024 packets are in flight to one address. More are lost.
  */
 
-import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
 import { InvalidArgument } from '../../src/errors/errors.ts'
+import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { parseIp } from '../../src/wire/address.ts'
 import { setImmediate, setTimeout } from '../runtime/timers.ts'
 

@@ -3,7 +3,7 @@
  * for gossip.
  */
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
-import type { StreamEvents, Streams } from '../../src/actors/transport.ts'
+import type { StreamEvents, Streams } from '../../src/mail/transport.ts'
 import { Ipv6Zones } from './ipv6-zones.ts'
 
 /**

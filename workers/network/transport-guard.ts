@@ -4,7 +4,7 @@
  * events are dropped, and `bind` and `close` time out.
  */
 import { isIP } from 'node:net'
-import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/actors/transport.ts'
+import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { clearTimeout, setImmediate, setTimeout } from '../runtime/timers.ts'
 
 const TIMEOUTS_MS = { bind: 10_000, close: 1_000 }

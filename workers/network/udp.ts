@@ -5,7 +5,7 @@
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
-import type { PacketEvents, Packets } from '../../src/actors/transport.ts'
+import type { PacketEvents, Packets } from '../../src/mail/transport.ts'
 import { LAN } from '../../src/options/defaults.ts'
 import { Ipv6Zones } from './ipv6-zones.ts'
 

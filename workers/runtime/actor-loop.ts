@@ -6,7 +6,7 @@
  * while the response that would meet the deadline is waiting in a socket. An expired deadline is
  * therefore handled in `setImmediate`, after sockets and mailboxes have been read once.
  */
-import type { Actor } from '../../src/actors/actor.ts'
+import type { Actor } from '../../src/mail/actor.ts'
 import type { Cause, LoopMetrics } from './loop-metrics.ts'
 import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from './timers.ts'
 

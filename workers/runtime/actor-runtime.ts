@@ -1,11 +1,11 @@
 /** The base of the three runtimes: the loop, metrics, commands and replies, and random numbers. */
 
 import { randomFillSync } from 'node:crypto'
-import type { Actor, Reply } from '../../src/actors/actor.ts'
-import type { SendReply } from '../../src/actors/commands.ts'
-import type { ToMainThread } from '../../src/actors/mail.ts'
-import type { Transport } from '../../src/actors/transport.ts'
 import type { CrashMemory } from '../../src/gossip/crash-memory.ts'
+import type { Actor, Reply } from '../../src/mail/actor.ts'
+import type { SendReply } from '../../src/mail/commands.ts'
+import type { ToMainThread } from '../../src/mail/mail.ts'
+import type { Transport } from '../../src/mail/transport.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 import type { Log } from '../../src/util/log-limiter.ts'
 import { SeededRandom } from '../../src/util/random.ts'

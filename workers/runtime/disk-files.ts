@@ -18,7 +18,7 @@
  */
 import { access, type FileHandle, open, readFile, realpath, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import type { FileOperation, FileOutcome } from '../../src/actors/mail.ts'
+import type { FileOperation, FileOutcome } from '../../src/mail/mail.ts'
 import { messageOf } from '../../src/util/error-text.ts'
 import { sleep } from './timers.ts'
 

@@ -1,8 +1,9 @@
 /** Runs dispatch with its files. */
-import type { Mailbox } from '../../src/actors/actor.ts'
-import type { DispatchCommand } from '../../src/actors/commands.ts'
-import type { ToDispatch, ToGossip } from '../../src/actors/mail.ts'
+
 import { Dispatch } from '../../src/dispatch/dispatch.ts'
+import type { Mailbox } from '../../src/mail/actor.ts'
+import type { DispatchCommand } from '../../src/mail/commands.ts'
+import type { ToDispatch, ToGossip } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { ActorRuntime, newRandom, type ThreadContext } from './actor-runtime.ts'
 import { DiskFiles } from './disk-files.ts'

@@ -1,7 +1,7 @@
 /** The main thread's interface to a member's actors, wherever they run. */
-import type { Reply } from '../../src/actors/actor.ts'
-import { type Command, isFor, type RestoredState } from '../../src/actors/commands.ts'
-import type { Self, ToDispatch, ToRelay } from '../../src/actors/mail.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import { type Command, isFor, type RestoredState } from '../../src/mail/commands.ts'
+import type { Self, ToDispatch, ToRelay } from '../../src/mail/mail.ts'
 import type { Bound } from './actor-runtime.ts'
 import type { DetectorRuntime } from './detector-runtime.ts'
 import type { DispatchRuntime } from './dispatch-runtime.ts'

@@ -8,11 +8,11 @@
 
 import type { MessagePort, Transferable } from 'node:worker_threads'
 import type { Endpoint } from 'comlink'
-import type { Lane, Mailbox, Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import type { SerializedError } from '../../src/errors/serialize.ts'
 import { deserializeError, serializeError } from '../../src/errors/serialize.ts'
+import type { Lane, Mailbox, Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
 import { clearImmediate, performance, setImmediate } from './timers.ts'
 
 /** The fields of mail that a mailbox uses. */

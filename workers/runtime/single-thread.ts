@@ -1,6 +1,7 @@
 /** Runs all three actors in one thread, connected by queues, for `threads: 'one'` and `'none'`. */
-import type { ToDetector, ToDispatch, ToGossip } from '../../src/actors/mail.ts'
+
 import type { ActorName } from '../../src/errors/errors.ts'
+import type { ToDetector, ToDispatch, ToGossip } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ThreadContext } from './actor-runtime.ts'
 import { DetectorRuntime } from './detector-runtime.ts'

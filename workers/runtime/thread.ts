@@ -1,9 +1,9 @@
 /** What all thread entries share: their data, their mail to the main thread, and their shutdown. */
 import { type MessagePort, parentPort } from 'node:worker_threads'
 import { expose } from 'comlink'
-import type { ToDispatch, ToFacade, ToRelay } from '../../src/actors/mail.ts'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { CrashMemory } from '../../src/gossip/crash-memory.ts'
+import type { ToDispatch, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { Heartbeats } from '../main-thread/heartbeat.ts'
 import { loadTransport } from '../network/custom-transport.ts'

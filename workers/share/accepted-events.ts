@@ -2,7 +2,7 @@
  * The latest events that an attached process has sent. If the host process is killed before it has
  * broadcast them, they are given to the next one, with their original sequence numbers.
  */
-import type { AcceptedEvent } from '../../src/actors/commands.ts'
+import type { AcceptedEvent } from '../../src/mail/commands.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 
 /** Beyond these limits the oldest events are dropped. Gossip has sent them long before. */

@@ -2,9 +2,10 @@
  * The calls of a process that has no member to send them to: during a hand-over, or while it waits
  * for processes of another version to exit. Calls beyond the limits reject with ShareFailed.
  */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
+
 import { ShareFailed } from '../../src/errors/share.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
 
 const MAX_CALLS = 10_000
 const MAX_PAYLOAD_BYTES = 16 * 1024 * 1024

@@ -1,6 +1,6 @@
 /** Counts the malformed messages of other processes. Gossip's metrics include the count. */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
 import { isPlain } from './checks/shapes.ts'
 
 export class DroppedMessages {

@@ -1,8 +1,8 @@
 /** The handshake of a process that wants to attach. It lasts as long as the process has to wait. */
 
 import { connect } from 'node:net'
-import type { Self } from '../../src/actors/mail.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
+import type { Self } from '../../src/mail/mail.ts'
 import { deferred } from '../../src/util/deferred.ts'
 import { printable } from '../../src/util/printable.ts'
 import { clearTimeout, setTimeout } from '../runtime/timers.ts'

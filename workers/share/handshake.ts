@@ -3,8 +3,8 @@
  * version must be able to read them: fields can be added, but never changed or removed.
  */
 
-import type { EventSummary } from '../../src/actors/event-summary.ts'
-import type { Self } from '../../src/actors/mail.ts'
+import type { EventSummary } from '../../src/mail/event-summary.ts'
+import type { Self } from '../../src/mail/mail.ts'
 import { VERSION } from '../../src/util/version.ts'
 import type { Overrides, Tags } from './processes.ts'
 

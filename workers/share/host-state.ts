@@ -6,11 +6,12 @@
  *                 a successor starts  accepted events go out; new
  *                 the thread          ones wait for the successor
  */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command, SharedState } from '../../src/actors/commands.ts'
-import type { Self, ToDispatch, ToMainThread, ToRelay } from '../../src/actors/mail.ts'
+
 import { InvalidArgument } from '../../src/errors/errors.ts'
 import { serializeError } from '../../src/errors/serialize.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command, SharedState } from '../../src/mail/commands.ts'
+import type { Self, ToDispatch, ToMainThread, ToRelay } from '../../src/mail/mail.ts'
 import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'

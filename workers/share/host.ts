@@ -7,7 +7,7 @@
  * attaches again when it reads again.
  */
 import type { Socket } from 'node:net'
-import type { ToMainThread } from '../../src/actors/mail.ts'
+import type { ToMainThread } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
 import type { Placement } from '../runtime/placement.ts'

@@ -1,10 +1,11 @@
 /** The connection of an attached process to the host process, after the handshake. */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
+
 import type { Actors } from '../../src/cluster/environment.ts'
 import { ActorExited, InvalidArgument } from '../../src/errors/errors.ts'
 import { ShareFailed } from '../../src/errors/share.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
 import { isReplyTo } from './checks/replies.ts'
 import type { FromHost } from './checks/to-attached.ts'

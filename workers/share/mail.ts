@@ -2,10 +2,11 @@
  * The messages between the host process of a share, which runs the member, and an attached process.
  * They follow the handshake of `handshake.ts`. A change to them needs a new `PROTOCOL`.
  */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
+
 import type { SerializedError } from '../../src/errors/serialize.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Overrides, Tags } from './processes.ts'
 
 /**

@@ -1,6 +1,7 @@
 /** Converts between the crash memory, whose layout can change, and the stable `MemberState`. */
-import type { Self } from '../../src/actors/mail.ts'
+
 import { CrashMemory, newCrashMemory } from '../../src/gossip/crash-memory.ts'
+import type { Self } from '../../src/mail/mail.ts'
 import { decodeTags, encodeTags, MIN_TAGS_PROTOCOL } from '../../src/wire/tags.ts'
 import type { MemberState } from './handshake.ts'
 import type { Replica } from './mail.ts'

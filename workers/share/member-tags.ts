@@ -1,9 +1,10 @@
 /** Keeps the tags of a shared member equal to those that follow from its processes. */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { TagChange } from '../../src/actors/commands.ts'
+
 import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
 import { BroadcastTimeout } from '../../src/errors/errors.ts'
 import { type SerializedError, serializeError } from '../../src/errors/serialize.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { TagChange } from '../../src/mail/commands.ts'
 import type { TagsSet } from './mail.ts'
 import type { Processes, Tags } from './processes.ts'
 

@@ -1,5 +1,5 @@
 /** The links that gossip relays to one attached process, which may use no others. */
-import type { ToMainThread, ToRelay } from '../../src/actors/mail.ts'
+import type { ToMainThread, ToRelay } from '../../src/mail/mail.ts'
 
 export class ProcessLinks {
   /** By stream: the bytes that the process was sent, and those that it has reported as read. */

@@ -2,13 +2,14 @@
  * The user events and queries that an attached process has received. With them it can attach to the
  * next host process, or become it, without losing or repeating an event.
  */
-import type { Command } from '../../src/actors/commands.ts'
-import type { EventPosition } from '../../src/actors/event-position.ts'
-import { EVENT, EventReader } from '../../src/actors/event-records.ts'
-import { type EventSummary, SummedEvents } from '../../src/actors/event-summary.ts'
-import type { EventDelivery } from '../../src/actors/mail.ts'
-import { type QueryOrigin, readQueryRecord } from '../../src/actors/query-records.ts'
+
 import { RecentEvents } from '../../src/dispatch/delivery/recent-events.ts'
+import type { Command } from '../../src/mail/commands.ts'
+import type { EventPosition } from '../../src/mail/event-position.ts'
+import { EVENT, EventReader } from '../../src/mail/event-records.ts'
+import { type EventSummary, SummedEvents } from '../../src/mail/event-summary.ts'
+import type { EventDelivery } from '../../src/mail/mail.ts'
+import { type QueryOrigin, readQueryRecord } from '../../src/mail/query-records.ts'
 import { BoundedMap } from '../../src/util/bounded-map.ts'
 import { crashMemoryOf } from './member-state.ts'
 

@@ -6,13 +6,13 @@
  *               --> waiting: the host process has another protocol, or none can run the member
  */
 import { randomInt } from 'node:crypto'
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
-import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/actors/mail.ts'
-import type { Connection, Notice } from '../../src/actors/notices.ts'
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited, ClusterLeft } from '../../src/errors/errors.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
+import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
+import type { Connection, Notice } from '../../src/mail/notices.ts'
 import type { LogLevel } from '../../src/util/log-limiter.ts'
 import { VERSION } from '../../src/util/version.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'

@@ -1,7 +1,7 @@
 /** Starts the member of a share in this process: a new one, or that of an earlier host process. */
 
-import type { Self } from '../../src/actors/mail.ts'
 import type { ActorEvents } from '../../src/cluster/environment.ts'
+import type { Self } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
 import { deferred } from '../../src/util/deferred.ts'

@@ -2,13 +2,14 @@
  * Stands in for the member in a process that waits for it, so that the application can start, serve
  * its metrics, drain and shut down meanwhile.
  */
-import type { Reply } from '../../src/actors/actor.ts'
-import type { Command } from '../../src/actors/commands.ts'
-import { EVENT, STATUS, writeMemberRecord } from '../../src/actors/event-records.ts'
-import type { EventDelivery } from '../../src/actors/mail.ts'
+
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { TagsTooLarge } from '../../src/errors/errors.ts'
 import { serializeError } from '../../src/errors/serialize.ts'
+import type { Reply } from '../../src/mail/actor.ts'
+import type { Command } from '../../src/mail/commands.ts'
+import { EVENT, STATUS, writeMemberRecord } from '../../src/mail/event-records.ts'
+import type { EventDelivery } from '../../src/mail/mail.ts'
 import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'

@@ -1,6 +1,7 @@
 /** Members and errors in the form of Serf's agent, which scripts compare. */
-import { addressBytes, type Member } from '../../actors/member.ts'
+
 import { isFolkmootError } from '../../errors/errors.ts'
+import { addressBytes, type Member } from '../../mail/member.ts'
 import type { RpcMember } from '../rpc/records.ts'
 
 export function rpcMember(member: Member): RpcMember {

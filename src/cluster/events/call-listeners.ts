@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { ownCopy } from '../../actors/payload.ts'
+import { ownCopy } from '../../mail/payload.ts'
 import type { RunInContext } from '../../util/async-context.ts'
 
 /** What happens with the error of a listener. */

@@ -2,8 +2,9 @@
  * The calls of `userEvent()` that wait for gossip to accept their events. Beyond either bound, a
  * call rejects with EventQueueFull.
  */
-import type { GossipCommand } from '../../actors/commands.ts'
+
 import { EventQueueFull } from '../../errors/errors.ts'
+import type { GossipCommand } from '../../mail/commands.ts'
 import type { ActorClient } from '../actor-client.ts'
 import type { MainThread } from '../environment.ts'
 

@@ -11,9 +11,9 @@
  * iterator resumes.
  */
 
-import { isMemberEventType } from '../../actors/event-records.ts'
-import type { Member } from '../../actors/member.ts'
 import { InvalidArgument, SubscriptionOverflow } from '../../errors/errors.ts'
+import { isMemberEventType } from '../../mail/event-records.ts'
+import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions } from '../../options/checks.ts'
 import { AsyncQueue } from '../../util/async-queue.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'

@@ -3,12 +3,12 @@
  * iterators, in short turns, so that the application's own work is not delayed. Records that
  * nothing listens to are not decoded.
  */
-import { EVENT, EventReader, MEMBER_EVENT_TYPES, type MemberEventType } from '../../actors/event-records.ts'
-import type { EventDelivery } from '../../actors/mail.ts'
-import { memberOf } from '../../actors/member.ts'
-import type { Notice } from '../../actors/notices.ts'
-import { withMethods } from '../../actors/payload.ts'
-import { readQueryRecord } from '../../actors/query-records.ts'
+import { EVENT, EventReader, MEMBER_EVENT_TYPES, type MemberEventType } from '../../mail/event-records.ts'
+import type { EventDelivery } from '../../mail/mail.ts'
+import { memberOf } from '../../mail/member.ts'
+import type { Notice } from '../../mail/notices.ts'
+import { withMethods } from '../../mail/payload.ts'
+import { readQueryRecord } from '../../mail/query-records.ts'
 import { textOf } from '../../util/bytes.ts'
 import type { EventLoop } from '../environment.ts'
 import type { ClusterEvent, ClusterEventType, EventsLost, QueryEvent, UserEvent } from '../event-types.ts'

@@ -7,10 +7,10 @@
  * does so only if `handler-failed` has no listener.
  */
 
-import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
-import type { Notice } from '../../actors/notices.ts'
-import { ownCopy } from '../../actors/payload.ts'
 import { InvalidPayload } from '../../errors/errors.ts'
+import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../mail/mail.ts'
+import type { Notice } from '../../mail/notices.ts'
+import { ownCopy } from '../../mail/payload.ts'
 import type { Logger } from '../../options/options.ts'
 import { captureContext } from '../../util/async-context.ts'
 import { messageOf } from '../../util/error-text.ts'

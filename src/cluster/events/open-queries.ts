@@ -7,8 +7,8 @@
  */
 
 import { types } from 'node:util'
-import type { DispatchCommand } from '../../actors/commands.ts'
 import { QueryAnswered, QueryExpired } from '../../errors/errors.ts'
+import type { DispatchCommand } from '../../mail/commands.ts'
 import { responseOf } from '../../options/checks.ts'
 import { deferred } from '../../util/deferred.ts'
 import type { MainThread } from '../environment.ts'

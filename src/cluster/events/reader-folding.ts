@@ -2,10 +2,10 @@
  * Member events queued for a slow iterator. Those of one member are folded to at most two, which
  * lead from the state that the reader last saw to the current one.
  */
-import { deliveredStateOf, STATUS_AFTER } from '../../actors/event-folding.ts'
-import { MEMBER_EVENT_TYPES, MEMBER_EVENTS, STATUS } from '../../actors/event-records.ts'
-import { type Member, STATUSES } from '../../actors/member.ts'
-import { WaitingMembers } from '../../actors/waiting-members.ts'
+import { deliveredStateOf, STATUS_AFTER } from '../../mail/event-folding.ts'
+import { MEMBER_EVENT_TYPES, MEMBER_EVENTS, STATUS } from '../../mail/event-records.ts'
+import { type Member, STATUSES } from '../../mail/member.ts'
+import { WaitingMembers } from '../../mail/waiting-members.ts'
 import type { MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn, sorted } from '../members/delivered-members.ts'
 import type { MemberBefore } from '../members/member.ts'

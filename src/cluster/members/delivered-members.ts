@@ -7,10 +7,10 @@
  * know them. After a crash the actors number their rows anew, and the mirror begins with new
  * records. The old ones are kept until listeners have all earlier events.
  */
-import { EVENT, EventReader } from '../../actors/event-records.ts'
-import type { Member } from '../../actors/member.ts'
-import { memberOf } from '../../actors/member.ts'
-import { PackedMembers } from '../../actors/packed-members.ts'
+import { EVENT, EventReader } from '../../mail/event-records.ts'
+import type { Member } from '../../mail/member.ts'
+import { memberOf } from '../../mail/member.ts'
+import { PackedMembers } from '../../mail/packed-members.ts'
 import { RowSet } from '../../util/row-set.ts'
 import type { Mirror } from './mirror.ts'
 

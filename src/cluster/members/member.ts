@@ -1,8 +1,8 @@
 /** Whether a member takes work, and what it was before an update. */
 
-import type { EventReader } from '../../actors/event-records.ts'
-import type { Member } from '../../actors/member.ts'
 import { STALL_TAG } from '../../gossip/leave/main-thread-stall.ts'
+import type { EventReader } from '../../mail/event-records.ts'
+import type { Member } from '../../mail/member.ts'
 import { STARTING_TAG } from '../../options/starting.ts'
 import { formatIp } from '../../wire/address.ts'
 import { decodeTags } from '../../wire/tags.ts'

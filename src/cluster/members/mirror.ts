@@ -3,9 +3,9 @@
  * packed records. An object is created when the application asks for a member, and is cached until
  * the record changes.
  */
-import { EVENT, EventReader } from '../../actors/event-records.ts'
-import { type Member, memberOf } from '../../actors/member.ts'
-import { PackedMembers } from '../../actors/packed-members.ts'
+import { EVENT, EventReader } from '../../mail/event-records.ts'
+import { type Member, memberOf } from '../../mail/member.ts'
+import { PackedMembers } from '../../mail/packed-members.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { copy, textOf } from '../../util/bytes.ts'
 import { RowSet } from '../../util/row-set.ts'

@@ -3,7 +3,7 @@
  * its rotation. In a new list, the least recently picked members come first.
  */
 
-import type { Member } from '../../actors/member.ts'
+import type { Member } from '../../mail/member.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 
 /** Members whose last pick is remembered. Beyond this, the oldest are evicted. */

@@ -3,8 +3,8 @@
  * member changes.
  */
 
-import type { Member } from '../../actors/member.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
+import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { captureContext } from '../../util/async-context.ts'

@@ -10,8 +10,8 @@
  * them for live members, so a refusal is only evidence, and only if the port has accepted a
  * connection of this node before. `gossip/failure/verdict.ts` draws the conclusion.
  */
-import type { TimedPart } from '../../actors/actor.ts'
-import type { CheckResult } from '../../actors/mail.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import type { CheckResult } from '../../mail/mail.ts'
 import { isUnicast } from '../../wire/address.ts'
 import type { DetectorContext } from '../context.ts'
 import type { Awareness } from './awareness.ts'

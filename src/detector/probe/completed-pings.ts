@@ -8,9 +8,10 @@
  * A reader is removed by `end`, or after a minute without a request. There are at most 64 readers.
  * The last 256 pings are kept, and a slower reader is told how many it missed.
  */
-import type { CompletedPing } from '../../actors/commands.ts'
+
 import { InvalidArgument } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
+import type { CompletedPing } from '../../mail/commands.ts'
 import type { DetectorContext } from '../context.ts'
 
 const MAX_READERS = 64

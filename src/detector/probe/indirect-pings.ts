@@ -12,7 +12,7 @@
  * option `nackAt` below 1, it is sent after that fraction of `probeTimeout`. A later ack is still
  * forwarded.
  */
-import type { TimedPart } from '../../actors/actor.ts'
+import type { TimedPart } from '../../mail/actor.ts'
 import { isUnicast } from '../../wire/address.ts'
 import { type IndirectPing, writeAck, writeNack } from '../../wire/messages/pings.ts'
 import type { DetectorContext } from '../context.ts'

@@ -15,11 +15,11 @@
  * form a valid sequence.
  */
 
-import type { Clock, TimedPart } from '../../actors/actor.ts'
-import { type DeliveredState, recordsOf } from '../../actors/event-folding.ts'
-import { appendRecord, continueEvent, EVENT, EventReader } from '../../actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
-import { coalesceEvents, type WaitingMember, WaitingMembers } from '../../actors/waiting-members.ts'
+import type { Clock, TimedPart } from '../../mail/actor.ts'
+import { type DeliveredState, recordsOf } from '../../mail/event-folding.ts'
+import { appendRecord, continueEvent, EVENT, EventReader } from '../../mail/event-records.ts'
+import type { EventDelivery, MirrorUpdate } from '../../mail/mail.ts'
+import { coalesceEvents, type WaitingMember, WaitingMembers } from '../../mail/waiting-members.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { isEqual, toLatin } from '../../util/bytes.ts'
 import type { Gauges } from '../../util/metric-names.ts'

@@ -11,12 +11,12 @@
  * are folded only when they reach the limit.
  */
 
-import type { DeliveredState } from '../../actors/event-folding.ts'
-import { DeliveredStates, deliveredStateOf, recordsOf, stateAfter } from '../../actors/event-folding.ts'
-import { appendRecord, EVENT, EventReader } from '../../actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../actors/mail.ts'
-import type { ConnectionChange, Notice } from '../../actors/notices.ts'
-import { WaitingMembers } from '../../actors/waiting-members.ts'
+import type { DeliveredState } from '../../mail/event-folding.ts'
+import { DeliveredStates, deliveredStateOf, recordsOf, stateAfter } from '../../mail/event-folding.ts'
+import { appendRecord, EVENT, EventReader } from '../../mail/event-records.ts'
+import type { EventDelivery, MirrorUpdate } from '../../mail/mail.ts'
+import type { ConnectionChange, Notice } from '../../mail/notices.ts'
+import { WaitingMembers } from '../../mail/waiting-members.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { MirrorUpdates } from './mirror-updates.ts'

@@ -5,8 +5,8 @@
  * is queued here.
  */
 
-import { appendRecord, EventReader } from '../../actors/event-records.ts'
-import type { MirrorUpdate } from '../../actors/mail.ts'
+import { appendRecord, EventReader } from '../../mail/event-records.ts'
+import type { MirrorUpdate } from '../../mail/mail.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { copy } from '../../util/bytes.ts'
 

@@ -3,9 +3,9 @@
  * Beyond the limits the oldest events are dropped. The summary still counts them, so that a process
  * that has missed them gets `lagged`.
  */
-import type { Clock } from '../../actors/actor.ts'
-import { appendRecord, EventReader } from '../../actors/event-records.ts'
-import { SummedEvents } from '../../actors/event-summary.ts'
+import type { Clock } from '../../mail/actor.ts'
+import { appendRecord, EventReader } from '../../mail/event-records.ts'
+import { SummedEvents } from '../../mail/event-summary.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { Fifo } from '../../util/fifo.ts'
 

@@ -2,7 +2,7 @@
  * The in-flight file operations of dispatch. Results arrive as mail, so the callbacks are kept
  * here.
  */
-import type { FileOperation, FileOutcome } from '../../actors/mail.ts'
+import type { FileOperation, FileOutcome } from '../../mail/mail.ts'
 
 /** The result of a failed operation. */
 export type FileError = Extract<FileOutcome, { ok: false }>

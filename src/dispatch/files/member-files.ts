@@ -3,12 +3,12 @@
  * routed to their writers. Does nothing unless the options name a file.
  */
 
-import { firstWake, type Reply, type TimedPart } from '../../actors/actor.ts'
-import type { DispatchCommand, RestoredState } from '../../actors/commands.ts'
-import type { FileOutcome, ToDispatch } from '../../actors/mail.ts'
 import type { KeptFile } from '../../errors/errors.ts'
 import { FileUnreadable, FileUnwritable, TagsTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
+import { firstWake, type Reply, type TimedPart } from '../../mail/actor.ts'
+import type { DispatchCommand, RestoredState } from '../../mail/commands.ts'
+import type { FileOutcome, ToDispatch } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import { withoutStartingTag, withStartingTag } from '../../options/starting.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'

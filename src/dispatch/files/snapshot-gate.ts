@@ -6,8 +6,8 @@
  * without the snapshot and counted.
  */
 
-import type { Clock, TimedPart } from '../../actors/actor.ts'
-import type { ToDispatch } from '../../actors/mail.ts'
+import type { Clock, TimedPart } from '../../mail/actor.ts'
+import type { ToDispatch } from '../../mail/mail.ts'
 import type { Counters } from '../../util/counters.ts'
 
 type Events = Extract<ToDispatch, { type: 'events' }>

@@ -12,9 +12,9 @@
  *     or lines were dropped  makes readers discard earlier lines; if that fails, retried after 30 s
  */
 
-import type { Clock, TimedPart } from '../../actors/actor.ts'
-import { EVENT, EventReader, STATUS } from '../../actors/event-records.ts'
-import type { FileOutcome } from '../../actors/mail.ts'
+import type { Clock, TimedPart } from '../../mail/actor.ts'
+import { EVENT, EventReader, STATUS } from '../../mail/event-records.ts'
+import type { FileOutcome } from '../../mail/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import type { Counters } from '../../util/counters.ts'
 import { LAMPORT_LIMIT } from '../../util/lamport-clock.ts'

@@ -6,14 +6,6 @@
  * query is dropped after its deadline.
  */
 
-import type { TimedPart } from '../../actors/actor.ts'
-import { EVENT, EventReader } from '../../actors/event-records.ts'
-import {
-  type QueryOrigin,
-  type QueryRecord,
-  readQueryRecord,
-  skipRecord,
-} from '../../actors/query-records.ts'
 import {
   type FolkmootError,
   OriginUnnamed,
@@ -23,6 +15,9 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../errors/errors.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import { EVENT, EventReader } from '../../mail/event-records.ts'
+import { type QueryOrigin, type QueryRecord, readQueryRecord, skipRecord } from '../../mail/query-records.ts'
 import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { textOf } from '../../util/bytes.ts'

@@ -4,7 +4,7 @@
  * handler may respond asynchronously.
  */
 
-import type { NoticeAddress } from '../../actors/notices.ts'
+import type { NoticeAddress } from '../../mail/notices.ts'
 import { isEqual } from '../../util/bytes.ts'
 import type { Counters } from '../../util/counters.ts'
 import { writeConflictResponse } from '../../wire/messages/internal-queries.ts'

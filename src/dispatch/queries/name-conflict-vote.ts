@@ -7,8 +7,8 @@
  * Without a vote for either, nothing is decided. Serf gives up its name in that case, so a member that
  * is partitioned, or alone with its rival, would shut down.
  */
-import type { QueryAnswer } from '../../actors/commands.ts'
-import type { NoticeAddress } from '../../actors/notices.ts'
+import type { QueryAnswer } from '../../mail/commands.ts'
+import type { NoticeAddress } from '../../mail/notices.ts'
 import { formatIp } from '../../wire/address.ts'
 import { readConflictResponse } from '../../wire/messages/internal-queries.ts'
 import type { Facades } from '../delivery/facades.ts'

@@ -7,13 +7,13 @@
  * whether that process is still running.
  */
 
-import type { TimedPart } from '../../actors/actor.ts'
-import type { QueryAnswer, QueryEnding, QueryRequest } from '../../actors/commands.ts'
-import { EVENT, EventReader } from '../../actors/event-records.ts'
-import type { NewQuery, ToDispatch } from '../../actors/mail.ts'
-import { eachMessage } from '../../actors/message-batches.ts'
 import { InvalidArgument, TooManyQueries } from '../../errors/errors.ts'
 import { deserializeError, serializeError } from '../../errors/serialize.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import type { QueryAnswer, QueryEnding, QueryRequest } from '../../mail/commands.ts'
+import { EVENT, EventReader } from '../../mail/event-records.ts'
+import type { NewQuery, ToDispatch } from '../../mail/mail.ts'
+import { eachMessage } from '../../mail/message-batches.ts'
 import { textOf } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 import { QUERY_FLAG, ResponseCursor, readResponse } from '../../wire/messages/queries.ts'

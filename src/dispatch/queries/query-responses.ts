@@ -3,9 +3,9 @@
  * the query requests it (Serf's `relayResponse`). A response that is lost on one path can then
  * arrive on another.
  */
-import type { EventReader } from '../../actors/event-records.ts'
-import { STATUS } from '../../actors/event-records.ts'
-import type { QueryOrigin } from '../../actors/query-records.ts'
+import type { EventReader } from '../../mail/event-records.ts'
+import { STATUS } from '../../mail/event-records.ts'
+import type { QueryOrigin } from '../../mail/query-records.ts'
 import { maxDirectMessageBytes } from '../../options/encryption.ts'
 import { isEqual } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'

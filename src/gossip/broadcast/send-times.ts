@@ -12,7 +12,7 @@
  *
  * A message is young while it has a round that needs no tick.
  */
-import type { Clock } from '../../actors/actor.ts'
+import type { Clock } from '../../mail/actor.ts'
 import type { Numbers } from '../../options/defaults.ts'
 
 /**

@@ -10,7 +10,7 @@
  * forwards the events to a Serf agent that the sender does not list yet. A member whose probes show
  * packet loss gossips too, because repair alone would be slow there.
  */
-import type { TimedPart } from '../../actors/actor.ts'
+import type { TimedPart } from '../../mail/actor.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { COMPOUND } from '../../wire/framing/framing.ts'
 import { makeCompound } from '../../wire/framing/packet.ts'

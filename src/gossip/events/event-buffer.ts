@@ -6,7 +6,7 @@
  * Serf scans a slot's list, which is quadratic when many events share a Lamport time. Here a long
  * slot has a hash index.
  */
-import type { SeenEvent } from '../../actors/event-records.ts'
+import type { SeenEvent } from '../../mail/event-records.ts'
 import { isEqualRange } from '../../util/bytes.ts'
 
 interface Slot {

@@ -3,7 +3,7 @@
  * still arrive, with its sender and sequence number. A copy therefore waits briefly for it, and
  * afterwards counts as the same event.
  */
-import type { SeenEvent } from '../../actors/event-records.ts'
+import type { SeenEvent } from '../../mail/event-records.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { isSame } from './event-buffer.ts'
 

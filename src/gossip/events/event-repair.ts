@@ -4,7 +4,7 @@
  * senders. `event-gap.ts` decides when.
  */
 
-import type { TimedPart } from '../../actors/actor.ts'
+import type { TimedPart } from '../../mail/actor.ts'
 import { isEqual, toLatin } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {

@@ -5,9 +5,10 @@
  *
  * Each process bounds its own pending calls: see `cluster/events/event-calls.ts`.
  */
-import type { TimedPart } from '../../actors/actor.ts'
-import type { GossipCommand } from '../../actors/commands.ts'
+
 import { EventTooLarge } from '../../errors/errors.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import type { GossipCommand } from '../../mail/commands.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import { type Origin, writeUserEvent } from '../../wire/messages/user-events.ts'

@@ -3,7 +3,7 @@
  * sequence numbers: always that of this process, and those of other senders for a while after their
  * last event. A process that took over a member also lists the streams of its predecessors.
  */
-import type { TimedPart } from '../../actors/actor.ts'
+import type { TimedPart } from '../../mail/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { type NewestEvent, writeNewest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'

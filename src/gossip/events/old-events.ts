@@ -3,7 +3,7 @@
  * ignores old events or by a snapshot. It applies to events without a sequence number, and to
  * events from before the start of their stream.
  */
-import type { EventPosition } from '../../actors/event-position.ts'
+import type { EventPosition } from '../../mail/event-position.ts'
 import type { GossipContext } from '../context.ts'
 import type { OldEvents } from '../streams/exchange.ts'
 import type { SeenEvents } from './event-buffer.ts'

@@ -5,10 +5,10 @@
  * responses.
  */
 
-import type { NewQuery, StartedQuery } from '../../actors/mail.ts'
-import { MAX_QUERY_TEXT_BYTES } from '../../actors/query-records.ts'
 import { QueryTooLarge } from '../../errors/errors.ts'
 import { serializeError } from '../../errors/serialize.ts'
+import type { NewQuery, StartedQuery } from '../../mail/mail.ts'
+import { MAX_QUERY_TEXT_BYTES } from '../../mail/query-records.ts'
 import { CappedNames } from '../../util/counters.ts'
 import { MESSAGE } from '../../wire/message-types.ts'
 import {

@@ -6,7 +6,7 @@
  *     1 2     3 4          5          6 . 8     9
  *             first        next
  */
-import type { EventSource, SeenEvent } from '../../actors/event-records.ts'
+import type { EventSource, SeenEvent } from '../../mail/event-records.ts'
 import { SendHistory } from './send-history.ts'
 
 /** A number that is further ahead of the delivered events is not passed on to other members. */

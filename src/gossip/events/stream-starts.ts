@@ -12,7 +12,7 @@
  *
  * In doubt a stream begins too early: an old event may be delivered, but no new one is skipped.
  */
-import type { EventPosition } from '../../actors/event-position.ts'
+import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
 import type { AgedMark, StreamSummary } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'

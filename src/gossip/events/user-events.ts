@@ -11,9 +11,9 @@
  * one record for the application. A duplicate costs one lookup.
  */
 
-import { firstWake, type TimedPart } from '../../actors/actor.ts'
-import type { RestoredState } from '../../actors/commands.ts'
-import type { EventSource, SeenEvent } from '../../actors/event-records.ts'
+import { firstWake, type TimedPart } from '../../mail/actor.ts'
+import type { RestoredState } from '../../mail/commands.ts'
+import type { EventSource, SeenEvent } from '../../mail/event-records.ts'
 import { ByteArena } from '../../util/bytes.ts'
 import { CappedNames } from '../../util/counters.ts'
 import { MESSAGE, SERF } from '../../wire/message-types.ts'

@@ -14,11 +14,12 @@
  * In a large cluster, only the accusers and watchers of a suspect run the final check in time. The
  * other members wait for their dead message or a refutation, and check only if neither arrives.
  */
-import type { TimedPart } from '../../actors/actor.ts'
-import type { MemberLife } from '../../actors/commands.ts'
-import { STATUS } from '../../actors/event-records.ts'
-import type { ToGossip } from '../../actors/mail.ts'
+
 import { UnknownMember } from '../../errors/errors.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import type { MemberLife } from '../../mail/commands.ts'
+import { STATUS } from '../../mail/event-records.ts'
+import type { ToGossip } from '../../mail/mail.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { DeadlineHeap } from '../../util/deadline-heap.ts'
 import { Throttle } from '../../util/rate-limits.ts'

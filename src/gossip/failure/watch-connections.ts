@@ -10,9 +10,9 @@
  * Three are held. A better watcher replaces another only once its own connection has stayed open.
  * The replaced one is notified with a single byte, or it would mistake the close for an exit.
  */
-import type { Actor } from '../../actors/actor.ts'
-import type { Watcher, WatcherList } from '../../actors/mail.ts'
-import type { Streams } from '../../actors/transport.ts'
+import type { Actor } from '../../mail/actor.ts'
+import type { Watcher, WatcherList } from '../../mail/mail.ts'
+import type { Streams } from '../../mail/transport.ts'
 import { CLOSE_REASON } from '../streams/watched-streams.ts'
 import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 

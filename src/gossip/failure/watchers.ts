@@ -5,8 +5,8 @@
  * It also tracks the members that this one watches. When its predecessors on the ring are suspected
  * or dead, it takes over the members that they watched.
  */
-import type { TimedPart } from '../../actors/actor.ts'
-import type { Watcher } from '../../actors/mail.ts'
+import type { TimedPart } from '../../mail/actor.ts'
+import type { Watcher } from '../../mail/mail.ts'
 import { fromLatin, textOf } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 import { writeStream } from '../../wire/framing/stream-writer.ts'

@@ -2,7 +2,7 @@
  * The option `confirmedBy`. In a mixed cluster, members without an admission rule accept newcomers
  * that others reject, so the first member that responds proves nothing about the others.
  */
-import type { ResolvedAddress } from '../../actors/mail.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import { formatIp } from '../../wire/address.ts'
 import { decodeTags, hasTagValue } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'

@@ -3,8 +3,8 @@
  * does not block the other names.
  */
 
-import type { Clock } from '../../actors/actor.ts'
-import type { ResolvedAddress } from '../../actors/mail.ts'
+import type { Clock } from '../../mail/actor.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import type { GossipEnvironment } from '../environment.ts'
 

@@ -11,9 +11,9 @@
  *
  * With the option `confirmedBy`, a confirmed join waits once more, for the members that match it.
  */
-import type { Clock } from '../../actors/actor.ts'
-import type { LocalNode } from '../../actors/local-node.ts'
-import type { ResolvedAddress } from '../../actors/mail.ts'
+import type { Clock } from '../../mail/actor.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange, OldEvents, Reason } from '../streams/exchange.ts'

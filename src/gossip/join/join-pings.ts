@@ -1,5 +1,5 @@
 /** The pings of joins, which the detector sends. They test whether UDP works in both directions. */
-import type { ResolvedAddress } from '../../actors/mail.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import type { Outbox } from '../outbox.ts'
 

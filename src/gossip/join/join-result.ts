@@ -1,7 +1,8 @@
 /** The result of a join, as pure functions of the evidence that `join-confirmation.ts` collects. */
-import type { LocalNode } from '../../actors/local-node.ts'
-import type { ResolvedAddress } from '../../actors/mail.ts'
+
 import type { Doubt, Refusal } from '../../errors/errors.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import { formatAddress } from '../../wire/address.ts'
 import type { PeerEntry } from '../table/own-entry.ts'

@@ -4,8 +4,8 @@
  * silent delay the answer by `MAX_SILENCE_MS` at most. Each process has one call pending at most.
  */
 
-import type { JoinOutcome } from '../../actors/commands.ts'
 import type { FolkmootError, JoinRefused } from '../../errors/errors.ts'
+import type { JoinOutcome } from '../../mail/commands.ts'
 import type { GossipContext } from '../context.ts'
 import { isRefusalOfCluster, unreachedError } from './refusals.ts'
 import type { Rejoin } from './rejoin.ts'

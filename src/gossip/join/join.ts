@@ -5,11 +5,11 @@
  *     which seeds --> resolve, dial, push/pull --> announce --> wait until a member lists this one
  */
 
-import type { GossipCommand } from '../../actors/commands.ts'
-import type { ResolvedAddress } from '../../actors/mail.ts'
-import type { Connection } from '../../actors/notices.ts'
 import type { SeedOutcome } from '../../errors/errors.ts'
 import { type FolkmootError, JoinRefused, JoinUnconfirmed } from '../../errors/errors.ts'
+import type { GossipCommand } from '../../mail/commands.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
+import type { Connection } from '../../mail/notices.ts'
 import type { Gauges } from '../../util/metric-names.ts'
 import type { Claim } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'

@@ -4,7 +4,7 @@
  * whole cluster do not grow with its size. Another process at a failed member's address gets no state.
  */
 
-import { STATUS } from '../../actors/event-records.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'

@@ -9,11 +9,11 @@
  * member has joined, but another process at such an address gets no state.
  */
 
-import type { RestoredState } from '../../actors/commands.ts'
-import { EventReader } from '../../actors/event-records.ts'
-import type { ResolvedAddress, Self } from '../../actors/mail.ts'
-import type { Connection } from '../../actors/notices.ts'
 import type { SeedOutcome } from '../../errors/errors.ts'
+import type { RestoredState } from '../../mail/commands.ts'
+import { EventReader } from '../../mail/event-records.ts'
+import type { ResolvedAddress, Self } from '../../mail/mail.ts'
+import type { Connection } from '../../mail/notices.ts'
 import { withJitter } from '../../util/backoff.ts'
 import { BoundedMap, BoundedSet } from '../../util/bounded-map.ts'
 import { isMapped, parseIp } from '../../wire/address.ts'

@@ -8,8 +8,8 @@
  *
  * Nothing is due while an attempt is in flight, or after this member has begun to leave.
  */
-import type { Clock } from '../../actors/actor.ts'
-import type { LocalNode } from '../../actors/local-node.ts'
+import type { Clock } from '../../mail/actor.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
 import { Backoff } from '../../util/backoff.ts'
 import type { Random } from '../../util/random.ts'
 

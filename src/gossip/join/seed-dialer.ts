@@ -10,9 +10,9 @@
  * one dial at a time.
  */
 
-import type { LocalNode } from '../../actors/local-node.ts'
-import type { ResolvedAddress } from '../../actors/mail.ts'
 import type { Refusal, SeedOutcome } from '../../errors/errors.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
+import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
 import { formatAddress, literalOf, parseAddress } from '../../wire/address.ts'
 import { isLoopback } from '../../wire/networks.ts'

@@ -6,7 +6,7 @@
  * Such a member is sent a new leave intent directly. If it is staying, it refutes that with a join
  * intent that overrides both. Serf shows such a member as leaving until it restarts.
  */
-import { STATUS } from '../../actors/event-records.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { DirectMessages } from '../events/direct-messages.ts'

@@ -17,8 +17,8 @@
  *     arriving    alive, new address
  */
 
-import type { SnapshotMember } from '../../actors/commands.ts'
-import type { AddressChange } from '../../actors/mail.ts'
+import type { SnapshotMember } from '../../mail/commands.ts'
+import type { AddressChange } from '../../mail/mail.ts'
 import { isAddressFixed } from '../../options/addresses.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { formatAddress, formatIp, parseIp } from '../../wire/address.ts'

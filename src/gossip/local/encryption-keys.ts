@@ -5,7 +5,7 @@
  *     dispatch -- keyring 7 --> gossip -- keyring 7 --> detector
  *     dispatch <- keyring-set 7 -- gossip <- keyring-set 7 -- detector
  */
-import type { ToGossip } from '../../actors/mail.ts'
+import type { ToGossip } from '../../mail/mail.ts'
 import { isLoopback, scopeOf } from '../../wire/networks.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'

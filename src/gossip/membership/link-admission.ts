@@ -10,7 +10,7 @@
  * process with the same name, so the delay lets the alive message of a new process arrive first.
  */
 
-import { STATUS } from '../../actors/event-records.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import { BoundedMap, BoundedSet } from '../../util/bounded-map.ts'
 import { textOf, toLatin } from '../../util/bytes.ts'
 import { LimitedLog } from '../../util/log-limiter.ts'

@@ -14,7 +14,7 @@
  * The tombstone rejects old alive messages. A push/pull shows it to the member, which can then send
  * a newer one.
  */
-import { EVENT, STATUS } from '../../actors/event-records.ts'
+import { EVENT, STATUS } from '../../mail/event-records.ts'
 import { ruledTimeout } from '../../options/reap-rules.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { Throttle, TokenBucket } from '../../util/rate-limits.ts'

@@ -10,7 +10,7 @@
  * without a join intent, such as Serf's rejoin from a snapshot, is not detected.
  */
 
-import type { MemberRestart } from '../../actors/notices.ts'
+import type { MemberRestart } from '../../mail/notices.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'

@@ -6,8 +6,8 @@
  * A state that is too large for peers is sent in parts, a different one each time.
  */
 
-import type { SeenEvent } from '../../actors/event-records.ts'
-import { STATUS } from '../../actors/event-records.ts'
+import type { SeenEvent } from '../../mail/event-records.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
 import { writeNodeFromSlab, writePushPullHeader } from '../../wire/messages/claim.ts'
 import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-repair.ts'

@@ -12,8 +12,8 @@
  * The deadline is absolute, so a peer cannot keep a stream open by trickling bytes.
  */
 
-import type { ToGossip } from '../../actors/mail.ts'
 import type { Refusal } from '../../errors/errors.ts'
+import type { ToGossip } from '../../mail/mail.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { FramingWarnings } from '../../util/log-limiter.ts'
 import type { MetricName } from '../../util/metric-names.ts'

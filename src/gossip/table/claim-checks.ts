@@ -1,5 +1,5 @@
 /** Validates alive messages, and compares them with the member table. */
-import type { LocalNode } from '../../actors/local-node.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
 import { isMapped } from '../../wire/address.ts'
 import { type Claim, MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type { MemberTable } from './member-table.ts'

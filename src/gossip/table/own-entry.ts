@@ -1,6 +1,6 @@
 /** How peers list this node in their states and messages, which shows whether a join succeeded. */
 
-import type { LocalNode } from '../../actors/local-node.ts'
+import type { LocalNode } from '../../mail/local-node.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import { STATE } from '../../wire/message-types.ts'
 import type { Claim } from '../../wire/messages/claim.ts'

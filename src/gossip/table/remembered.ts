@@ -1,7 +1,7 @@
 /** Members that this node knew before a restart or a change of its address, as seeds. */
 
-import type { SnapshotMember } from '../../actors/commands.ts'
-import type { Self } from '../../actors/mail.ts'
+import type { SnapshotMember } from '../../mail/commands.ts'
+import type { Self } from '../../mail/mail.ts'
 import { fromLatin } from '../../util/bytes.ts'
 import { formatAddress } from '../../wire/address.ts'
 

@@ -3,8 +3,8 @@
  * transition. The seed in its message repeats the run.
  */
 
-import { type DeliveredState, deliveredStateOf, isLegal, stateAfter } from '../../actors/event-folding.ts'
-import { EVENT, STATUS } from '../../actors/event-records.ts'
+import { type DeliveredState, deliveredStateOf, isLegal, stateAfter } from '../../mail/event-folding.ts'
+import { EVENT, STATUS } from '../../mail/event-records.ts'
 import type { Transition } from '../node/application.ts'
 
 export class InvariantBroken extends Error {

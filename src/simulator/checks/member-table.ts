@@ -2,9 +2,10 @@
  * Checks the member table of a process. After each turn of gossip, the rows are compared with their
  * earlier state, and the protocol must allow each change.
  */
-import { STATUS } from '../../actors/event-records.ts'
+
 import type { MemberTable } from '../../gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../gossip/table/protocol-rules.ts'
+import { STATUS } from '../../mail/event-records.ts'
 import { fromLatin, toLatin } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
 

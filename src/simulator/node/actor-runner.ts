@@ -3,7 +3,7 @@
  * a random delay, which makes the timing of real threads reproducible from a seed. Mail can be
  * cloned, to prove that actors share no memory.
  */
-import type { Actor, Lane, Mailbox } from '../../actors/actor.ts'
+import type { Actor, Lane, Mailbox } from '../../mail/actor.ts'
 import type { SeededRandom } from '../../util/random.ts'
 import type { Schedule } from '../schedule.ts'
 

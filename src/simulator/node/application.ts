@@ -3,13 +3,13 @@
  * keeps the members, and reports the transitions that a real application would see.
  */
 
-import type { QueryProgress } from '../../actors/commands.ts'
-import { EVENT, EventReader } from '../../actors/event-records.ts'
-import type { EventDelivery, FromRelay, MirrorUpdate } from '../../actors/mail.ts'
-import { type Member, memberOf } from '../../actors/member.ts'
-import { type QueryRecord, readQueryRecord } from '../../actors/query-records.ts'
 import type { ActorName } from '../../errors/errors.ts'
 import type { SerializedError } from '../../errors/serialize.ts'
+import type { QueryProgress } from '../../mail/commands.ts'
+import { EVENT, EventReader } from '../../mail/event-records.ts'
+import type { EventDelivery, FromRelay, MirrorUpdate } from '../../mail/mail.ts'
+import { type Member, memberOf } from '../../mail/member.ts'
+import { type QueryRecord, readQueryRecord } from '../../mail/query-records.ts'
 import { textOf } from '../../util/bytes.ts'
 import type { LogLevel } from '../../util/log-limiter.ts'
 

@@ -2,10 +2,11 @@
  * Connects a real `Cluster` to the simulated actors. Commands and replies take the time of mail
  * between threads. The main thread can be stopped while the actors continue.
  */
-import type { Reply } from '../../actors/actor.ts'
-import { type Command, isFor } from '../../actors/commands.ts'
-import type { DeliveryControl, ToRelay } from '../../actors/mail.ts'
+
 import type { Actors } from '../../cluster/environment.ts'
+import type { Reply } from '../../mail/actor.ts'
+import { type Command, isFor } from '../../mail/commands.ts'
+import type { DeliveryControl, ToRelay } from '../../mail/mail.ts'
 import type { Random } from '../../util/random.ts'
 import type { Schedule } from '../schedule.ts'
 import type { SimulatedNode } from './node.ts'

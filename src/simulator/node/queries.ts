@@ -5,8 +5,8 @@ import type {
   QueryEnding,
   QueryProgress,
   QueryRequest,
-} from '../../actors/commands.ts'
-import type { QueryRecord } from '../../actors/query-records.ts'
+} from '../../mail/commands.ts'
+import type { QueryRecord } from '../../mail/query-records.ts'
 
 /** A query and its results so far. */
 export interface SimulatedQuery {

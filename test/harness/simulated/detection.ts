@@ -5,9 +5,9 @@
  * e/(e-1) = 1.58 for large N.
  */
 
-import type { Actor } from '../../../src/actors/actor.ts'
-import type { ToGossip } from '../../../src/actors/mail.ts'
 import { suspicionMin } from '../../../src/gossip/table/protocol-rules.ts'
+import type { Actor } from '../../../src/mail/actor.ts'
+import type { ToGossip } from '../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { quantile } from '../report/statistics.ts'
 import { curve, isFailure, Meter, mean, type Pool, restingPool, type Step } from './pool.ts'

@@ -2,11 +2,11 @@
  * A detector without the rest of a member, in virtual time. Everything that it sends is recorded.
  */
 
-import type { Reply } from '../../../src/actors/actor.ts'
-import type { DetectorCommand } from '../../../src/actors/commands.ts'
-import type { ToDetector, ToGossip } from '../../../src/actors/mail.ts'
-import { addMessage, type PeerState } from '../../../src/actors/message-batches.ts'
 import { Detector } from '../../../src/detector/detector.ts'
+import type { Reply } from '../../../src/mail/actor.ts'
+import type { DetectorCommand } from '../../../src/mail/commands.ts'
+import type { ToDetector, ToGossip } from '../../../src/mail/mail.ts'
+import { addMessage, type PeerState } from '../../../src/mail/message-batches.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'

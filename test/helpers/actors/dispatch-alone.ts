@@ -2,8 +2,10 @@
  * Dispatch without the rest of a member, in virtual time. Everything that it sends is recorded, and
  * each query is broadcast at once.
  */
-import type { Reply } from '../../../src/actors/actor.ts'
-import type { DispatchCommand, QueryProgress, QueryRequest } from '../../../src/actors/commands.ts'
+
+import { Dispatch } from '../../../src/dispatch/dispatch.ts'
+import type { Reply } from '../../../src/mail/actor.ts'
+import type { DispatchCommand, QueryProgress, QueryRequest } from '../../../src/mail/commands.ts'
 import {
   EVENT,
   EventReader,
@@ -11,11 +13,10 @@ import {
   STATUS,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../src/actors/event-records.ts'
-import type { FileOperation, ToGossip } from '../../../src/actors/mail.ts'
-import { addMessage } from '../../../src/actors/message-batches.ts'
-import { type QueryRecord, readQueryRecord, writeQueryRecord } from '../../../src/actors/query-records.ts'
-import { Dispatch } from '../../../src/dispatch/dispatch.ts'
+} from '../../../src/mail/event-records.ts'
+import type { FileOperation, ToGossip } from '../../../src/mail/mail.ts'
+import { addMessage } from '../../../src/mail/message-batches.ts'
+import { type QueryRecord, readQueryRecord, writeQueryRecord } from '../../../src/mail/query-records.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { DEFAULT_REQUEST } from '../../../src/simulator/node/queries.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'

@@ -1,9 +1,9 @@
 /** A gossip actor among the members `a`, `b` and `c`, for tests of numbered user events. */
 import assert from 'node:assert/strict'
-import type { RestoredState } from '../../../src/actors/commands.ts'
-import { EVENT, EventReader } from '../../../src/actors/event-records.ts'
-import { eachOutgoing } from '../../../src/actors/message-batches.ts'
 import type { PeerEvents } from '../../../src/gossip/events/user-events.ts'
+import type { RestoredState } from '../../../src/mail/commands.ts'
+import { EVENT, EventReader } from '../../../src/mail/event-records.ts'
+import { eachOutgoing } from '../../../src/mail/message-batches.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { textOf } from '../../../src/util/bytes.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'

@@ -1,8 +1,8 @@
 /** The `HostState` of a share in virtual time, with a member whose replies the test controls. */
 import assert from 'node:assert/strict'
-import type { Reply } from '../../../src/actors/actor.ts'
-import type { Command, SharedState } from '../../../src/actors/commands.ts'
-import type { Self, ToDispatch, ToRelay } from '../../../src/actors/mail.ts'
+import type { Reply } from '../../../src/mail/actor.ts'
+import type { Command, SharedState } from '../../../src/mail/commands.ts'
+import type { Self, ToDispatch, ToRelay } from '../../../src/mail/mail.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID, HostState } from '../../../workers/share/host-state.ts'

@@ -1,4 +1,4 @@
-import { addPeerNumbers, type PeerUpdate } from '../../../src/actors/message-batches.ts'
+import { addPeerNumbers, type PeerUpdate } from '../../../src/mail/message-batches.ts'
 import type { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 
 /** Adds an update for the detector, as gossip does from its member table. */

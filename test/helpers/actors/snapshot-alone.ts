@@ -1,14 +1,14 @@
 /** A snapshot on a simulated disk, without the rest of a member. */
 
+import { type FileError, FileRequests } from '../../../src/dispatch/files/file-requests.ts'
+import { Snapshot } from '../../../src/dispatch/files/snapshot.ts'
+import type { SnapshotContent } from '../../../src/dispatch/files/snapshot-format.ts'
 import {
   EVENT,
   type MemberEventKind,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../src/actors/event-records.ts'
-import { type FileError, FileRequests } from '../../../src/dispatch/files/file-requests.ts'
-import { Snapshot } from '../../../src/dispatch/files/snapshot.ts'
-import type { SnapshotContent } from '../../../src/dispatch/files/snapshot-format.ts'
+} from '../../../src/mail/event-records.ts'
 import { SimulatedDisk } from '../../../src/simulator/disk.ts'
 import { Schedule } from '../../../src/simulator/schedule.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'

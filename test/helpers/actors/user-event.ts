@@ -1,5 +1,5 @@
 /** User events as gossip hands them to dispatch. */
-import type { UserEventFields } from '../../../src/actors/event-records.ts'
+import type { UserEventFields } from '../../../src/mail/event-records.ts'
 
 export interface Sender {
   name: string

@@ -4,9 +4,9 @@
  */
 import { syncBuiltinESMExports } from 'node:module'
 import threads, { type MessagePort, type ResourceLimits, type WorkerOptions } from 'node:worker_threads'
-import type { CommandType } from '../../../src/actors/commands.ts'
 import type { ActorName } from '../../../src/errors/errors.ts'
 import { Gossip } from '../../../src/gossip/gossip.ts'
+import type { CommandType } from '../../../src/mail/commands.ts'
 import { modulePath } from '../checkout.ts'
 import { commandKey, type Fault, instrumentRuntimes, MALFORMED, type Runtime } from './runtimes.ts'
 import type { FaultData } from './thread-preload.ts'

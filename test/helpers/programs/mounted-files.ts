@@ -5,8 +5,8 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { FileOutcome } from '../../../src/actors/mail.ts'
 import { FileRequests } from '../../../src/dispatch/files/file-requests.ts'
+import type { FileOutcome } from '../../../src/mail/mail.ts'
 import { DiskFiles } from '../../../workers/runtime/disk-files.ts'
 
 const [root] = process.argv.slice(2)

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EventReader } from '../../../src/actors/event-records.ts'
-import { memberOf } from '../../../src/actors/member.ts'
 import { RecentIntents } from '../../../src/gossip/membership/intents.ts'
+import { EventReader } from '../../../src/mail/event-records.ts'
+import { memberOf } from '../../../src/mail/member.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { LamportClock } from '../../../src/util/lamport-clock.ts'
 import { decodeTags, encodeTags } from '../../../src/wire/tags.ts'

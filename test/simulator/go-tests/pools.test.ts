@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Actor } from '../../../src/actors/actor.ts'
-import type { ToGossip } from '../../../src/actors/mail.ts'
-import { addMessage, eachMessage } from '../../../src/actors/message-batches.ts'
+import type { Actor } from '../../../src/mail/actor.ts'
+import type { ToGossip } from '../../../src/mail/mail.ts'
+import { addMessage, eachMessage } from '../../../src/mail/message-batches.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { MESSAGE, SERF } from '../../../src/wire/message-types.ts'

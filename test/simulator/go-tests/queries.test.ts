@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NewQuery } from '../../../src/actors/mail.ts'
+import type { NewQuery } from '../../../src/mail/mail.ts'
 import { World } from '../../harness/simulated/simulator.ts'
 import { LoneDispatch, queryMessage } from '../../helpers/actors/dispatch-alone.ts'
 import { LoneGossip, utf8 } from '../../helpers/actors/gossip-alone.ts'

@@ -1,8 +1,8 @@
 /** Folding for a slow application: the table, and any possible history. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type DeliveredState, foldEvents, isLegal, stateAfter } from '../../../src/actors/event-folding.ts'
-import { EVENT } from '../../../src/actors/event-records.ts'
+import { type DeliveredState, foldEvents, isLegal, stateAfter } from '../../../src/mail/event-folding.ts'
+import { EVENT } from '../../../src/mail/event-records.ts'
 import fc from '../../helpers/fast-check.ts'
 
 const {

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, EventReader, writeMemberRecord } from '../../../src/actors/event-records.ts'
-import { type MemberRecords, PackedMembers } from '../../../src/actors/packed-members.ts'
+import { EVENT, EventReader, writeMemberRecord } from '../../../src/mail/event-records.ts'
+import { type MemberRecords, PackedMembers } from '../../../src/mail/packed-members.ts'
 import { SharedMembers, SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import fc from '../../helpers/fast-check.ts'

@@ -1,12 +1,12 @@
 /** The requests that a client sends to an agent, and how it reads responses and errors. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { QueryRequest } from '../../../src/actors/commands.ts'
 import { RpcClosed } from '../../../src/agent/rpc/client.ts'
 import { RpcError } from '../../../src/agent/rpc/errors.ts'
 import { RpcMalformed } from '../../../src/agent/rpc/reader.ts'
 import { errorOf } from '../../../src/client/agent-session.ts'
 import { ClientClosed, KeysUnconfirmed } from '../../../src/errors/agent.ts'
+import type { QueryRequest } from '../../../src/mail/commands.ts'
 import { ScriptedAgent } from './scripted-agent.ts'
 import { settled } from './virtual-timers.ts'
 

@@ -1,10 +1,10 @@
 /** `events()` of a client: its buffer, and what its reader gets when there is no more room. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withMethods } from '../../../src/actors/payload.ts'
 import { ClientEventIterator, type EventsOptions } from '../../../src/client/event-reader.ts'
 import type { ClientEvent } from '../../../src/client/event-types.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
+import { withMethods } from '../../../src/mail/payload.ts'
 
 const user = (name: string): ClientEvent =>
   withMethods({ type: 'user-event', name, payload: new Uint8Array(0), lamportTime: 1, coalesce: false })

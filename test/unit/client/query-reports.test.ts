@@ -1,9 +1,9 @@
 /** When a query of a client ends before its deadline. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { QueryRequest } from '../../../src/actors/commands.ts'
 import type { Member } from '../../../src/client/member.ts'
 import { QueryReports } from '../../../src/client/query-reports.ts'
+import type { QueryRequest } from '../../../src/mail/commands.ts'
 
 const versions = { min: 1, max: 5, current: 4 }
 const MEMBERS = (['a alive', 'b alive', 'c failed'] as const).map(

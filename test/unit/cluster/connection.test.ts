@@ -1,8 +1,8 @@
 /** `cluster.connection` in virtual time. `test/cluster/join.test.ts` tests it over sockets. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Connection, ConnectionChange, NameConflict } from '../../../src/actors/notices.ts'
 import { WaitingNotices } from '../../../src/dispatch/delivery/delivery.ts'
+import type { Connection, ConnectionChange, NameConflict } from '../../../src/mail/notices.ts'
 import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
 
 const MINUTE = 60_000

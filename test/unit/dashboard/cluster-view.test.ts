@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Change, HistoryEntry } from '../../../src/actors/history-entry.ts'
-import type { Member, MemberStatus } from '../../../src/actors/member.ts'
-import { withMethods } from '../../../src/actors/payload.ts'
 import { ClusterView } from '../../../src/dashboard/cluster-view.ts'
+import type { Change, HistoryEntry } from '../../../src/mail/history-entry.ts'
+import type { Member, MemberStatus } from '../../../src/mail/member.ts'
+import { withMethods } from '../../../src/mail/payload.ts'
 
 const RANGE = { min: 2, max: 5, current: 5 }
 

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addOutgoing } from '../../../src/actors/message-batches.ts'
+import { addOutgoing } from '../../../src/mail/message-batches.ts'
 import { framingOf } from '../../../src/options/encryption.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'

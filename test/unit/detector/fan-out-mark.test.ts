@@ -1,7 +1,7 @@
 /** A marked packet went to all members, unless the network loses datagrams. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage, isFannedOut } from '../../../src/actors/message-batches.ts'
+import { eachMessage, isFannedOut } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../../src/wire/messages/fan-out-mark.ts'
 import { writeAck } from '../../../src/wire/messages/pings.ts'

@@ -1,14 +1,14 @@
 /** The hand-off queue: when messages go to gossip, and how many may wait. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ToGossip } from '../../../src/actors/mail.ts'
-import { eachMessage } from '../../../src/actors/message-batches.ts'
 import {
   BURST_BATCH_DELAY_MS,
   DUPLICATE_BATCH_DELAY_MS,
   HandoffQueue,
   LONG_BURST_BATCHES,
 } from '../../../src/detector/handoff-queue.ts'
+import type { ToGossip } from '../../../src/mail/mail.ts'
+import { eachMessage } from '../../../src/mail/message-batches.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 

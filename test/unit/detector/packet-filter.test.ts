@@ -1,8 +1,8 @@
 /** The options `cidrsAllowed` and `requireNodeNames` for single packets. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage } from '../../../src/actors/message-batches.ts'
 import { DUPLICATE_BATCH_DELAY_MS } from '../../../src/detector/handoff-queue.ts'
+import { eachMessage } from '../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import type { Body } from '../../../src/wire/messages/table-codec.ts'

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addOutgoing } from '../../../src/actors/message-batches.ts'
+import { addOutgoing } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../../src/util/random.ts'

@@ -1,8 +1,8 @@
 /** Broadcasts that pings and acks carry: how many fit, how often, and for how long. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { addMessage } from '../../../src/actors/message-batches.ts'
 import { Piggyback } from '../../../src/detector/piggyback.ts'
+import { addMessage } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { compoundRoom } from '../../../src/wire/framing/framing.ts'

@@ -1,7 +1,7 @@
 /** Rounds of gossip at the ticks and between them, as the actor plans them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage, eachOutgoing } from '../../../src/actors/message-batches.ts'
+import { eachMessage, eachOutgoing } from '../../../src/mail/message-batches.ts'
 import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../helpers/actors/gossip-alone.ts'
 
 const AT_ONCE = { extraGossipRounds: 200 }

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, EventReader, STATUS } from '../../../src/actors/event-records.ts'
-import { LocalNode } from '../../../src/actors/local-node.ts'
-import type { ToDispatch } from '../../../src/actors/mail.ts'
 import { Outbox } from '../../../src/gossip/outbox.ts'
 import { MemberTable } from '../../../src/gossip/table/member-table.ts'
+import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
+import { LocalNode } from '../../../src/mail/local-node.ts'
+import type { ToDispatch } from '../../../src/mail/mail.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
 
 /** Two members that have just joined while join events are held. */

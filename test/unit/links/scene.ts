@@ -1,8 +1,8 @@
 /** What the tests of links share. */
 import assert from 'node:assert/strict'
-import type { LinkOpener } from '../../../src/actors/commands.ts'
 import { RequestFailed } from '../../../src/errors/links.ts'
 import type { Reply } from '../../../src/links/types.ts'
+import type { LinkOpener } from '../../../src/mail/commands.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
 import { writeOffer } from '../../../src/wire/messages/link-opener.ts'
 import { type End, type Host, LinkWorld } from '../../helpers/link-world.ts'

@@ -1,7 +1,7 @@
 /** The bounds of the calls that wait for a shared member. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Command } from '../../../src/actors/commands.ts'
+import type { Command } from '../../../src/mail/commands.ts'
 import { CallQueue } from '../../../workers/share/call-queue.ts'
 
 const eventOf = (bytes: number): Command => ({

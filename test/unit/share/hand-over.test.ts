@@ -1,7 +1,7 @@
 /** The host process of a share shuts down: who is next, and what moves. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Command } from '../../../src/actors/commands.ts'
+import type { Command } from '../../../src/mail/commands.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID } from '../../../workers/share/host-state.ts'

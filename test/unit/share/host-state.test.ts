@@ -1,10 +1,10 @@
 /** The host process of a share: admission, routing, tags and the member's leave. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Reply } from '../../../src/actors/actor.ts'
-import type { Command, QueryRequest } from '../../../src/actors/commands.ts'
 import { BroadcastTimeout, TagsTooLarge } from '../../../src/errors/errors.ts'
 import { serializeError } from '../../../src/errors/serialize.ts'
+import type { Reply } from '../../../src/mail/actor.ts'
+import type { Command, QueryRequest } from '../../../src/mail/commands.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID } from '../../../workers/share/host-state.ts'
 import { LoneHost, OK, SELF } from '../../helpers/actors/lone-host.ts'

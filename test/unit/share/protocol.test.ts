@@ -12,9 +12,9 @@ import {
   writeEventsLost,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../src/actors/event-records.ts'
-import { SummedEvents } from '../../../src/actors/event-summary.ts'
-import { writeQueryRecord } from '../../../src/actors/query-records.ts'
+} from '../../../src/mail/event-records.ts'
+import { SummedEvents } from '../../../src/mail/event-summary.ts'
+import { writeQueryRecord } from '../../../src/mail/query-records.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { QueryCursor } from '../../../src/wire/messages/queries.ts'
 import { PROTOCOL } from '../../../workers/share/handshake.ts'
@@ -31,7 +31,7 @@ const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e' }
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
   'workers/share/handshake.ts': ['Hello', 'HelloResponse'],
-  'src/actors/commands.ts': ['Answers'],
+  'src/mail/commands.ts': ['Answers'],
 }
 
 /** The declarations of the message types and of all types in them, without comments and layout. */

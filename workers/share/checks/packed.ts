@@ -1,14 +1,15 @@
 /** Checks the binary formats in the messages of a host process, whose readers trust every length. */
+
+import { newCrashMemory } from '../../../src/gossip/crash-memory.ts'
 import {
   EVENT,
   EVENT_HEADER_BYTES,
   EventReader,
   MEMBER_HEADER_BYTES,
   STATUS,
-} from '../../../src/actors/event-records.ts'
-import type { EventDelivery } from '../../../src/actors/mail.ts'
-import { readQueryRecord } from '../../../src/actors/query-records.ts'
-import { newCrashMemory } from '../../../src/gossip/crash-memory.ts'
+} from '../../../src/mail/event-records.ts'
+import type { EventDelivery } from '../../../src/mail/mail.ts'
+import { readQueryRecord } from '../../../src/mail/query-records.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 import { MAX_TAGS_BYTES } from '../../../src/wire/tags.ts'
 import { CLOCKS_BYTES } from '../mail.ts'

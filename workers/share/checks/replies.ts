@@ -1,10 +1,11 @@
 /** What an attached process accepts as the reply to each command. */
-import type { Reply } from '../../../src/actors/actor.ts'
-import type { Answer, CommandType, CompletedPing } from '../../../src/actors/commands.ts'
-import type { HistoryEntry } from '../../../src/actors/history-entry.ts'
-import type { NetworkCoordinate, PathReport } from '../../../src/actors/network-types.ts'
+
 import type { SeedOutcome } from '../../../src/errors/errors.ts'
 import type { SerializedError } from '../../../src/errors/serialize.ts'
+import type { Reply } from '../../../src/mail/actor.ts'
+import type { Answer, CommandType, CompletedPing } from '../../../src/mail/commands.ts'
+import type { HistoryEntry } from '../../../src/mail/history-entry.ts'
+import type { NetworkCoordinate, PathReport } from '../../../src/mail/network-types.ts'
 import type { HistogramState } from '../../../src/util/histogram.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 import type { TagsSet } from '../mail.ts'

@@ -1,7 +1,7 @@
 /** What the host process accepts from another process. */
-import type { AcceptedEvent, Command, QueryRequest, TagChange } from '../../../src/actors/commands.ts'
-import type { DeliveryControl, ToRelay } from '../../../src/actors/mail.ts'
-import type { QueryOrigin } from '../../../src/actors/query-records.ts'
+import type { AcceptedEvent, Command, QueryRequest, TagChange } from '../../../src/mail/commands.ts'
+import type { DeliveryControl, ToRelay } from '../../../src/mail/mail.ts'
+import type { QueryOrigin } from '../../../src/mail/query-records.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 import { MAX_TAGS_BYTES } from '../../../src/wire/tags.ts'
 import type { FrameLimits } from '../frames.ts'

@@ -3,9 +3,10 @@
  * and so must the application's mirror and the events that it has seen. No broadcast may be left in
  * a queue.
  */
-import { STATUS } from '../../../../src/actors/event-records.ts'
-import { type Member, memberOf } from '../../../../src/actors/member.ts'
+
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
+import { STATUS } from '../../../../src/mail/event-records.ts'
+import { type Member, memberOf } from '../../../../src/mail/member.ts'
 import { nameOf } from '../../../../src/simulator/checks/member-table.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'

@@ -3,9 +3,10 @@
  * time that follows from the protocol. Then a user event, a query, keys and the detection of a
  * failure are checked. The episodes come last. `EventRule` judges all user events of the run.
  */
-import type { Actor } from '../../../../src/actors/actor.ts'
-import type { ToGossip } from '../../../../src/actors/mail.ts'
+
 import { NODE_STATE, pushPullPeriod, suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
+import type { Actor } from '../../../../src/mail/actor.ts'
+import type { ToGossip } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { InvariantBroken } from '../../../../src/simulator/checks/events.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { withMethods } from '../../../../src/actors/payload.ts'
 import type { UserEvent } from '../../../../src/cluster/event-types.ts'
 import { EventIterator, type IteratorContext } from '../../../../src/cluster/events/event-iterator.ts'
 import { InvalidArgument, SubscriptionOverflow } from '../../../../src/errors/errors.ts'
+import { withMethods } from '../../../../src/mail/payload.ts'
 
 const context: IteratorContext = { members: () => [], ended: () => undefined }
 

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, STATUS, writeMemberRecord } from '../../../../src/actors/event-records.ts'
-import type { EventDelivery } from '../../../../src/actors/mail.ts'
 import { EventQueue } from '../../../../src/cluster/events/event-queue.ts'
 import { DeliveredMembers } from '../../../../src/cluster/members/delivered-members.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
+import { EVENT, STATUS, writeMemberRecord } from '../../../../src/mail/event-records.ts'
+import type { EventDelivery } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 
 const REST = { type: 'events', told: 'all', lagged: 0, folded: 0 } as const

@@ -1,9 +1,9 @@
 /** Queries that the application may still answer: how long they are kept. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withMethods } from '../../../../src/actors/payload.ts'
 import type { QueryEvent } from '../../../../src/cluster/event-types.ts'
 import { OpenQueries } from '../../../../src/cluster/events/open-queries.ts'
+import { withMethods } from '../../../../src/mail/payload.ts'
 
 test('forgets a query that nobody has answered when its deadline has passed', async () => {
   let now = 0

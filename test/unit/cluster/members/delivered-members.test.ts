@@ -1,8 +1,8 @@
 /** `RowOverlay`, compared with a map after random steps. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, EventReader, writeMemberRecord } from '../../../../src/actors/event-records.ts'
 import { RowOverlay } from '../../../../src/cluster/members/delivered-members.ts'
+import { EVENT, EventReader, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import fc from '../../../helpers/fast-check.ts'
 

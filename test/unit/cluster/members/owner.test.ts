@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test } from 'node:test'
-import type { Member } from '../../../../src/actors/member.ts'
 import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/members/owner.ts'
 import { Cluster } from '../../../../src/index.ts'
+import type { Member } from '../../../../src/mail/member.ts'
 import { eventually } from '../../../helpers/eventually.ts'
 import { madeUpMember } from '../../../helpers/made-up-member.ts'
 

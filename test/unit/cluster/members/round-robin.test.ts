@@ -1,8 +1,8 @@
 /** The turns of `pick()`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Member } from '../../../../src/actors/member.ts'
 import { RoundRobin } from '../../../../src/cluster/members/round-robin.ts'
+import type { Member } from '../../../../src/mail/member.ts'
 import { madeUpMember } from '../../../helpers/made-up-member.ts'
 
 const listOf = (names: string): readonly Member[] => [...names].map(madeUpMember)

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/actors/commands.ts'
 import { type Ask, answerTo } from '../../../../src/cluster/actor-client.ts'
 import { completedPings } from '../../../../src/cluster/network.ts'
 import { ActorExited, ClusterClosed } from '../../../../src/errors/errors.ts'
+import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/mail/commands.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 

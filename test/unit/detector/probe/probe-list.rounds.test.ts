@@ -1,8 +1,8 @@
 /** Rounds of the probe list, while peers come and go. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PeerState } from '../../../../src/actors/message-batches.ts'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
+import type { PeerState } from '../../../../src/mail/message-batches.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
 import fc from '../../../helpers/fast-check.ts'
 

@@ -1,20 +1,20 @@
 /** Coalescing: which events are held, for how long, and what is delivered then. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type DeliveredState, isLegal, stateAfter } from '../../../../src/actors/event-folding.ts'
+import type { ClusterEvent } from '../../../../src/cluster/event-types.ts'
+import { EventQueue } from '../../../../src/cluster/events/event-queue.ts'
+import { DeliveredMembers } from '../../../../src/cluster/members/delivered-members.ts'
+import { Mirror } from '../../../../src/cluster/members/mirror.ts'
+import { type CoalesceRules, Coalescing } from '../../../../src/dispatch/delivery/coalescing.ts'
+import { type DeliveredState, isLegal, stateAfter } from '../../../../src/mail/event-folding.ts'
 import {
   EVENT,
   EventReader,
   type MemberEventKind,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../../src/actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts'
-import type { ClusterEvent } from '../../../../src/cluster/event-types.ts'
-import { EventQueue } from '../../../../src/cluster/events/event-queue.ts'
-import { DeliveredMembers } from '../../../../src/cluster/members/delivered-members.ts'
-import { Mirror } from '../../../../src/cluster/members/mirror.ts'
-import { type CoalesceRules, Coalescing } from '../../../../src/dispatch/delivery/coalescing.ts'
+} from '../../../../src/mail/event-records.ts'
+import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { checkOptions } from '../../../../src/options/options.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'

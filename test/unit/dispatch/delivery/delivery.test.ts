@@ -6,16 +6,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { type DeliveredState, isLegal, stateAfter } from '../../../../src/actors/event-folding.ts'
+import { Delivery } from '../../../../src/dispatch/delivery/delivery.ts'
+import { type DeliveredState, isLegal, stateAfter } from '../../../../src/mail/event-folding.ts'
 import {
   EVENT,
   EventReader,
   type MemberEventKind,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../../src/actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts'
-import { Delivery } from '../../../../src/dispatch/delivery/delivery.ts'
+} from '../../../../src/mail/event-records.ts'
+import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { userEvent } from '../../../helpers/actors/user-event.ts'
 import fc from '../../../helpers/fast-check.ts'

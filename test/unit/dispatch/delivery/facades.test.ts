@@ -1,16 +1,16 @@
 /** The facades of processes that share a member: each gets all events, at its own speed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Facades } from '../../../../src/dispatch/delivery/facades.ts'
+import { MemberView } from '../../../../src/dispatch/member-view.ts'
 import {
   EVENT,
   EventReader,
   type MemberEventKind,
   writeMemberRecord,
   writeUserEvent,
-} from '../../../../src/actors/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../../../src/actors/mail.ts'
-import { Facades } from '../../../../src/dispatch/delivery/facades.ts'
-import { MemberView } from '../../../../src/dispatch/member-view.ts'
+} from '../../../../src/mail/event-records.ts'
+import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
 import { type Sender, userEvent } from '../../../helpers/actors/user-event.ts'

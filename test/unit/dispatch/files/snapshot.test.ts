@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT } from '../../../../src/actors/event-records.ts'
+import { EVENT } from '../../../../src/mail/event-records.ts'
 import { LoneSnapshot, memberEvents, PATH, userEvents, utf8 } from '../../../helpers/actors/snapshot-alone.ts'
 import fc from '../../../helpers/fast-check.ts'
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, STATUS } from '../../../../src/actors/event-records.ts'
+import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../../../src/wire/messages/query-filters.ts'
 import { LoneDispatch, QUERY, text, utf8 } from '../../../helpers/actors/dispatch-alone.ts'
 

@@ -1,9 +1,9 @@
 /** The vote about the name of this node. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Notice } from '../../../../src/actors/notices.ts'
 import { NameConflictVote } from '../../../../src/dispatch/queries/name-conflict-vote.ts'
 import type { QueryHandlers } from '../../../../src/dispatch/queries/outgoing-queries.ts'
+import type { Notice } from '../../../../src/mail/notices.ts'
 import { writeConflictResponse } from '../../../../src/wire/messages/internal-queries.ts'
 
 const OWN = { ip: '10.0.0.1', port: 7946 }

@@ -1,7 +1,7 @@
 /** Queries of this node: which answers count, and when a query ends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, STATUS } from '../../../../src/actors/event-records.ts'
+import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { DEFAULT_REQUEST } from '../../../../src/simulator/node/queries.ts'
 import { answersOf, LoneDispatch, text, utf8 } from '../../../helpers/actors/dispatch-alone.ts'
 import fc from '../../../helpers/fast-check.ts'

@@ -1,7 +1,7 @@
 /** Queries that are sent again to members without an answer. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, STATUS } from '../../../../src/actors/event-records.ts'
+import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { LoneDispatch } from '../../../helpers/actors/dispatch-alone.ts'
 import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 

@@ -1,7 +1,7 @@
 /** Fan-outs: which news goes to every member at once, and how its receivers pass it on. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/actors/message-batches.ts'
+import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/mail/message-batches.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../../../src/wire/messages/fan-out-mark.ts'
 import { writeNack } from '../../../../src/wire/messages/pings.ts'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { SeenEvent } from '../../../../src/actors/event-records.ts'
 import { SeenEvents } from '../../../../src/gossip/events/event-buffer.ts'
+import type { SeenEvent } from '../../../../src/mail/event-records.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 function event(name: string, payload: string | null): SeenEvent {

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NewQuery } from '../../../../src/actors/mail.ts'
-import { eachOutgoing } from '../../../../src/actors/message-batches.ts'
+import type { NewQuery } from '../../../../src/mail/mail.ts'
+import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { type QueryFields, writeRelay, writeResponse } from '../../../../src/wire/messages/queries.ts'
 import { encodeNameFilter } from '../../../../src/wire/messages/query-filters.ts'

@@ -1,7 +1,7 @@
 /** Where a sender's stream begins for a member, whatever the Lamport times of its events are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { RestoredState } from '../../../../src/actors/commands.ts'
+import type { RestoredState } from '../../../../src/mail/commands.ts'
 import {
   answer,
   EventMember,

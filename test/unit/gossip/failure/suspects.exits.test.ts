@@ -3,8 +3,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { CheckResult } from '../../../../src/actors/mail.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
+import type { CheckResult } from '../../../../src/mail/mail.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'

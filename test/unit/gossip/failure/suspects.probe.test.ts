@@ -1,7 +1,7 @@
 /** `cluster.probe()` in the gossip actor. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { CheckResult } from '../../../../src/actors/mail.ts'
+import type { CheckResult } from '../../../../src/mail/mail.ts'
 import { alive, dead, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 
 function withPeer(): LoneGossip {

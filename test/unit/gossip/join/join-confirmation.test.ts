@@ -5,14 +5,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LocalNode } from '../../../../src/actors/local-node.ts'
-import type { ToDetector } from '../../../../src/actors/mail.ts'
 import type { RequiredMember } from '../../../../src/gossip/join/confirmed-by.ts'
 import { JoinConfirmation, type PendingJoin } from '../../../../src/gossip/join/join-confirmation.ts'
 import { JoinPings } from '../../../../src/gossip/join/join-pings.ts'
 import type { JoinResult } from '../../../../src/gossip/join/join-result.ts'
 import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange.ts'
 import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
+import { LocalNode } from '../../../../src/mail/local-node.ts'
+import type { ToDetector } from '../../../../src/mail/mail.ts'
 
 const INTERVAL = 1_000
 const SEED = { ip: '10.0.0.1', port: 7946 }

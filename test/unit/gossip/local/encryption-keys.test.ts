@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachOutgoing } from '../../../../src/actors/message-batches.ts'
+import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { framingOf } from '../../../../src/options/encryption.ts'
 import { type ClusterOptions, checkOptions } from '../../../../src/options/options.ts'
 import { fillFrom, SeededRandom } from '../../../../src/util/random.ts'

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eachOutgoing } from '../../../../src/actors/message-batches.ts'
+import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { alive, dead, hex, LoneGossip, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
 const PEER = 7_001

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HistoryEntry } from '../../../../src/actors/history-entry.ts'
 import { answerTo } from '../../../../src/cluster/actor-client.ts'
+import type { HistoryEntry } from '../../../../src/mail/history-entry.ts'
 import { alive, dead, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
 
 function pool(): LoneGossip {

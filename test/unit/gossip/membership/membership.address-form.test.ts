@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EVENT, EventReader } from '../../../../src/actors/event-records.ts'
+import { EVENT, EventReader } from '../../../../src/mail/event-records.ts'
 import { STATE } from '../../../../src/wire/message-types.ts'
 import { Claim, readAlive } from '../../../../src/wire/messages/claim.ts'
 import { decodeStream } from '../../../../src/wire/objects/decode.ts'

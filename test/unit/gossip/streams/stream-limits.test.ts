@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ToGossip } from '../../../../src/actors/mail.ts'
 import {
   MAX_INBOUND_STREAMS,
   MAX_STREAMS_PER_SOURCE,
   streamToClose,
 } from '../../../../src/gossip/streams/stream-limits.ts'
+import type { ToGossip } from '../../../../src/mail/mail.ts'
 import { encodeTree } from '../../../../src/wire/objects/encode.ts'
 import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { AddressChange } from '../../../../src/actors/mail.ts'
+import type { AddressChange } from '../../../../src/mail/mail.ts'
 import { AddressWatch, type WatchSettings } from '../../../../workers/network/address-watch.ts'
 
 class MadeUpMachine {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Streams } from '../../../../src/actors/transport.ts'
+import type { Streams } from '../../../../src/mail/transport.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../../../workers/network/memory-network.ts'
 import { eventually } from '../../../helpers/eventually.ts'
 

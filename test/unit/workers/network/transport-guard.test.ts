@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import type { PacketEvents, StreamEvents, Transport } from '../../../../src/actors/transport.ts'
+import type { PacketEvents, StreamEvents, Transport } from '../../../../src/mail/transport.ts'
 import { guardTransport } from '../../../../workers/network/transport-guard.ts'
 
 const NOTHING = async (): Promise<void> => undefined
