@@ -1,7 +1,7 @@
 /** Connects to an agent over TCP, a socket file or a named pipe. */
 import { connect } from 'node:net'
-import { setImmediate } from '../../workers/runtime/timers.ts'
 import type { AgentAddress } from '../agent/service/address.ts'
+import { setImmediate } from '../system/timers.ts'
 import { AgentSession } from './agent-session.ts'
 import type { Hold } from './hold.ts'
 

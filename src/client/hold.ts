@@ -4,7 +4,7 @@
  * `shutdown()`.
  */
 
-import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../../workers/runtime/timers.ts'
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../system/timers.ts'
 
 /** A socket or a timer. */
 interface Handle {

@@ -4,8 +4,8 @@
  */
 import type { Discovery, DiscoveryContext } from '../../src/cluster/environment.ts'
 import type { DiscoverySettings } from '../../src/options/discovery.ts'
+import { sleep } from '../../src/system/timers.ts'
 import type { MdnsService } from '../network/mdns.ts'
-import { sleep } from '../runtime/timers.ts'
 
 const QUERY_TIMEOUT_MS = 500
 

@@ -12,7 +12,7 @@ import type { Piscina } from 'piscina'
 import type { HandlerThreads } from '../../src/cluster/environment.ts'
 import type { HandledEvent, HandledMessage } from '../../src/cluster/event-types.ts'
 import { HandlersUnavailable, HandlerTimeout } from '../../src/errors/errors.ts'
-import { clearTimeout, setTimeout } from '../runtime/timers.ts'
+import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import { nodeOptions } from './node-options.ts'
 
 const IDLE_TIMEOUT_MS = 10_000

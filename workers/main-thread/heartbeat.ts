@@ -3,7 +3,7 @@
  * main thread.
  */
 import { heartbeatInterval } from '../../src/detector/main-thread-watchdog.ts'
-import { clearInterval, setInterval } from '../runtime/timers.ts'
+import { clearInterval, setInterval } from '../../src/system/timers.ts'
 
 /** The counter, in memory that both threads share. */
 export type Heartbeats = Int32Array<SharedArrayBuffer>

@@ -4,11 +4,18 @@ import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { MainThread } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { clearTimeout, date, performance, queueMicrotask, setTimeout, sleep } from '../runtime/timers.ts'
+import { isTraced, trace } from '../../src/system/diagnostics-channels.ts'
+import { defer, showWarning, warn } from '../../src/system/event-loop.ts'
+import {
+  clearTimeout,
+  date,
+  performance,
+  queueMicrotask,
+  setTimeout,
+  sleep,
+} from '../../src/system/timers.ts'
 import { SharedActors } from '../share/shared-actors.ts'
-import { isTraced, trace } from './diagnostics-channels.ts'
 import { LocalDiscovery } from './discovery.ts'
-import { defer, showWarning, warn } from './event-loop.ts'
 import { free } from './free.ts'
 import { startHandlerThreads } from './handler-pool.ts'
 import { linkStreams } from './link-streams.ts'

@@ -4,7 +4,7 @@
  */
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { heartbeatInterval, MainThreadWatchdog } from '../../src/detector/main-thread-watchdog.ts'
-import { clearInterval, performance, setInterval } from '../runtime/timers.ts'
+import { clearInterval, performance, setInterval } from '../../src/system/timers.ts'
 
 /** Starts the actors with `start`, and reports stalls of `after` ms until their shutdown. */
 export async function watchingStalls(

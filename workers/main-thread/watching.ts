@@ -8,12 +8,12 @@ import {
 import type { WatcherList } from '../../src/mail/mail.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { clearTimeout, performance, setTimeout } from '../../src/system/timers.ts'
 import { isLoopback } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
 import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
-import { clearTimeout, performance, setTimeout } from '../runtime/timers.ts'
 
 const WILDCARD_ADDRESS = '0.0.0.0'
 

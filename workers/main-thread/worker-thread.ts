@@ -8,9 +8,9 @@ import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { Command } from '../../src/mail/commands.ts'
+import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import type { Placement } from '../runtime/placement.ts'
 import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from '../runtime/ports.ts'
-import { clearTimeout, setTimeout } from '../runtime/timers.ts'
 
 /** How long a thread has to exit before it is terminated. */
 const CLOSE_TIMEOUT_MS = 1_000

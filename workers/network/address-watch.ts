@@ -19,8 +19,8 @@ import type { AddressChange } from '../../src/mail/mail.ts'
 import { isAddressFixed, isUnspecified } from '../../src/options/addresses.ts'
 import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { clearInterval, date, setInterval } from '../../src/system/timers.ts'
 import { isLoopback, scopeOf } from '../../src/wire/networks.ts'
-import { clearInterval, date, setInterval } from '../runtime/timers.ts'
 import { addressFor, interfaceOf, type Machine, unzoned } from './address-choice.ts'
 import {
   type AddressSettings,

@@ -7,7 +7,7 @@ import type { SrvRecord } from 'node:dns'
 import { lookup, Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import type { ResolvedAddress } from '../../src/mail/mail.ts'
-import { sleep } from '../runtime/timers.ts'
+import { sleep } from '../../src/system/timers.ts'
 
 /** Targets of one SRV name that are resolved. More are ignored. */
 const MAX_SRV_TARGETS = 64

@@ -5,7 +5,7 @@
 import { createSocket } from 'node:dgram'
 import { hostname } from 'node:os'
 import makeMdns, { type MulticastDNS } from 'multicast-dns'
-import { performance } from '../runtime/timers.ts'
+import { performance } from '../../src/system/timers.ts'
 import { interfacesWithAddresses, whyUnlisted, zoneOfInterface } from './interfaces.ts'
 
 const TTL_SECONDS = 120

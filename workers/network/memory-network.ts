@@ -11,8 +11,8 @@
 
 import { InvalidArgument } from '../../src/errors/errors.ts'
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
+import { setImmediate, setTimeout } from '../../src/system/timers.ts'
 import { parseIp } from '../../src/wire/address.ts'
-import { setImmediate, setTimeout } from '../runtime/timers.ts'
 
 export interface MemoryNetworkOptions {
   /** Called for everything that is sent. By default it arrives immediately. */

@@ -5,7 +5,7 @@
  */
 import { isIP } from 'node:net'
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
-import { clearTimeout, setImmediate, setTimeout } from '../runtime/timers.ts'
+import { clearTimeout, setImmediate, setTimeout } from '../../src/system/timers.ts'
 
 const TIMEOUTS_MS = { bind: 10_000, close: 1_000 }
 /** Beyond this, packets are dropped and streams are closed. */

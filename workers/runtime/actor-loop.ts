@@ -7,8 +7,14 @@
  * therefore handled in `setImmediate`, after sockets and mailboxes have been read once.
  */
 import type { Actor } from '../../src/mail/actor.ts'
+import {
+  clearImmediate,
+  clearTimeout,
+  performance,
+  setImmediate,
+  setTimeout,
+} from '../../src/system/timers.ts'
 import type { Cause, LoopMetrics } from './loop-metrics.ts'
-import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from './timers.ts'
 
 /**
  * A timer is rescheduled only if it would fire at least this much too early, and at least this far

@@ -19,8 +19,8 @@
 import { access, type FileHandle, open, readFile, realpath, rename, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { FileOperation, FileOutcome } from '../../src/mail/mail.ts'
+import { sleep } from '../../src/system/timers.ts'
 import { messageOf } from '../../src/util/error-text.ts'
-import { sleep } from './timers.ts'
 
 /** A member never writes a larger file, so a larger one is not read. */
 const MAX_FILE_BYTES = 256 * 1024 * 1024

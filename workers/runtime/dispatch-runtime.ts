@@ -5,9 +5,9 @@ import type { Mailbox } from '../../src/mail/actor.ts'
 import type { DispatchCommand } from '../../src/mail/commands.ts'
 import type { ToDispatch, ToGossip } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { sleep } from '../../src/system/timers.ts'
 import { ActorRuntime, newRandom, type ThreadContext } from './actor-runtime.ts'
 import { DiskFiles } from './disk-files.ts'
-import { sleep } from './timers.ts'
 
 /** How long dispatch may flush its files at shutdown. The thread then exits regardless. */
 const FLUSH_TIMEOUT_MS = 800

@@ -13,7 +13,7 @@ import type { SerializedError } from '../../src/errors/serialize.ts'
 import { deserializeError, serializeError } from '../../src/errors/serialize.ts'
 import type { Lane, Mailbox, Reply } from '../../src/mail/actor.ts'
 import type { Command } from '../../src/mail/commands.ts'
-import { clearImmediate, performance, setImmediate } from './timers.ts'
+import { clearImmediate, performance, setImmediate } from '../../src/system/timers.ts'
 
 /** The fields of mail that a mailbox uses. */
 export interface Mail {

@@ -5,6 +5,7 @@ import type { ActorName } from '../../src/errors/errors.ts'
 import { CrashMemory } from '../../src/gossip/crash-memory.ts'
 import type { ToDispatch, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { performance, queueMicrotask, setImmediate } from '../../src/system/timers.ts'
 import type { Heartbeats } from '../main-thread/heartbeat.ts'
 import { loadTransport } from '../network/custom-transport.ts'
 import type { ThreadContext } from './actor-runtime.ts'
@@ -18,7 +19,6 @@ import {
   readMail,
   transfersOf,
 } from './ports.ts'
-import { performance, queueMicrotask, setImmediate } from './timers.ts'
 
 /** One end of the two mailboxes between neighbours in different threads. */
 export interface PortPair {

@@ -2,7 +2,7 @@
 import { lstat, rmSync, utimes } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { ShareFailed } from '../../src/errors/share.ts'
-import { clearInterval, date, setInterval } from '../runtime/timers.ts'
+import { clearInterval, date, setInterval } from '../../src/system/timers.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 /** Cleaners of /tmp remove files by age, so the file is touched when it is this old. */

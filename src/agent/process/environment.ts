@@ -3,8 +3,8 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { arch, availableParallelism, platform } from 'node:os'
-import { clearTimeout, date, performance, setTimeout } from '../../../workers/runtime/timers.ts'
 import type { Logger } from '../../options/options.ts'
+import { clearTimeout, date, performance, setTimeout } from '../../system/timers.ts'
 import { printable } from '../../util/printable.ts'
 import { AgentLog, type Level } from '../log.ts'
 import type { ServedEnvironment } from '../served-cluster.ts'

@@ -4,7 +4,7 @@
  */
 import { chmodSync, readFileSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
-import { clearTimeout, setTimeout } from '../../../workers/runtime/timers.ts'
+import { clearTimeout, setTimeout } from '../../system/timers.ts'
 import { isLoopback } from '../../wire/networks.ts'
 import { Session } from '../clients/session.ts'
 import type { ServedCluster } from '../served-cluster.ts'

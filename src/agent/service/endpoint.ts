@@ -4,7 +4,7 @@
  */
 
 import { lstatSync } from 'node:fs'
-import { sleep } from '../../../workers/runtime/timers.ts'
+import { sleep } from '../../system/timers.ts'
 import { Backoff } from '../../util/backoff.ts'
 import { type RpcAddress, RpcListener } from '../process/rpc-server.ts'
 import type { ServedCluster } from '../served-cluster.ts'

@@ -4,7 +4,7 @@
 import { lstatSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { uptime } from 'node:os'
-import { date } from '../../../workers/runtime/timers.ts'
+import { date } from '../../system/timers.ts'
 
 /**
  * Identifies the socket file at `path`; undefined if there is none. The time is part of it, since a

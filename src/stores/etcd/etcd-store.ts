@@ -3,14 +3,14 @@
  * process does.
  */
 import { hostname } from 'node:os'
-import { defer, warn } from '../../../workers/main-thread/event-loop.ts'
-import { sleep } from '../../../workers/runtime/timers.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { defer, warn } from '../../system/event-loop.ts'
+import { sleep } from '../../system/timers.ts'
 import { formatAddress } from '../../wire/address.ts'
 import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
 import { endingOf } from '../lead/cluster-ending.ts'

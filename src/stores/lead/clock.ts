@@ -1,6 +1,6 @@
 /** The clock of leaders, and their timers. */
 import { uptime } from 'node:os'
-import { performance, sleep } from '../../../workers/runtime/timers.ts'
+import { performance, sleep } from '../../system/timers.ts'
 import type { Clock } from './lock.ts'
 
 /** Some systems tell their uptime in whole seconds. */

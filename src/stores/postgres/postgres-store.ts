@@ -1,9 +1,10 @@
 /** Work that only one process does, with its lock in PostgreSQL. */
-import { defer, warn } from '../../../workers/main-thread/event-loop.ts'
-import { sleep } from '../../../workers/runtime/timers.ts'
+
 import { ignorablePromise } from '../../cluster/ignorable-promise.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import type { Logger } from '../../options/options.ts'
+import { defer, warn } from '../../system/event-loop.ts'
+import { sleep } from '../../system/timers.ts'
 import { CLOCK } from '../lead/clock.ts'
 import type { EndTerm, LeadOptions } from '../lead/lead.ts'
 import { type Leading, Leads } from '../lead/leading.ts'

@@ -1,8 +1,8 @@
 /** Deferred calls, and warnings for the application. */
-import type { Logger } from '../../src/options/options.ts'
-import { printableLine } from '../../src/util/printable.ts'
-import { WarningLimit } from '../../src/util/safe-logger.ts'
-import { performance, setImmediate } from '../runtime/timers.ts'
+import type { Logger } from '../options/options.ts'
+import { printableLine } from '../util/printable.ts'
+import { WarningLimit } from '../util/safe-logger.ts'
+import { performance, setImmediate } from './timers.ts'
 
 const MAX_STACK_FRAMES = 50
 

@@ -3,7 +3,7 @@
  * subscribers no event is decoded for them.
  */
 import { channel } from 'node:diagnostics_channel'
-import type { ClusterEvents } from '../../src/cluster/event-types.ts'
+import type { ClusterEvents } from '../cluster/event-types.ts'
 
 /** All events of a cluster. `invalid` belongs to `typed()`, which has no channel. */
 const TYPES: Readonly<Record<Exclude<keyof ClusterEvents, 'invalid'>, true>> = {

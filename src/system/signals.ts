@@ -4,8 +4,8 @@
  */
 import nodeCluster from 'node:cluster'
 import { constants } from 'node:os'
-import type { Drained, DrainOptions } from '../../src/cluster/lifecycle.ts'
-import { performance, setImmediate, sleep } from '../runtime/timers.ts'
+import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
+import { performance, setImmediate, sleep } from './timers.ts'
 
 export interface SignalOptions {
   /**
