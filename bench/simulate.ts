@@ -3,7 +3,7 @@
  * scenario. `--seed N [--most M]` plays that of a seed with up to M members, and
  * `--seeds A..B [--most M]` those of many seeds. A failing scenario is shrunk, unless `--as-is` is
  * given, and printed with the line that repeats it. `--keep` adds that line to
- * `test/simulator/known-failures.jsonl`, which makes it a test. `--campaign A..B` plays many seeds
+ * `test/simulator/campaign/known-failures.jsonl`, which makes it a test. `--campaign A..B` plays many seeds
  * on all cores, and counts what they break: see `simulated/campaign.ts`. With `--nodes` a cluster
  * is measured instead: see `simulated/measure.ts`.
  */

@@ -2,7 +2,7 @@
  * Coalesces member events for event handlers and streams, as Serf's `memberEventCoalescer`. They
  * are held back for a short time, and sent as one event for each type. The log is not delayed.
  *
- * The rules are those of `actors/event-folding.ts`. A member that went and came back meanwhile is
+ * The rules are those of `mail/event-folding.ts`. A member that went and came back meanwhile is
  * no event, unless its tags have changed, and neither is one that came and went.
  */
 import { isDeepStrictEqual } from 'node:util'

@@ -8,12 +8,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { folkmootAt } from '../cli/in-process.ts'
 import { kill, killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { withoutProgram } from '../helpers/tools.ts'
-import { folkmootAt } from '../serf/cli/in-process.ts'
 
 interface Panel {
   title: string

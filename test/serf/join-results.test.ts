@@ -2,7 +2,7 @@
  * `join()` reports the true result: Serf agents and members refuse a join here, each in a way that
  * Serf reports as "joined" or as a connection error. Its timing is tested in
  * unit/gossip/join/join-confirmation.test.ts, and one-way firewalls in
- * serf/networks/join-behind-firewall.test.ts.
+ * networks/join-behind-firewall.test.ts.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

@@ -1,0 +1,216 @@
+/** The bugs that the simulator must find. `find-seeds.ts` stores seeds that find each. */
+import type { Scenario } from '../../harness/simulated/simulator.ts'
+import type { Bug } from '../../mutations/replacement.ts'
+import type { Trial } from '../trials.ts'
+
+export interface PlantedBug extends Bug {
+  /** The kind of run that must find the bug. The default is `invariants`. */
+  trial?: Trial
+  /** Replaces the random scenarios, if these are slow to show the bug: changes to a quiet cluster of two. */
+  scenario?: Partial<Scenario>
+}
+
+export const BUGS: Readonly<Record<string, PlantedBug>> = {
+  'refutations are not sent': {
+    source: 'src/gossip/membership/refutation.ts',
+    changes: [['refute(suspected: number): void {', 'refute(suspected: number): void { return;']],
+    trial: 'partition',
+  },
+  'wrong comparison of incarnations': {
+    source: 'src/gossip/table/protocol-rules.ts',
+    changes: [['return incarnation > known', 'return incarnation >= known']],
+  },
+  'coalescer losing a change': {
+    source: 'src/mail/waiting-members.ts',
+    changes: [
+      [
+        'foldEvents(waiting.known, [...waiting.events, event])',
+        'event === EVENT.memberFailed ? waiting.events : foldEvents(waiting.known, [...waiting.events, event])',
+      ],
+    ],
+  },
+  'dedup off by one': {
+    source: 'src/gossip/events/event-buffer.ts',
+    changes: [['candidates.some(', 'candidates.slice(1).some(']],
+  },
+  'a broadcast never retired': {
+    source: 'src/gossip/broadcast/broadcast-queue.ts',
+    changes: [['if (item.sends < limit)', 'if (item.sends < limit + 1_000_000)']],
+    scenario: {},
+  },
+  'probe list not shuffled': {
+    source: 'src/detector/probe/probe-list.ts',
+    changes: [['swap(order, i, this.#random.below(i + 1))', 'this.#random.below(i + 1)']],
+  },
+  'mirror updated before the table': {
+    source: 'src/gossip/membership/membership.ts',
+    changes: [
+      ['members.incarnation.set(row, claim.incarnation)', ''],
+      ...['onChange', 'onAlive'].map((method): [string, string] => [
+        `this.#statuses.${method}(row)\n    return true`,
+        `this.#statuses.${method}(row); this.#context.members.incarnation.set(row, claim.incarnation); return true;`,
+      ]),
+    ],
+  },
+  'a failed probe is a death': {
+    source: 'src/gossip/membership/membership.ts',
+    changes: [['this.corrections.notifySuspect(row, this.#ownName())', 'this.declareDead(row)']],
+    trial: 'false-positives',
+  },
+  // One more bug for each check that those above do not need.
+  'a query is handled again': {
+    source: 'src/gossip/events/event-buffer.ts',
+    changes: [['if (isSameTime && slot.ids.has(id))', 'if (isSameTime && slot.ids.has(id) && length < 0)']],
+  },
+  'a forced leave of this node is believed': {
+    source: 'src/gossip/membership/member-status.ts',
+    changes: [
+      [
+        "if (row === self.row && self.phase === 'alive' && lamportTime >= members.statusTime(row))",
+        'if (row < 0)',
+      ],
+    ],
+  },
+  'a Lamport clock goes back': {
+    source: 'src/util/lamport-clock.ts',
+    changes: [['if (time >= this.#time)', 'if (time >= 0)']],
+  },
+  'unencrypted packets are accepted': {
+    source: 'src/wire/framing/packet.ts',
+    changes: [['else if (encryption?.verifyIncoming)', 'else if (encryption === null)']],
+  },
+  'the loser of a vote stays': {
+    source: 'src/dispatch/queries/name-conflict-vote.ts',
+    changes: [['if (ours > theirs ||', 'if (ours >= 0 ||']],
+    scenario: { nodes: 5, chaos: 1_000, faults: [{ at: 0, what: 'impostor', node: 1, other: 0 }] },
+  },
+  'Serf misses a death': {
+    source: 'src/gossip/membership/member-status.ts',
+    changes: [['status[row] = STATUS.failed', '']],
+  },
+  'the probe list keeps dead members': {
+    source: 'src/detector/probe/probe-list.ts',
+    changes: [['this.#states[row] = GONE', '']],
+  },
+  'events from before a join are delivered': {
+    source: 'src/gossip/events/event-buffer.ts',
+    changes: [["by === 'content' && lamportTime < this.minTime", 'length < 0']],
+  },
+  'a key is installed and not stored': {
+    source: 'src/dispatch/files/keyring.ts',
+    changes: [["kind === 'install' ? next.add(key)", "kind === 'install' ? undefined"]],
+  },
+  'tags change and the incarnation does not': {
+    source: 'src/gossip/membership/membership.ts',
+    changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))', '']],
+  },
+  'an event of another member is dropped': {
+    source: 'src/gossip/events/event-buffer.ts',
+    changes: [
+      [
+        "if (slot === undefined || slot.lamportTime !== lamportTime) return 'new'",
+        "if (slot === undefined || slot.lamportTime !== lamportTime) return lamportTime % 3 === 0 ? 'seen' : 'new'",
+      ],
+    ],
+  },
+  'a member skips a number': {
+    source: 'src/gossip/events/event-sender.ts',
+    changes: [
+      ['this.#acceptedAt = this.#busyAt =', 'this.#order.own.next += 1; this.#acceptedAt = this.#busyAt ='],
+    ],
+    trial: 'burst',
+  },
+  'missing events are not asked for': {
+    source: 'src/gossip/events/event-repair.ts',
+    changes: [['this.#routes.send(peer, request, isRelayed)', ';']],
+    trial: 'burst',
+  },
+  'a queue without a bound': {
+    source: 'src/gossip/broadcast/broadcast-queue.ts',
+    changes: [
+      [
+        'while (this.#size > maxSize)',
+        'for (let i = 0; i < 3_000; i++) this.#enqueue({ ...item }); while (this.#size < 0)',
+      ],
+    ],
+    scenario: { chaos: 30, faults: [0, 10, 20].map((at) => ({ at, what: 'query', node: 0, other: 1 })) },
+  },
+  'a view without updates': {
+    source: 'src/dispatch/member-view.ts',
+    changes: [
+      ['this.#records.put(reader)', 'if (reader.kind !== EVENT.memberUpdate) this.#records.put(reader)'],
+    ],
+  },
+  'etcd takes writes of former terms': {
+    source: 'src/stores/etcd/etcd-lock.ts',
+    changes: [["{ key, target: 'CREATE', createRevision: String(token) },", '']],
+    trial: 'leaders',
+  },
+  'Consul takes writes of former terms': {
+    source: 'src/stores/consul/consul-lock.ts',
+    changes: [["{ Verb: 'check-session', Key: this.#key, Session: session },", '']],
+    trial: 'leaders',
+  },
+  'a delayed write overtakes a later one': {
+    source: 'src/stores/etcd/etcd-lock.ts',
+    changes: [["{ key, target: 'VERSION', version: String(version) },", '']],
+    trial: 'leaders',
+  },
+  'a leader relies on a session that Consul ends early': {
+    source: 'src/stores/consul/consul-lock.ts',
+    changes: [['Math.min(options.ttl, MAX_LOCK_DELAY_MS)', 'options.ttl']],
+    trial: 'leaders',
+  },
+  'any answer with status 200 counts': {
+    source: 'src/stores/lead/answers.ts',
+    changes: [['isAnswer(answer)', 'true']],
+    trial: 'leaders',
+  },
+  'a term lasts longer than its session': {
+    source: 'src/stores/lead/term.ts',
+    changes: [['const TERM_TTL_FRACTION = 0.9', 'const TERM_TTL_FRACTION = 1.6']],
+    trial: 'leaders',
+  },
+  'a broken link loses messages silently': {
+    source: 'src/links/outbound-link.ts',
+    changes: [['this.confirmed < this.#messagesThrough', 'false']],
+    trial: 'links, breaks',
+  },
+  'a broken link leaves its requests pending': {
+    source: 'src/links/outbound-link.ts',
+    changes: [["request.fail('broken', reason)", 'void request']],
+    trial: 'links',
+  },
+  'a request that was sent counts as safe to retry': {
+    source: 'src/links/request.ts',
+    changes: [['this.carrier !== undefined, detail', 'false, detail']],
+    trial: 'links',
+  },
+  'a message overtakes the backlog of its topic': {
+    source: 'src/links/inbox.ts',
+    changes: [
+      ['lane.backlog.push(call)', 'lane.backlog.push(call); lane.backlog.push(lane.backlog.shift())'],
+    ],
+    trial: 'links, slow',
+  },
+  'a blocked subscriber holds up a publisher': {
+    source: 'src/links/protocol.ts',
+    changes: [['STALL_TICKS = 3', 'STALL_TICKS = 30']],
+    trial: 'links, blocked',
+  },
+  'a drain does not wait for message handlers': {
+    source: 'src/cluster/lifecycle.ts',
+    changes: [['links.handled() : links.finish()', 'Promise.resolve() : Promise.resolve()']],
+    trial: 'links, drain',
+  },
+  'a leave drops queued messages': {
+    source: 'src/cluster/lifecycle.ts',
+    changes: [['await links.flush()', 'await undefined']],
+    trial: 'links, leave',
+  },
+  'a new process of a share misses messages silently': {
+    source: 'src/links/subscriptions.ts',
+    changes: [['if (isLate)', 'if (false)']],
+    trial: 'links, shared',
+  },
+}
