@@ -39,7 +39,6 @@ export class Dialer {
   readonly #urgent = new Set<Link>()
   readonly #active = new Set<Link>()
   #streams: Promise<LinkStreams> | undefined
-  #senderId: number | undefined
   #lastStream = 0
 
   constructor(context: LinkContext, connectToSelf: (link: Link) => void) {
@@ -97,9 +96,8 @@ export class Dialer {
   async #start(dial: Dial): Promise<void> {
     const { environment } = this.#context
     const { link, member } = dial
-    this.#senderId ??= Buffer.from(environment.randomKey()).readUInt32BE()
     const secret = environment.randomKey()
-    const offer = writeOffer({ receiver: dial.process, sender: this.#senderId, secret })
+    const offer = writeOffer({ receiver: dial.process, sender: environment.processId, secret })
     const opener = await environment.opener(member.name, offer)
     if (link.isClosed) return
     this.#streams ??= this.#newStreams()

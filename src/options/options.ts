@@ -62,6 +62,8 @@ export interface Logger {
  */
 export interface Settings extends Numbers, FramingSettings, AdmissionSettings, FileSettings {
   nodeName: string
+  /** Identifies this `Cluster` for its lifetime. A random 32-bit number, never 0. */
+  processId: number
   /** IP to bind, or the name of an interface or a host. The actors get an IP. */
   bindIp: string
   /**
@@ -265,7 +267,7 @@ const MAX_TCP_EXCEPTIONS = 65_536
  * InvalidOption, which names the option, its value and what is valid, or InvalidArgument if
  * `options` is not an object.
  */
-export function checkOptions(options: ClusterOptions, hostName: string): Settings {
+export function checkOptions(options: ClusterOptions, hostName: string, processId = 1): Settings {
   if (typeof options !== 'object' || options === null) {
     throw new InvalidArgument('create: the options must be an object')
   }
@@ -284,6 +286,7 @@ export function checkOptions(options: ClusterOptions, hostName: string): Setting
   return {
     ...numbers,
     ...checked,
+    processId,
     // Applications can attach to the member of an agent.
     ...(WITHOUT_LINKS in options && checked.share === undefined && { withoutLinks: true }),
     bindIp: bind.ip,

@@ -310,6 +310,7 @@ export class LinkProcess {
     this.thread = new SimulatedMainThread(schedule, (task) => task())
     this.links = new Links({
       nodeName: host.name,
+      processId: this.id,
       isShared: host.options.share !== undefined,
       now: () => schedule.now + this.busyMs,
       defer: (run) => this.soon(run),

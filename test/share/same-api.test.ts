@@ -356,6 +356,7 @@ const API: Record<ApiName, Row> = {
     shared: [{ role: 'web,api', zone: 'b' }, 'ERR_TAGS_TOO_LARGE'],
   },
   setReady: { play: ({ cluster }) => cluster.setReady(), expected: undefined },
+  processId: { play: ({ cluster }) => cluster.processId > 0, expected: true },
   join: {
     play: async ({ cluster, start }) => {
       const { code } = await cluster.join([await freeAddress()]).catch((error) => error)

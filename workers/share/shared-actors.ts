@@ -5,7 +5,6 @@
  *               --> hosting
  *               --> waiting: the host process has another protocol, or none can run the member
  */
-import { randomInt } from 'node:crypto'
 import type { ActorEvents, Actors } from '../../src/cluster/environment.ts'
 import { emptyDelivery } from '../../src/cluster/events/event-queue.ts'
 import { ActorExited, ClusterLeft } from '../../src/errors/errors.ts'
@@ -81,7 +80,7 @@ export class SharedActors implements Actors {
     this.#rendezvous = rendezvous
     this.#settings = {
       ...settings,
-      share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: randomInt(1, 2 ** 32) },
+      share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: settings.processId },
     }
     this.#search = new Search({
       settings: this.#settings,
