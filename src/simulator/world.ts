@@ -70,6 +70,7 @@ export class World {
   /** Random numbers for faults. Network and nodes have their own. */
   readonly faults: SeededRandom
   #hash = 0x811c9dc5
+  #starts = 0
 
   constructor(options: WorldOptions) {
     this.#options = options
@@ -137,6 +138,8 @@ export class World {
         name,
       )
     }
+    // A `Cluster` brings its own ID.
+    if (node.facade === undefined) node.settings = { ...node.settings, processId: idOf(++this.#starts) }
     this.checks.onStart(node)
     node.start()
   }
@@ -271,6 +274,11 @@ export class World {
 /** The address of a node by its number, which starts at 1. */
 function ipOf(number: number): string {
   return `10.0.${number >> 8}.${number & 255}`
+}
+
+/** The process ID of a start. An odd factor keeps the IDs distinct and above 0, without a random draw. */
+function idOf(start: number): number {
+  return Math.imul(start, 0x9e3779b1) >>> 0
 }
 
 function numberOf(ip: string): number {
