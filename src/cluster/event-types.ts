@@ -168,6 +168,12 @@ export interface Resync {
   readonly type: 'resync'
   /** The types of the events that led to this one. They were emitted just before it. */
   readonly causes: readonly ResyncCause[]
+  /**
+   * The names of the members whose events or messages may be missing, each once. Undefined if that
+   * can be any member: after `lagged`, `restarted` or `connection`, and instead of more than 1,024
+   * names.
+   */
+  readonly members: readonly string[] | undefined
 }
 
 /** Received data does not match its `typed()` schema, and was not passed to typed listeners. */

@@ -33,6 +33,11 @@ export interface MemberRestart {
   readonly ip: string
   readonly port: number
   readonly incarnation: number
+  /**
+   * The `processId` of the new process. Undefined if the member is shared, or sends no ID, like a
+   * Serf agent.
+   */
+  readonly process: number | undefined
   /** Address and incarnation before the restart. */
   readonly previous: NoticeAddress & { readonly incarnation: number }
 }

@@ -138,7 +138,7 @@ export class Listeners implements EventSink {
    */
   emit(event: ClusterEvent, before: readonly DeliveredRecord[] = []): void {
     if (event.type === 'query') this.#openQueries.add(event)
-    if (this.#leadsToResync(event.type)) this.#resyncCauses.add(event.type)
+    if (this.#leadsToResync(event.type)) this.#resyncCauses.add(event.type, event)
     const returned: unknown[] = []
     for (const iterator of this.#iterators) {
       if (!iterator.wants(event.type)) continue

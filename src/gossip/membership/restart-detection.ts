@@ -82,6 +82,7 @@ export class RestartDetection {
       ip: formatIp(members.address(row)),
       port: members.port[row],
       incarnation: members.incarnation.get(row),
+      process: undefined,
       previous: growth.previous,
     } as const
     outbox.toDispatch({ type: 'restart', restart })

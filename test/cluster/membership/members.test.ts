@@ -109,7 +109,9 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
   const { incarnation } = one.member('two') ?? {}
   const place = { ip: address, port }
   const previous = { ...place, incarnation: 1 }
-  assert.deepEqual(restarts, [{ type: 'member-restart', name: 'two', ...place, incarnation, previous }])
+  assert.deepEqual(restarts, [
+    { type: 'member-restart', name: 'two', ...place, incarnation, process: undefined, previous },
+  ])
   assert.deepEqual(others, [])
 })
 

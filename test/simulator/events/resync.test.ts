@@ -1,7 +1,7 @@
 /** The event `resync` in virtual time. Each member listens for it alone, as a cache would. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import type { ResyncCause } from 'folkmoot'
+import type { Resync, ResyncCause } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 
 async function scene(t: TestContext) {
@@ -10,8 +10,12 @@ async function scene(t: TestContext) {
   await sim.advance('10s')
   const [cache, ...others] = sim.nodes
   const causes: ResyncCause[] = []
-  cache.cluster.on('resync', (event) => causes.push(...event.causes))
-  return { sim, cache, others, causes }
+  const members: Resync['members'][] = []
+  cache.cluster.on('resync', (event) => {
+    causes.push(...event.causes)
+    members.push(event.members)
+  })
+  return { sim, cache, others, causes, members }
 }
 
 test('is not emitted for events, tags and a graceful leave', async (t) => {
@@ -23,25 +27,27 @@ test('is not emitted for events, tags and a graceful leave', async (t) => {
   assert.deepEqual(causes, [])
 })
 
-test('is emitted when a member crashes', async (t) => {
-  const { sim, others, causes } = await scene(t)
+test('is emitted when a member crashes, and names only that member', async (t) => {
+  const { sim, others, causes, members } = await scene(t)
   others[0].kill()
   await sim.advance('30s')
   assert.deepEqual(causes, ['member-failed'])
+  assert.deepEqual(members, [[others[0].name]])
 })
 
-test('is emitted after a partition has healed', async (t) => {
-  const { sim, cache, causes } = await scene(t)
+test('is emitted after a partition has healed, for any member if this one was alone', async (t) => {
+  const { sim, cache, causes, members } = await scene(t)
   sim.partition([cache])
   await sim.advance('1m')
-  causes.length = 0
+  causes.length = members.length = 0
   sim.heal()
   await sim.advance('2m')
   assert.deepEqual([...new Set(causes)].sort(), ['connection', 'member-join'])
+  assert.equal(members[0], undefined)
 })
 
 test('is emitted when events cannot be recovered', async (t) => {
-  const { sim, cache, others, causes } = await scene(t)
+  const { sim, cache, others, causes, members } = await scene(t)
   const { cluster } = others[0]
   cache.pause()
   await sim.until(() => cluster.member(cache.name)?.status === 'failed')
@@ -50,4 +56,5 @@ test('is emitted when events cannot be recovered', async (t) => {
   await sim.advance('30s')
   cache.resume()
   await sim.until(() => causes.includes('events-lost'))
+  assert.deepEqual(members.at(-1), [others[0].name])
 })
