@@ -2,7 +2,9 @@
  * The events of an agent's clients. Their names are those of a `Cluster`, so that an application
  * can switch between the two. Fields that an agent does not report are missing from the types.
  */
+
 import type * as cluster from '../cluster/event-types.ts'
+import type { Sendable } from '../mail/sendable.ts'
 import type { Member } from './member.ts'
 
 /** Members changed. `members` has their state right after the change. */
@@ -26,7 +28,7 @@ export interface QueryEvent extends Omit<cluster.QueryEvent, 'source' | 'deadlin
    * need to await it: an unhandled failure is logged. Rejects with QueryAnswered, QueryExpired,
    * ResponseTooLarge or AgentUnavailable.
    */
-  respond(payload: Uint8Array | string): Promise<void>
+  respond(payload: Sendable): Promise<void>
 }
 
 /**

@@ -30,6 +30,7 @@ export {
 export type { MemberStatus, VersionRange } from '../mail/member.ts'
 export type { NetworkCoordinate } from '../mail/network-types.ts'
 export type { Payload } from '../mail/payload.ts'
+export type { Sendable } from '../mail/sendable.ts'
 export type { Logger } from '../options/options.ts'
 export { tagValues } from '../wire/tags.ts'
 export type { AgentControl, LogLevel, MonitorOptions } from './agent-control.ts'

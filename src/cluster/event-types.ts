@@ -16,6 +16,7 @@ import type {
   Restarted,
 } from '../mail/notices.ts'
 import type { Payload, PayloadMethod } from '../mail/payload.ts'
+import type { Sendable } from '../mail/sendable.ts'
 import type { HostStallAction } from '../options/options.ts'
 import type { MemberBefore } from './members/member.ts'
 
@@ -261,7 +262,7 @@ export interface QueryEvent extends Payload {
    * @throws {RelayTooLarge} If the response was sent directly, but is too large to relay.
    * @throws {OriginUnnamed} If `requireNodeNames` is set and the query names no sender.
    */
-  respond(payload: Uint8Array | string): Promise<void>
+  respond(payload: Sendable): Promise<void>
 }
 
 /**

@@ -10,6 +10,7 @@
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
 import type { Member } from '../mail/member.ts'
+import { encodeSendable } from '../mail/sendable.ts'
 import { hasLinksMark } from '../wire/messages/link-opener.ts'
 import type { Allocate } from './frame-memory.ts'
 
@@ -146,10 +147,9 @@ export function encodeChecked(
   type: number,
   number: number,
   topic: string,
-  payload: unknown = EMPTY,
+  value: unknown = EMPTY,
 ): Buffer {
-  if (typeof payload !== 'string' && !(payload instanceof Uint8Array))
-    throw new InvalidArgument(`${call}: the payload must be a string or a Uint8Array`)
+  const payload = encodeSendable(call, value)
   const isMeasured = typeof payload === 'string' && payload.length <= MAX_PAYLOAD_BYTES
   const length = isMeasured ? Buffer.byteLength(payload) : payload.length
   if (length > MAX_PAYLOAD_BYTES) throw new MessageTooLarge(call, length, MAX_PAYLOAD_BYTES)

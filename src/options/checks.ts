@@ -3,6 +3,7 @@
  * calls InvalidArgument.
  */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
+import { encodeSendable } from '../mail/sendable.ts'
 
 export function flag(option: string, value: unknown): boolean {
   if (typeof value === 'boolean') return value
@@ -76,25 +77,20 @@ export function throwIfAborted(call: string, signal: AbortSignal | undefined): v
 }
 
 /** The bytes of a payload; null for none. Checks the name of its event or query too. */
-export function payloadOf(
-  call: string,
-  name: unknown,
-  payload: Uint8Array | string | undefined,
-): Uint8Array | null {
+export function payloadOf(call: string, name: unknown, payload: unknown): Uint8Array | null {
   if (typeof name !== 'string') throw new InvalidArgument(`${call}: the name must be a string`)
-  const bytes = typeof payload === 'string' ? new TextEncoder().encode(payload) : (payload ?? null)
-  if (bytes === null) return null
-  // A copy: posting a view would clone its whole buffer, and the caller may reuse it meanwhile.
-  if (bytes instanceof Uint8Array) return typeof payload === 'string' ? bytes : new Uint8Array(bytes)
-  throw new InvalidArgument(`${call}: the payload must be a string or a Uint8Array`)
+  return payload === undefined ? null : bytesOf(call, payload)
 }
 
 /** The bytes of a response to a query. */
 export function responseOf(response: unknown): Uint8Array {
-  if (typeof response === 'string') return new TextEncoder().encode(response)
-  // A copy, as in `payloadOf()`.
-  if (response instanceof Uint8Array) return new Uint8Array(response)
-  throw new InvalidArgument('respond: the payload must be a string or a Uint8Array')
+  return bytesOf('respond', response)
+}
+
+function bytesOf(call: string, value: unknown): Uint8Array {
+  const encoded = encodeSendable(call, value)
+  // A copy: posting a view would clone its whole buffer, and the caller may reuse it meanwhile.
+  return typeof encoded === 'string' ? new TextEncoder().encode(encoded) : new Uint8Array(encoded)
 }
 
 /** Checks the arguments of `forceLeave()`, and applies the defaults of its options. */

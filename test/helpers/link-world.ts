@@ -362,11 +362,11 @@ export class LinkProcess {
     return this.subscribe(topic, (message) => void this.log.push(message.text()))
   }
 
-  publish(topic: string, payload?: Uint8Array | string, name?: string): Promise<void> {
+  publish(topic: string, payload?: unknown, name?: string): Promise<void> {
     return this.links.sender.publish(topic, payload, name ?? this.host.world.members)
   }
 
-  request(name: string | undefined, topic: string, payload?: Uint8Array | string, options?: RequestOptions) {
+  request(name: string | undefined, topic: string, payload?: unknown, options?: RequestOptions) {
     return this.links.sender.request(name, topic, payload, options)
   }
 

@@ -3,12 +3,14 @@
  * iterators, in short turns, so that the application's own work is not delayed. Records that
  * nothing listens to are not decoded.
  */
+
 import { EVENT, EventReader, MEMBER_EVENT_TYPES, type MemberEventType } from '../../mail/event-records.ts'
 import type { EventDelivery } from '../../mail/mail.ts'
 import { memberOf } from '../../mail/member.ts'
 import type { Notice } from '../../mail/notices.ts'
 import { withMethods } from '../../mail/payload.ts'
 import { readQueryRecord } from '../../mail/query-records.ts'
+import type { Sendable } from '../../mail/sendable.ts'
 import { textOf } from '../../util/bytes.ts'
 import type { EventLoop } from '../environment.ts'
 import type { ClusterEvent, ClusterEventType, EventsLost, QueryEvent, UserEvent } from '../event-types.ts'
@@ -287,7 +289,7 @@ function queryEventOf(record: EventReader, now: number, sink: EventSink): QueryE
     lamportTime,
     source: textOf(source),
     deadline: now + timeout,
-    respond: (response: Uint8Array | string) => sink.respond(query, id, response),
+    respond: (response: Sendable) => sink.respond(query, id, response),
   })
   return query
 }

@@ -26,7 +26,7 @@ export interface HandlerOptions {
   module: string | URL
   /**
    * Name of the export, a function that gets a `HandledEvent` or a `HandledMessage` and may be async.
-   * The string or bytes that it returns are the response to a query or request. If it returns nothing,
+   * Its return value is the response to a query or request. If it returns nothing,
    * a query gets no response and a request an empty one. Default `default`.
    */
   export?: string
@@ -175,11 +175,6 @@ class Handler {
   async #respond(query: QueryEvent, response: unknown): Promise<void> {
     if (response === undefined || response === null) return
     try {
-      if (typeof response !== 'string' && !(response instanceof Uint8Array)) {
-        throw new InvalidArgument(
-          'handle: a handler of queries must return a string, a Uint8Array or nothing',
-        )
-      }
       await query.respond(response)
     } catch (error) {
       this.#report(query, 'unanswered', error)

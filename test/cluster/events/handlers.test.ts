@@ -163,7 +163,7 @@ test('ends only the thread when a timer of a handler throws later', async (t) =>
 test('reports responses that cannot be sent', async (t) => {
   const cluster = await lone(t)
   for (const [name, code] of [
-    ['number', 'ERR_INVALID_ARGUMENT'],
+    ['bigint', 'ERR_INVALID_ARGUMENT'],
     ['large', 'ERR_RESPONSE_TOO_LARGE'],
   ]) {
     handle(cluster, name)

@@ -42,8 +42,8 @@ export function large(): Uint8Array {
   return new Uint8Array(5_000)
 }
 
-export function number(): number {
-  return 7
+export function bigint(): bigint {
+  return 7n
 }
 
 /** Returns no response. */

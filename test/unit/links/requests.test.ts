@@ -56,7 +56,7 @@ test('rejects invalid arguments, and sends nothing', async () => {
   ])
     assert.equal(await result(a.request('b', 'echo', '', options)), 'InvalidArgument')
   assert.equal(await result(a.request(wrong, 'echo')), 'InvalidArgument')
-  assert.equal(await result(a.request('b', 'echo', wrong)), 'InvalidArgument')
+  assert.equal(await result(a.request('b', 'echo', new Map())), 'InvalidArgument')
   for (const payload of [new Uint8Array(16 * MiB + 1), 'é'.repeat(8 * MiB + 1)])
     assert.equal(await result(a.request('b', 'echo', payload)), 'MessageTooLarge')
   assert.equal(b.stats['links.requests.received'], 1)
@@ -72,7 +72,7 @@ test('returns the message and the code of a thrown error, but not its stack', as
   assert.deepEqual([error.reason, error.mayHaveRun, error.member, error.topic], ['threw', true, 'b', 'throw'])
   assert.deepEqual([error.cause?.message, { ...error.cause }], ['no such key', { code: 'ENOKEY' }])
   assert.doesNotMatch(`${error.stack}${error.cause?.stack}`, /secretFunction/)
-  const values = [() => 7, () => new Uint8Array(16 * MiB + 1), () => Promise.reject(Object.create(null))]
+  const values = [() => 7n, () => new Uint8Array(16 * MiB + 1), () => Promise.reject(Object.create(null))]
   for (const [i, handler] of values.entries()) {
     b.subscribe(`invalid ${i}`, handler)
     assert.equal(await result(a.request('b', `invalid ${i}`)), 'threw, may have run')
