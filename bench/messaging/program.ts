@@ -1,68 +1,143 @@
-/** One process of the messaging benchmark: the sender, the responder or the second subscriber. */
+/** One process of the messaging benchmark. It runs the same handlers and loops for every system. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
-import { CLIENTS, type Client, type Role, type SystemName } from './clients.ts'
+import { CLIENTS, type SystemName } from './clients/all.ts'
+import type { Address, Client, Incoming, Outgoing } from './clients/client.ts'
 
-export interface Requests {
-  count: number
-  durationMs: number
-  medianMs: number
+/** An order of about 440 bytes of JSON, or a number of bytes that are read through `payload`. */
+export type Content = 'json' | number
+
+const RESPONSE = Buffer.alloc(100, 1)
+
+interface Order {
+  id: number
+  items: { count: number; price: number }[]
 }
 
-let client: Client = {}
+function orderOf(id: number): string {
+  const items = [1, 2, 3, 4, 5].map((count) => ({
+    sku: `sku-${count}-${id % 97}`,
+    count,
+    price: 3.5 * count,
+    note: 'gift wrap, no invoice',
+  }))
+  return JSON.stringify({ id, user: 'ada@example.org', at: 1_790_000_000_000, express: id % 2 === 0, items })
+}
+
+const read = (incoming: Incoming): Order => Object(incoming.json())
+
+async function acceptOrder(request: Incoming): Promise<string> {
+  const { id, items } = read(request)
+  await new Promise((resolve) => setImmediate(resolve))
+  const total = items.reduce((sum, { count, price }) => sum + count * price, 0)
+  return JSON.stringify({ id, total, state: 'accepted' })
+}
+
+let client: Client
+let own = 0
+let processes = 0
+/** Undefined for JSON. */
+let bytes: Buffer | undefined
 let received = 0
 let expected = { count: Number.POSITIVE_INFINITY, resolve: (): void => undefined }
 
-function onMessage(): void {
-  received += 1
-  if (received === expected.count) expected.resolve()
+function onRequest(request: Incoming): Outgoing | Promise<Outgoing> {
+  if (bytes === undefined) return acceptOrder(request)
+  return request.payload[0] === 1 ? RESPONSE : ''
+}
+
+function onMessage(message: Incoming): void {
+  const isIntact = bytes === undefined ? read(message).items.length > 0 : message.payload[0] === 1
+  if (isIntact && ++received === expected.count) expected.resolve()
+}
+
+/** Sends a request, checks its response, and adds its latency in milliseconds to `latencies`. */
+async function timeRequest(to: number, id: number, latencies: number[], lookup?: Buffer): Promise<void> {
+  const payload = lookup ?? bytes
+  const sentAt = performance.now()
+  const response = await client.request(to, payload ?? orderOf(id), lookup && 'lookup')
+  const isRight =
+    payload === undefined ? read(response).id === id : response.payload.length === RESPONSE.length
+  if (!isRight) throw new Error(`request ${id} has a wrong response`)
+  latencies.push(performance.now() - sentAt)
+}
+
+/** Keeps `inFlight` requests to the second process in flight, and returns their latencies. */
+async function request(inFlight: number, durationMs: number): Promise<number[]> {
+  const latencies: number[] = []
+  const endsAt = performance.now() + durationMs
+  let id = 0
+  const loop = async () => {
+    while (performance.now() < endsAt) await timeRequest(1, id++, latencies)
+  }
+  await Promise.all(Array.from({ length: inFlight }, loop))
+  return latencies
+}
+
+/**
+ * Sends requests at a fixed rate to all other processes in turn, and returns their latencies.
+ * `lookup` replaces the usual payload, on a topic of its own.
+ */
+async function requestAtRate(perSecond: number, durationMs: number, lookup?: Buffer): Promise<number[]> {
+  const latencies: number[] = []
+  const requests: Promise<void>[] = []
+  const startedAt = performance.now()
+  for (let id = 0, elapsed = 0; elapsed < durationMs; elapsed = performance.now() - startedAt) {
+    for (; id < (elapsed * perSecond) / 1_000; id++)
+      requests.push(timeRequest((own + 1 + (id % (processes - 1))) % processes, id, latencies, lookup))
+    await sleep(1)
+  }
+  await Promise.all(requests)
+  return latencies
 }
 
 const functions = {
   /** Returns the port on which this process listens, or 0. */
-  async connect(system: SystemName, role: Role, port: number): Promise<number> {
-    client = await CLIENTS[system](role, port, onMessage)
+  async open(system: SystemName, index: number, ip: string, brokerPort: number, content: Content) {
+    own = index
+    bytes = content === 'json' ? undefined : Buffer.alloc(content, 1)
+    client = await CLIENTS[system]({ index, ip, brokerPort, onRequest, onMessage })
     return client.port ?? 0
   },
 
-  async request(bytes: number, inFlight: number, durationMs: number): Promise<Requests> {
-    const payload = Buffer.alloc(bytes, 1)
-    const latencies: number[] = []
-    const startedAt = performance.now()
-    const loop = async () => {
-      for (let sentAt = startedAt; sentAt - startedAt < durationMs; ) {
-        await client.request?.(payload)
-        const now = performance.now()
-        latencies.push(now - sentAt)
-        sentAt = now
-      }
-    }
-    await Promise.all(Array.from({ length: inFlight }, loop))
-    const elapsed = performance.now() - startedAt
-    const sorted = Float64Array.from(latencies).sort()
-    return { count: sorted.length, durationMs: elapsed, medianMs: sorted[sorted.length >> 1] }
+  async connect(all: readonly Address[]): Promise<void> {
+    processes = all.length
+    await client.connect?.(all)
   },
 
-  async publish(bytes: number, count: number): Promise<void> {
-    const payload = Buffer.alloc(bytes, 1)
-    for (let sent = 0; sent < count; sent++) {
-      const room = client.publish?.(payload)
+  request,
+  requestAtRate,
+
+  async publish(count: number): Promise<void> {
+    for (let id = 0; id < count; id++) {
+      const room = client.publish?.(bytes ?? orderOf(id))
       if (room !== undefined) await room
     }
   },
 
-  /** Resolves when this process has received `count` messages since its start. */
+  /** Resolves when this process has received `count` further messages. */
   receive(count: number, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (received >= count) return resolve()
       const timer = setTimeout(() => reject(new Error(`${count - received} messages were lost`)), timeoutMs)
       expected = {
         count,
         resolve: () => {
           clearTimeout(timer)
+          received = 0
+          expected.count = Number.POSITIVE_INFINITY
           resolve()
         },
       }
+      if (received === count) expected.resolve()
     })
+  },
+
+  /** Awaits user events of 64 bytes one after another, and returns their number. */
+  async sendEvents(durationMs: number): Promise<number> {
+    const endsAt = performance.now() + durationMs
+    let count = 0
+    for (; performance.now() < endsAt; count++) await client.userEvent?.(String(Math.random()).padEnd(64))
+    return count
   },
 }
 

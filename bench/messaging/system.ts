@@ -1,86 +1,60 @@
-/** One messaging system on loopback: three Node.js processes, and its broker if it has one. */
+/** One messaging system: its Node.js processes, and its broker if it has one. */
 import { type ChildProcess, fork } from 'node:child_process'
+import { pathToFileURL } from 'node:url'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { inNamespace, type Place } from '../../test/harness/processes/namespaces.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { isBroker, startBroker } from './brokers.ts'
-import type { Role, SystemName } from './clients.ts'
-import type { BenchFunctions } from './program.ts'
+import { releasedFolder } from '../../test/harness/released.ts'
+import { HOST, isBroker, startBroker } from './brokers.ts'
+import { isRelease, type SystemName } from './clients/all.ts'
+import type { Address } from './clients/client.ts'
+import type { BenchFunctions, Content } from './program.ts'
 
-/** Both subscribers must receive a burst before the next starts, so that no broker drops a slow one. */
-const BURST_MESSAGES = 20_000
-const BURST_TIMEOUT_MS = 30_000
-
-export interface Sample {
-  perSecond: number
-  /** Of all threads of all processes, including the broker, for one request or published message. */
-  cpuMicroseconds: number
-  /** NaN for published messages. */
-  medianMicroseconds: number
-}
+export const LOOPBACK: Place = { namespace: '', ip: HOST }
 
 export class System {
   readonly name: SystemName
+  readonly processes: readonly Calls<BenchFunctions>[]
+  addresses: readonly Address[] = []
+  readonly #places: readonly Place[]
   readonly #children: ChildProcess[] = []
-  readonly #calls: Record<Role, Calls<BenchFunctions>>
-  #published = 0
 
-  constructor(name: SystemName) {
+  /** Starts one process at each place. */
+  constructor(name: SystemName, places: readonly Place[]) {
     this.name = name
-    this.#calls = { responder: this.#fork(), subscriber: this.#fork(), sender: this.#fork() }
+    this.#places = places
+    this.processes = places.map((place) => this.#fork(place))
   }
 
-  async start(): Promise<void> {
-    const { responder, subscriber, sender } = this.#calls
-    await Promise.all([responder.ready, subscriber.ready, sender.ready])
+  async connect(content: Content): Promise<void> {
     const broker = isBroker(this.name) ? await startBroker(this.name) : undefined
     if (broker !== undefined) this.#children.push(broker.child)
-    const brokerPort = broker?.port ?? 0
-    const responderPort = await responder.call('connect', this.name, 'responder', brokerPort)
-    await subscriber.call('connect', this.name, 'subscriber', brokerPort || responderPort)
-    await sender.call('connect', this.name, 'sender', brokerPort || responderPort)
+    this.addresses = await Promise.all(
+      this.processes.map(async (one, index) => {
+        const { ip } = this.#places[index]
+        await one.ready
+        return { ip, port: await one.call('open', this.name, index, ip, broker?.port ?? 0, content) }
+      }),
+    )
+    await Promise.all(this.processes.map((one) => one.call('connect', this.addresses)))
   }
 
-  async request(bytes: number, inFlight: number, durationMs: number): Promise<Sample> {
-    const cpuBefore = this.#cpu()
-    const requests = await this.#calls.sender.call('request', bytes, inFlight, durationMs)
-    return {
-      perSecond: (requests.count / requests.durationMs) * 1_000,
-      cpuMicroseconds: (this.#cpu() - cpuBefore) / requests.count,
-      medianMicroseconds: requests.medianMs * 1_000,
-    }
-  }
-
-  async publish(bytes: number, durationMs: number): Promise<Sample> {
-    const { responder, subscriber, sender } = this.#calls
-    const cpuBefore = this.#cpu()
-    const startedAt = performance.now()
-    let count = 0
-    while (performance.now() - startedAt < durationMs) {
-      count += BURST_MESSAGES
-      this.#published += BURST_MESSAGES
-      await Promise.all([
-        responder.call('receive', this.#published, BURST_TIMEOUT_MS),
-        subscriber.call('receive', this.#published, BURST_TIMEOUT_MS),
-        sender.call('publish', bytes, BURST_MESSAGES),
-      ])
-    }
-    return {
-      perSecond: (count / (performance.now() - startedAt)) * 1_000,
-      cpuMicroseconds: (this.#cpu() - cpuBefore) / count,
-      medianMicroseconds: Number.NaN,
-    }
+  /** Of all threads of all processes so far, including the broker. */
+  cpuMicroseconds(): number {
+    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#children.map(kill))
   }
 
-  #cpu(): number {
-    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
-  }
-
-  #fork(): Calls<BenchFunctions> {
-    const child = fork(new URL('./program.js', import.meta.url), { serialization: 'advanced' })
+  #fork({ namespace }: Place): Calls<BenchFunctions> {
+    const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath, ...process.execArgv]
+    const env = { ...process.env }
+    if (isRelease(this.name))
+      env.FOLKMOOT_LIBRARY = pathToFileURL(`${releasedFolder('withLinks')}/lib/index.js`).href
+    const options = { execPath, execArgv, env, serialization: 'advanced' } as const
+    const child = fork(new URL('./program.js', import.meta.url), options)
     killAtExit(child)
     this.#children.push(child)
     return new Calls(child, this.name)

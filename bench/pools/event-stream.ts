@@ -32,7 +32,8 @@ export interface Stream {
   cpuMicros: number
 }
 
-const WARM_UP = { rate: 200, durationMs: 2_000 }
+/** V8 is still compiling after 6,000 events. */
+const WARM_UP = { rate: 'loop', durationMs: 6_000 } as const
 const SELF = fileURLToPath(import.meta.url)
 
 export async function eventStreams(order: StreamOrder): Promise<Stream[]> {

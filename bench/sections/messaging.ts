@@ -1,143 +1,115 @@
-/**
- * `request()` and `publish()` beside NATS, Redis and HTTP. The systems take turns on each workload,
- * so that other work on the machine affects all of them.
- */
+/** `request()` and `publish()` beside NATS, Redis, HTTP, and bare TCP and TLS as the limits. */
 import {
   type Aim,
   aim,
   type Context,
   type Result,
   type Section,
-  type Spread,
   type Table,
   unmeasuredAim,
 } from '../../test/harness/report/report.ts'
 import { formatCell, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { type BrokerName, brokerVersion, isBroker } from '../messaging/brokers.ts'
-import type { SystemName } from '../messaging/clients.ts'
-import { type Sample, System } from '../messaging/system.ts'
+import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts'
+import { canDelay } from '../messaging/long-path.ts'
+import { measure, type Sample, type Samples } from '../messaging/samples.ts'
+import { WORKLOADS, type Workload, type WorkloadName } from '../messaging/workloads.ts'
 
-const SYSTEMS: readonly SystemName[] = ['links', 'links with keys', 'NATS', 'Redis', 'HTTP']
-const SMALL_BYTES = 100
-const LARGE_BYTES = 1_000_000
-const WARM_UP_MS = 1_000
-const SAMPLE_MS = 600
+const HEADINGS: Readonly<Record<keyof Sample, string>> = {
+  perSecond: 'per second',
+  medianMicroseconds: 'median, µs',
+  p99Microseconds: '99%, µs',
+  cpuMicroseconds: 'CPU, µs',
+}
+const PEERS: readonly SystemName[] = ['NATS', 'Redis', 'HTTP']
 
-interface Workload {
-  title: string
-  /** The value that the workload is about, and its column heading. */
-  value: keyof Sample
-  heading: string
-  /** Undefined if the system has no such operation. */
-  run(system: System, durationMs: number): Promise<Sample> | undefined
-}
-
-const CONCURRENT: Workload = {
-  title: '64 requests in flight',
-  value: 'perSecond',
-  heading: 'requests/s',
-  run: (system, durationMs) => system.request(SMALL_BYTES, 64, durationMs),
-}
-const SINGLE: Workload = {
-  title: 'One request at a time',
-  value: 'medianMicroseconds',
-  heading: 'median latency, µs',
-  run: (system, durationMs) => system.request(SMALL_BYTES, 1, durationMs),
-}
-const LARGE: Workload = {
-  title: 'Requests of 1 MB, 4 in flight',
-  value: 'perSecond',
-  heading: 'MB/s',
-  run: (system, durationMs) => system.request(LARGE_BYTES, 4, durationMs),
-}
-const PUBLISHED: Workload = {
-  title: 'Published messages, two subscribers',
-  value: 'perSecond',
-  heading: 'messages/s',
-  run: (system, durationMs) => (system.name === 'HTTP' ? undefined : system.publish(SMALL_BYTES, durationMs)),
-}
-const WORKLOADS = [CONCURRENT, SINGLE, LARGE, PUBLISHED]
-
-/** The ratio of `ours` to `theirs`: at most `ratio` for a latency, at least `ratio` for a rate. */
-const AIMS: readonly [workload: Workload, ours: SystemName, theirs: SystemName, ratio: number][] = [
-  [SINGLE, 'links', 'NATS', 0.4],
-  [SINGLE, 'links with keys', 'NATS', 0.6],
-  [CONCURRENT, 'links', 'NATS', 4],
-  [PUBLISHED, 'links', 'NATS', 1.5],
-  [PUBLISHED, 'links', 'Redis', 6],
-  [LARGE, 'links', 'NATS', 2.2],
-  [LARGE, 'links with keys', 'NATS', 1.5],
+/** The ratio of `ours` to the best of `theirs`: at least `ratio` for a rate, otherwise at most. */
+type Target = [
+  row: WorkloadName,
+  value: keyof Sample,
+  ours: SystemName,
+  theirs: readonly SystemName[],
+  ratio: number,
 ]
 
-type Samples = Map<SystemName, Sample[]>
+const TARGETS: readonly Target[] = [
+  ['service', 'medianMicroseconds', 'links', PEERS, 0.6],
+  ['service', 'p99Microseconds', 'links', PEERS, 1],
+  ['service', 'cpuMicroseconds', 'links', PEERS, 0.8],
+  ['one', 'medianMicroseconds', 'links', ['HTTP'], 0.8],
+  ['one', 'cpuMicroseconds', 'links+keys', ['TLS'], 1.7],
+  ['json', 'perSecond', 'links', PEERS, 1.5],
+  ['large', 'cpuMicroseconds', 'links', ['TCP'], 1.6],
+  ['far', 'perSecond', 'links', ['TCP'], 0.9],
+  ['slow', 'medianMicroseconds', 'links', ['release'], 1.1],
+  ['ping', 'cpuMicroseconds', 'links', ['release'], 0.8],
+  ['event', 'cpuMicroseconds', 'links', ['release'], 0.9],
+]
 
-async function measure(workload: Workload, systems: readonly System[], rounds: number): Promise<Samples> {
-  const samples: Samples = new Map()
-  for (const system of systems) await workload.run(system, WARM_UP_MS)
-  for (let round = 0; round < rounds; round++) {
-    for (const system of systems) {
-      const sample = await workload.run(system, SAMPLE_MS)
-      if (sample !== undefined) samples.set(system.name, [...(samples.get(system.name) ?? []), sample])
-    }
-  }
-  return samples
+function tableOf({ title }: Workload, samples: Samples): Table {
+  const [first] = samples.values()
+  const cpuOf = (own: readonly Sample[]) => valuesOf(own, 'cpuMicroseconds')
+  const rows = [...samples].map(([system, own]) => ({
+    system,
+    [HEADINGS.perSecond]: spreadOf(valuesOf(own, 'perSecond')),
+    ...(!Number.isNaN(own[0].medianMicroseconds) && {
+      [HEADINGS.medianMicroseconds]: spreadOf(valuesOf(own, 'medianMicroseconds')),
+      [HEADINGS.p99Microseconds]: spreadOf(valuesOf(own, 'p99Microseconds')),
+    }),
+    [HEADINGS.cpuMicroseconds]: spreadOf(cpuOf(own)),
+    'CPU ratio': ratios(cpuOf(own), cpuOf(first)),
+  }))
+  const note = 'CPU is the time of all processes, including the broker, for one operation.'
+  return { title, rows, note }
 }
 
-function ratioOf(samples: Samples, value: keyof Sample, ours: SystemName, theirs: SystemName): Spread | '' {
-  const [one, other] = [samples.get(ours), samples.get(theirs)]
-  return one && other ? ratios(valuesOf(one, value), valuesOf(other, value)) : ''
+function aimOf([row, value, ours, theirs, wanted]: Target, samples: Samples): Aim {
+  const isRate = value === 'perSecond'
+  const text = `${row}, ${HEADINGS[value]}: ${ours} at ${isRate ? 'least' : 'most'} ${wanted} times ${theirs.join(' and ')}`
+  const missing = [ours, ...theirs].filter((name) => !samples.has(name))
+  if (missing.length > 0) return unmeasuredAim(text, `without ${missing.join(' and ')}`)
+  const measured = (name: SystemName) => valuesOf(samples.get(name) ?? [], value)
+  const [{ name, ratio }] = theirs
+    .map((name) => ({ name, ratio: ratios(measured(ours), measured(name)) }))
+    .sort((a, b) => (a.ratio.median - b.ratio.median) * (isRate ? 1 : -1))
+  return aim(
+    text,
+    `${formatCell(ratio)} times ${name}`,
+    isRate ? ratio.median >= wanted : ratio.median <= wanted,
+  )
 }
 
-function tableOf({ title, value, heading }: Workload, samples: Samples): Table {
-  return {
-    title,
-    rows: [...samples].map(([system, own]) => ({
-      system,
-      [heading]: spreadOf(valuesOf(own, value)),
-      'ratio to NATS': ratioOf(samples, value, system, 'NATS'),
-      'CPU, µs': spreadOf(valuesOf(own, 'cpuMicroseconds')),
-      'CPU ratio to NATS': ratioOf(samples, 'cpuMicroseconds', system, 'NATS'),
-    })),
-    note: 'CPU is the time of all processes, including the broker, for one request or published message.',
-  }
+function checkNames(flag: string, names: readonly string[] | undefined, known: object): void {
+  const unknown = names?.find((name) => !Object.hasOwn(known, name))
+  if (unknown !== undefined) throw new Error(`${flag} has ${Object.keys(known).join(', ')}, not ${unknown}`)
 }
 
-function aimsOf(workload: Workload, samples: Samples): Aim[] {
-  const isLatency = workload.value === 'medianMicroseconds'
-  return AIMS.filter(([one]) => one === workload).map(([, ours, theirs, wanted]) => {
-    const text = `${workload.title}, ${workload.heading}: ${ours} at ${isLatency ? 'most' : 'least'} ${wanted} times ${theirs}`
-    const ratio = ratioOf(samples, workload.value, ours, theirs)
-    if (ratio === '') return unmeasuredAim(text, `${theirs} is not installed`)
-    return aim(
-      text,
-      `${formatCell(ratio)} times`,
-      isLatency ? ratio.median <= wanted : ratio.median >= wanted,
-    )
-  })
-}
-
-async function run(context: Context): Promise<Result> {
-  const rounds = context.tries ?? (context.size === 'quick' ? 1 : 5)
-  const installed = SYSTEMS.filter((name) => !isBroker(name) || brokerVersion(name) !== undefined)
-  const systems = installed.map((name) => new System(name))
+async function run({ size, tries, withRelease, rows, systems, log }: Context): Promise<Result> {
+  checkNames('--rows', rows, WORKLOADS)
+  checkNames('--systems', systems, CLIENTS)
+  const rounds = tries ?? (size === 'quick' ? 1 : 5)
+  const isChosen = (name: SystemName) =>
+    (systems?.includes(name) ?? (withRelease === true || !isRelease(name))) &&
+    (!isBroker(name) || brokerVersion(name) !== undefined)
   const tables: Table[] = []
   const aims: Aim[] = []
-  try {
-    await Promise.all(systems.map((system) => system.start()))
-    for (const workload of WORKLOADS) {
-      context.log(`messaging: ${workload.title}`)
-      const samples = await measure(workload, systems, rounds)
-      tables.push(tableOf(workload, samples))
-      aims.push(...aimsOf(workload, samples))
+  for (const [row, workload] of Object.entries<Workload>(WORKLOADS)) {
+    const names = workload.systems.filter(isChosen)
+    if (rows?.includes(row) === false || names.length === 0) continue
+    if (workload.path !== undefined && !canDelay()) {
+      aims.push(unmeasuredAim(row, 'needs root, ip, tc and a C compiler'))
+      continue
     }
-  } finally {
-    await Promise.all(systems.map((system) => system.stop()))
+    log(`messaging: ${row}`)
+    const samples = await measure(workload, names, rounds, size === 'quick' ? 'cold' : 'warm')
+    tables.push(tableOf(workload, samples))
+    aims.push(...TARGETS.filter(([one]) => one === row).map((target) => aimOf(target, samples)))
   }
   const version = (name: BrokerName) => brokerVersion(name) ?? '(not installed)'
   return {
     name: 'messaging',
     title: 'Requests and published messages',
-    method: `Three Node.js processes on loopback, with payloads and responses of ${SMALL_BYTES} bytes unless stated. The other systems are unencrypted: nats-server ${version('NATS')} with its official client, redis-server ${version('Redis')} with ioredis, and \`node:http\` with undici. They take turns for ${rounds} rounds of ${SAMPLE_MS} ms.`,
+    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are unencrypted: nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is 0.4.0. Each system warms up until its CPU time stops falling. Then they take turns for ${rounds} rounds.`,
     tables,
     plots: [],
     aims,

@@ -89,6 +89,9 @@ export interface Context {
   tries?: number | undefined
   /** Whether the last release is measured too. */
   withRelease?: boolean
+  /** The workloads and systems to measure, in a section that has several; undefined for all. */
+  rows?: readonly string[] | undefined
+  systems?: readonly string[] | undefined
   /** Prints the progress. */
   log(line: string): void
 }

@@ -1,0 +1,24 @@
+/** The compared systems, each through the fastest client path that its makers document. */
+import { bare } from './bare.ts'
+import type { Open } from './client.ts'
+import { http } from './http.ts'
+import { links } from './links.ts'
+import { nats } from './nats.ts'
+import { redis } from './redis.ts'
+
+export const CLIENTS = {
+  links: links('plain'),
+  'links+keys': links('keys'),
+  release: links('plain'),
+  'release+keys': links('keys'),
+  NATS: nats,
+  Redis: redis,
+  HTTP: http,
+  TCP: bare('TCP'),
+  TLS: bare('TLS'),
+} satisfies Record<string, Open>
+
+export type SystemName = keyof typeof CLIENTS
+
+/** Whether the system runs the build of 0.4.0. */
+export const isRelease = (name: SystemName): boolean => name.startsWith('release')

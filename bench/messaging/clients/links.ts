@@ -1,0 +1,33 @@
+/** Folkmoot with its default options. */
+import { type Open, TIMEOUT_MS } from './client.ts'
+
+const KEY = Buffer.alloc(32, 9).toString('base64')
+const REQUEST_OPTIONS = { timeout: TIMEOUT_MS }
+
+export const nameOf = (index: number): string => `web-${index}`
+
+export function links(security: 'plain' | 'keys'): Open {
+  return async ({ index, ip, onRequest, onMessage }) => {
+    const { PackedCluster } = await import('../../pools/packed.ts')
+    const cluster = await PackedCluster.create({
+      nodeName: nameOf(index),
+      bind: `${ip}:0`,
+      ...(security === 'keys' && { encryptionKeys: [KEY] }),
+    })
+    for (const topic of ['request', 'lookup']) cluster.subscribe(topic, onRequest)
+    if (index > 0) cluster.subscribe('message', onMessage)
+    let names: string[] = []
+    return {
+      port: cluster.localMember().port,
+      async connect(all) {
+        names = all.map((_, i) => nameOf(i))
+        if (index > 0) await cluster.join([`${all[0].ip}:${all[0].port}`])
+        await cluster.waitFor({}, all.length)
+      },
+      request: (to, payload, topic) =>
+        cluster.request(names[to], topic ?? 'request', payload, REQUEST_OPTIONS),
+      publish: (payload) => cluster.publish('message', payload),
+      userEvent: (payload) => cluster.userEvent('deploy', payload),
+    }
+  }
+}

@@ -1,0 +1,38 @@
+/** Redis with node-redis. It has no requests, so a header names the caller and the request. */
+import { Bytes, type Open, type Outgoing, PendingRequests, whenReady } from './client.ts'
+
+const HEADER_BYTES = 5
+
+function frameOf(caller: number, id: number, payload: Outgoing): Buffer {
+  const frame = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(payload))
+  frame[0] = caller
+  frame.writeUInt32BE(id, 1)
+  if (typeof payload === 'string') frame.write(payload, HEADER_BYTES)
+  else frame.set(payload, HEADER_BYTES)
+  return frame
+}
+
+export const redis: Open = async ({ index, ip, brokerPort, onRequest, onMessage }) => {
+  const { createClient } = await import('redis')
+  // By default each command has its own timer.
+  const publisher = createClient({ socket: { host: ip, port: brokerPort }, commandOptions: { timeout: 0 } })
+  const subscriber = publisher.duplicate()
+  await Promise.all([publisher.connect(), subscriber.connect()])
+  const subscribe = (channel: string, listener: (bytes: Buffer) => void) =>
+    subscriber.subscribe(channel, listener, true)
+  const pending = new PendingRequests()
+  await subscribe(`request.${index}`, (frame) =>
+    whenReady(onRequest(new Bytes(frame.subarray(HEADER_BYTES))), (response) =>
+      publisher.publish(`inbox.${frame[0]}`, frameOf(index, frame.readUInt32BE(1), response)),
+    ),
+  )
+  await subscribe(`inbox.${index}`, (frame) =>
+    pending.resolve(frame.readUInt32BE(1), frame.subarray(HEADER_BYTES)),
+  )
+  if (index > 0) await subscribe('message', (bytes) => onMessage(new Bytes(bytes)))
+  return {
+    request: (to, payload) =>
+      pending.add((id) => publisher.publish(`request.${to}`, frameOf(index, id, payload))),
+    publish: (payload) => void publisher.publish('message', payload),
+  }
+}

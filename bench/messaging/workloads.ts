@@ -1,0 +1,131 @@
+/** The rows of the messaging benchmark. */
+import { Peer } from '../load/process.ts'
+import type { SystemName } from './clients/all.ts'
+import { nameOf } from './clients/links.ts'
+import type { Path } from './long-path.ts'
+import type { Content } from './program.ts'
+import type { System } from './system.ts'
+
+export interface Work {
+  operations: number
+  latenciesMs?: number[]
+}
+
+export interface Workload {
+  title: string
+  systems: readonly SystemName[]
+  processes: number
+  content: Content
+  /** The network between two processes. Loopback by default. */
+  path?: Path
+  sampleMs: number
+  run(system: System, durationMs: number): Promise<Work>
+}
+
+const SMALL_BYTES = 100
+const LARGE_BYTES = 1_000_000
+/** Both subscribers must receive a burst before the next starts, so that no broker drops a slow one. */
+const BURST_MESSAGES = 10_000
+const BURST_TIMEOUT_MS = 30_000
+
+const PUBLISHERS = ['links', 'links+keys', 'release', 'release+keys', 'NATS', 'Redis', 'TCP', 'TLS'] as const
+const ALL = [...PUBLISHERS, 'HTTP'] as const
+const PAIR = { systems: ALL, processes: 2, sampleMs: 500 }
+const LONE_MEMBER = { systems: ['links', 'release'], processes: 1, content: 0, sampleMs: 500 } as const
+
+const timed = (latenciesMs: number[]): Work => ({ operations: latenciesMs.length, latenciesMs })
+
+function requests(inFlight: number): Workload['run'] {
+  return async ({ processes: [sender] }, durationMs) =>
+    timed(await sender.call('request', inFlight, durationMs))
+}
+
+async function publish({ processes: [sender, ...subscribers] }: System, durationMs: number): Promise<Work> {
+  const endsAt = performance.now() + durationMs
+  let operations = 0
+  for (; performance.now() < endsAt; operations += BURST_MESSAGES) {
+    await Promise.all([
+      ...subscribers.map((one) => one.call('receive', BURST_MESSAGES, BURST_TIMEOUT_MS)),
+      sender.call('publish', BURST_MESSAGES),
+    ])
+  }
+  return { operations }
+}
+
+async function ping({ addresses: [address] }: System, durationMs: number): Promise<Work> {
+  const peer = new Peer()
+  try {
+    const order = { ...address, node: nameOf(0), pace: { underWay: 1 }, seconds: durationMs / 1_000 }
+    return { operations: (await peer.ping(order)).answered }
+  } finally {
+    peer.stop()
+  }
+}
+
+export const WORKLOADS = {
+  service: {
+    title: 'Five processes call each other 5,000 times a second, with JSON and an async handler',
+    systems: ALL,
+    processes: 5,
+    content: 'json',
+    sampleMs: 1_000,
+    async run({ processes }, durationMs) {
+      const all = await Promise.all(processes.map((one) => one.call('requestAtRate', 1_000, durationMs)))
+      return timed(all.flat())
+    },
+  },
+  one: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
+  json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json', run: requests(64) },
+  bytes: { ...PAIR, title: '64 requests in flight, with bytes', content: SMALL_BYTES, run: requests(64) },
+  large: { ...PAIR, title: 'Requests of 1 MB, 4 in flight', content: LARGE_BYTES, run: requests(4) },
+  'publish-json': {
+    ...PAIR,
+    title: 'Published JSON, two subscribers',
+    systems: PUBLISHERS,
+    processes: 3,
+    content: 'json',
+    run: publish,
+  },
+  'publish-bytes': {
+    ...PAIR,
+    title: 'Published bytes, two subscribers',
+    systems: PUBLISHERS,
+    processes: 3,
+    content: SMALL_BYTES,
+    run: publish,
+  },
+  far: {
+    title: 'Requests of 1 MB, 12 in flight, at a round trip of 20 ms',
+    systems: ['links', 'links+keys', 'release', 'TCP'],
+    processes: 2,
+    content: LARGE_BYTES,
+    path: { roundTripMs: 20 },
+    sampleMs: 1_000,
+    run: requests(12),
+  },
+  slow: {
+    title: 'Small requests beside six of 1 MB, at 50 Mbit/s and a round trip of 20 ms',
+    systems: ['links', 'release', 'TCP'],
+    processes: 2,
+    content: LARGE_BYTES,
+    path: { roundTripMs: 20, megabitsPerSecond: 50 },
+    sampleMs: 1_500,
+    async run({ processes: [sender] }, durationMs) {
+      const [, small] = await Promise.all([
+        sender.call('request', 6, durationMs),
+        sender.call('requestAtRate', 50, durationMs, Buffer.alloc(SMALL_BYTES, 1)),
+      ])
+      return timed(small)
+    },
+  },
+  ping: { ...LONE_MEMBER, title: 'A lone member acknowledges one ping at a time', run: ping },
+  event: {
+    ...LONE_MEMBER,
+    title: 'A lone member awaits each userEvent()',
+    run: async ({ processes: [sender] }, durationMs) => ({
+      operations: await sender.call('sendEvents', durationMs),
+    }),
+  },
+} satisfies Record<string, Workload>
+
+export type WorkloadName = keyof typeof WORKLOADS
