@@ -44,8 +44,8 @@ function exportsOf(): Record<string, unknown> {
 }
 
 /**
- * The library for patterns takes 20 ms and 6 MiB to evaluate, and most members never get a pattern. So its code becomes a function, which the first pattern
- * calls.
+ * The library for patterns takes 5 ms to parse and 20 ms and 6 MiB to evaluate, and most members never get a pattern. So its code stays a string until the first
+ * pattern. A separate file would have to be loaded synchronously, which bundlers cannot follow.
  */
 const LAZY_PATTERNS = {
   name: 'lazy-patterns',
@@ -53,8 +53,9 @@ const LAZY_PATTERNS = {
     if (!id.includes('re2js')) return undefined
     const end = /export \{[^}]*\bRE2JS\b[^}]*\};?\s*$/
     if (!end.test(code)) throw new Error(`${id} has other exports than before`)
-    const body = code.replace(end, 'return RE2JS')
-    return `let loaded\nfunction load() {\n${body}\n}\nexport const RE2JS = { compile: (pattern) => (loaded ??= load()).compile(pattern) }`
+    const source = JSON.stringify(`(() => {'use strict'\n${code.replace(end, 'return RE2JS')}\n})()`)
+    const load = `process.getBuiltinModule('node:vm').runInThisContext(${source}, 're2js')`
+    return `let loaded\nexport const RE2JS = { compile: (pattern) => (loaded ??= ${load}).compile(pattern) }`
   },
 }
 
