@@ -58,7 +58,8 @@ export class PacketSender {
       message,
       compoundRoom(Math.min(SAFE_PACKET_BYTES, this.#limit), this.#framing),
     )
-    this.send(packet, ip, port, 'plain', seqNo)
+    // Compression rarely shortens a ping or an ack alone, and would be a quarter of its CPU time.
+    this.sendPacket(writePacket(packet, 'plain', this.#framing, packet !== message), ip, port, seqNo)
   }
 
   /** Sends a message alone. */

@@ -32,8 +32,13 @@ const COMPRESSED_FIELD = indexesOf(COMPRESS)
 /**
  * Builds the packet for one message. Each layer is written in place, without intermediate copies.
  */
-export function writePacket(message: Uint8Array, crc: Checksum, framing: Framing): Uint8Array {
-  const inner = framing.compression ? compressed(message) : message
+export function writePacket(
+  message: Uint8Array,
+  crc: Checksum,
+  framing: Framing,
+  mayCompress = true,
+): Uint8Array {
+  const inner = framing.compression && mayCompress ? compressed(message) : message
   const encryption = outgoingEncryption(framing)
   const label = labelBytes(framing)
   const crcBytes = crc === 'crc' ? CRC_BYTES : 0
