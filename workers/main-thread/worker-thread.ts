@@ -32,7 +32,10 @@ export class Thread {
   readonly #commands: MessagePort
   readonly #pending = new Set<(error: ActorExited) => void>()
   /** In-flight commands, by ID. */
-  readonly #asked = new Map<number, (reply: Reply<unknown>) => void>()
+  readonly #asked = new Map<
+    number,
+    { resolve(reply: Reply<unknown>): void; reject(error: ActorExited): void }
+  >()
   #lastId = 0
   readonly #exit: Promise<void>
   readonly #preloads: boolean
@@ -57,7 +60,8 @@ export class Thread {
     this.#commands = commands
     this.api = wrap<Placement>(endpointOf(commands))
     readMail<ReplyMail>(commands, ({ number: id, reply }) => {
-      this.#asked.get(id)?.(reply)
+      this.#hasReplied = true
+      this.#asked.get(id)?.resolve(reply)
       this.#asked.delete(id)
     })
     worker.once('error', (error) => this.#die(error, died))
@@ -93,10 +97,11 @@ export class Thread {
 
   /** Sends a command. Rejects as `call` does. */
   ask(command: Command): Promise<Reply<unknown>> {
+    if (this.#death !== undefined) return Promise.reject(this.#death)
     const mail: CommandMail = { type: 'command', number: ++this.#lastId, command }
-    return this.call(() => {
+    return new Promise((resolve, reject) => {
       this.#commands.postMessage(mail)
-      return new Promise((resolve) => this.#asked.set(mail.number, resolve))
+      this.#asked.set(mail.number, { resolve, reject })
     })
   }
 
@@ -127,6 +132,7 @@ export class Thread {
 
   #rejectAll(error: ActorExited): void {
     for (const reject of this.#pending) reject(error)
+    for (const { reject } of this.#asked.values()) reject(error)
     this.#pending.clear()
     this.#asked.clear()
   }

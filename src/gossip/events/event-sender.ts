@@ -43,6 +43,8 @@ const FLUSH_TIMEOUT_MS = 1_000
 const LINGER_MS = 120
 /** After this time, queued events belong to other senders, and a flush does not wait for them. */
 const QUEUED_FOR_MS = 10_000
+/** Encoding adds less than this to the name and the payload. */
+const MAX_ENCODING_BYTES = 64
 
 type EventCommand = GossipCommand & { type: 'user-event' }
 
@@ -70,6 +72,8 @@ export class EventSender implements TimedPart {
   /** When a local event was last accepted, requested, or seen waiting for its first sends. */
   #busyAt = Number.NEGATIVE_INFINITY
   #polledAt = 0
+  /** Events in a row usually have the same name. */
+  #lastName = { text: '', bytes: new Uint8Array(0) }
 
   constructor(
     context: GossipContext,
@@ -108,7 +112,8 @@ export class EventSender implements TimedPart {
 
   /** Sends an event when there is room. The reply has its Lamport time. */
   send(id: number, { name, payload, coalesce }: EventCommand): void {
-    const call = { id, name: new TextEncoder().encode(name), payload, coalesce }
+    if (name !== this.#lastName.text) this.#lastName = { text: name, bytes: new TextEncoder().encode(name) }
+    const call = { id, name: this.#lastName.bytes, payload, coalesce }
     const error = this.#sizeError(call)
     if (error !== undefined) return this.#context.outbox.replyError(id, error)
     this.#calls.push(call)
@@ -188,6 +193,7 @@ export class EventSender implements TimedPart {
     const limit = this.#sizeLimit
     const raw = call.name.length + (call.payload?.length ?? 0)
     if (raw > limit) return new EventTooLarge(raw, limit, 'before encoding')
+    if (raw + MAX_ENCODING_BYTES <= limit && broadcasts.fits(raw + MAX_ENCODING_BYTES)) return undefined
     const { length } = this.#write(call)
     // The limit is for Serf's message, without memberlist's type byte.
     if (length - 1 > limit) return new EventTooLarge(length - 1, limit, 'after encoding')
