@@ -8,9 +8,9 @@ export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'err'
 
 export interface MonitorOptions {
   /** The minimum log level. Default `info`. */
-  level?: LogLevel
+  level?: LogLevel | undefined
   /** Ends the iteration. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 export interface AgentControlContext {

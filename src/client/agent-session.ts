@@ -36,9 +36,9 @@ export interface AgentStats {
 
 /** Patterns in RE2's syntax for whole values. */
 export interface MemberPatterns {
-  name?: string
-  status?: string
-  tags?: Readonly<Record<string, string>>
+  name?: string | undefined
+  status?: string | undefined
+  tags?: Readonly<Record<string, string>> | undefined
 }
 
 /** The reports about a query. */

@@ -16,16 +16,16 @@ export interface EventsOptions {
    * Types of the events. Default all. `lagged` comes in any case when events of these
    * types were lost.
    */
-  types?: readonly ClientEventType[]
+  types?: readonly ClientEventType[] | undefined
   /** Ends the iteration. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
   /** Number of events that may wait to be read. Default 4,096. */
-  buffer?: number
+  buffer?: number | undefined
   /**
    * Whether the first event is `members`, the member list at that moment. Default `members` if
    * `types` is left out or contains it.
    */
-  initial?: 'members' | 'none'
+  initial?: 'members' | 'none' | undefined
 }
 
 /** A record, so that the compiler finds a missing type. */

@@ -58,24 +58,24 @@ export interface ClientOptions {
    * The agent's `rpc_auth`, or a function that returns the current token.
    * @default the contents of `tokenFile`, or SERF_RPC_AUTH
    */
-  token?: string | (() => string | PromiseLike<string>)
+  token?: string | (() => string | PromiseLike<string>) | undefined
   /** A file that contains the token. It is read for each connection. */
-  tokenFile?: string
+  tokenFile?: string | undefined
   /**
    * How long `connect()` retries, in ms, so the agent may start after the application.
    * @default 10,000
    */
-  connectTimeout?: number
+  connectTimeout?: number | undefined
   /**
    * The time limit of each call in ms, including the wait for a reconnect.
    * @default 30,000
    */
-  timeout?: number
+  timeout?: number | undefined
   /**
    * Logs lost connections, failed reconnects, unsent responses and errors of listeners. Default
    * none.
    */
-  logger?: Logger
+  logger?: Logger | undefined
 }
 
 const OPTION_NAMES = ['token', 'tokenFile', 'connectTimeout', 'timeout', 'logger']

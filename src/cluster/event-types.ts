@@ -77,13 +77,13 @@ export type ClusterState = 'alive' | 'leaving' | 'left' | 'shutdown'
 /** Selects the members that match all given conditions. */
 export interface MemberFilter {
   /** Exactly this name. */
-  name?: string
-  status?: MemberStatus
+  name?: string | undefined
+  status?: MemberStatus | undefined
   /**
    * Tags that must have these values. A tag with comma-separated values, as a shared member has
    * them, matches each of its values and the whole string.
    */
-  tags?: Record<string, string>
+  tags?: Record<string, string> | undefined
   /**
    * `true` selects members that are alive, not draining and not tagged as stalled. `false` selects
    * all others.
@@ -96,9 +96,9 @@ export interface JoinOptions {
    * Ignores user events from before the join.
    * @default the cluster's `ignoreOldEvents` option, or false
    */
-  ignoreOldEvents?: boolean
+  ignoreOldEvents?: boolean | undefined
   /** Cancels the join. Members that were already reached stay in the list. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 export interface ForceLeaveOptions {
@@ -106,7 +106,7 @@ export interface ForceLeaveOptions {
    * Removes the member from all lists immediately, instead of after `tombstoneTimeout`.
    * @default false
    */
-  prune?: boolean
+  prune?: boolean | undefined
 }
 
 /**
@@ -118,7 +118,7 @@ export interface UserEventOptions {
    * Allows receivers to deliver only the newest of several events with this name.
    * @default false
    */
-  coalesce?: boolean
+  coalesce?: boolean | undefined
 }
 
 /** The events that `handle()` can handle. */

@@ -27,7 +27,7 @@ export interface ShutdownOptions {
    * they report a failure.
    * @default false
    */
-  restart?: boolean
+  restart?: boolean | undefined
 }
 
 export interface DrainOptions {
@@ -36,13 +36,13 @@ export interface DrainOptions {
    * when all live members have acknowledged the tag `draining`, or after 1 s. Members no longer
    * route work here by then, so you can close your server.
    */
-  until?: PromiseLike<unknown> | (() => unknown)
+  until?: PromiseLike<unknown> | (() => unknown) | undefined
   /**
    * The time limit for `until` and in-flight work, in ms from the call, up to 86,400,000. The leave
    * takes about 2 s more. With the default, both fit in the 30 s that Kubernetes allows.
    * @default 20,000
    */
-  deadline?: number
+  deadline?: number | undefined
 }
 
 /** The result of a drain. The member has left in any case. */

@@ -23,11 +23,11 @@ export interface NearestOptions {
    * The number of members to return.
    * @default 1
    */
-  count?: number
+  count?: number | undefined
   /** The name of the member to measure from. Default: this member. */
-  from?: string
+  from?: string | undefined
   /** The members to choose from. Default: all live members. */
-  filter?: MemberFilter
+  filter?: MemberFilter | undefined
 }
 
 export interface Near {
@@ -105,7 +105,9 @@ export class Network {
       throw new InvalidArgument(`nearest: count must be a positive integer, not ${count}`)
     }
     if (!this.#context.hasCoordinates) throw new CoordinatesDisabled('nearest')
-    const members = this.#context.members({ status: 'alive', ...filter }).filter(({ name }) => name !== from)
+    const members = this.#context
+      .members({ ...filter, status: filter?.status ?? 'alive' })
+      .filter(({ name }) => name !== from)
     const distances = await this.#distances('nearest', from, namesOf(members))
     const near: Near[] = []
     for (const [index, member] of members.entries()) {
@@ -187,7 +189,7 @@ export interface PingCompleted {
 
 export interface PingsOptions {
   /** Ends the iteration. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 let readers = 0

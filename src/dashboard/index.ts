@@ -22,18 +22,18 @@ export interface DashboardOptions {
   /**
    * The token that API clients send as `Authorization: Bearer TOKEN`, and that the page asks for.
    */
-  token?: string
+  token?: string | undefined
   /** With `true`, any client that can reach the handler can see the cluster. */
-  open?: boolean
+  open?: boolean | undefined
   /** The path of the handler, such as `/cluster`. Express sets it by itself. Default `/`. */
-  path?: string
+  path?: string | undefined
 }
 
 export interface HealthOptions {
   /** The number of alive members that `/readyz` needs before its first 200. Default 0. */
-  expect?: number
+  expect?: number | undefined
   /** Same as for the dashboard. */
-  path?: string
+  path?: string | undefined
 }
 
 /**

@@ -91,9 +91,9 @@ export type SeedFunction = Exclude<Seed, string>
 /** Selects the members that match all given conditions. */
 export interface MemberDescription {
   /** Exactly this name. */
-  name?: string
+  name?: string | undefined
   /** Tags with exactly these values. */
-  tags?: Record<string, string>
+  tags?: Record<string, string> | undefined
 }
 
 /** Options about joining. */
@@ -104,25 +104,25 @@ export interface SeedOptions {
    * `create()` does not wait for the join, but `waitForJoin()` does. A refusal is logged and
    * emitted as `join-refused`.
    */
-  seeds?: readonly Seed[]
+  seeds?: readonly Seed[] | undefined
   /**
    * Retries seeds while this member is alone, or while they are missing from the cluster. Seeds
    * that have left are not retried.
    * @default true
    */
-  rejoin?: boolean | RejoinOptions
+  rejoin?: boolean | RejoinOptions | undefined
   /**
    * Ignores user events from before the first join. Events missed during a partition are delivered
    * either way.
    * @default true with `seeds`, false with `join()`
    */
-  ignoreOldEvents?: boolean
+  ignoreOldEvents?: boolean | undefined
   /**
    * `join()` resolves only when a live member that matches lists the new one. Use it if some
    * members have stricter admission rules than others.
    * @default any member
    */
-  confirmedBy?: MemberDescription
+  confirmedBy?: MemberDescription | undefined
 }
 
 /** The option `rejoin` in detail. */
@@ -131,19 +131,19 @@ export interface RejoinOptions {
    * Seeds to try from the start, without a `join()`. The network need not be up yet. Default none.
    * See also the option `seeds`.
    */
-  seeds?: readonly Seed[]
+  seeds?: readonly Seed[] | undefined
   /** First wait between two tries while alone; it doubles with every try. Default 1,000. */
-  minInterval?: number
+  minInterval?: number | undefined
   /**
    * The maximum backoff in ms while this member is alone, and roughly the retry interval for lost
    * seeds while it is joined. Default 30,000.
    */
-  maxInterval?: number
+  maxInterval?: number | undefined
   /**
    * Whether seeds are retried after a cluster was joined. Default true. With false, as in Serf,
    * only failed members and those of a snapshot are retried.
    */
-  keepSeeds?: boolean
+  keepSeeds?: boolean | undefined
 }
 
 const MIN_INTERVAL_MS = 1_000
@@ -209,6 +209,7 @@ export function checkConfirmedBy(wanted: unknown): MemberDescription {
   if (typeof wanted !== 'object' || wanted === null) throw new InvalidOption('confirmedBy', wanted, bound)
   const description: MemberDescription = {}
   for (const [key, value] of Object.entries(wanted)) {
+    if (value === undefined && (key === 'name' || key === 'tags')) continue
     if (key === 'name' && typeof value === 'string') description.name = value
     else if (key === 'tags') description.tags = texts('confirmedBy.tags', value)
     else throw new InvalidOption(`confirmedBy.${key}`, value, `omitted: confirmedBy is ${bound}`)

@@ -1,5 +1,7 @@
 /** The admission options: the networks, names and rules that new members must match. */
+
 import { InvalidOption } from '../errors/errors.ts'
+import type { Completed } from '../util/optional.ts'
 import { parseIp } from '../wire/address.ts'
 import { isNetwork, Networks } from '../wire/networks.ts'
 import { flag, list } from './checks.ts'
@@ -10,19 +12,19 @@ export interface AdmissionOptions {
    * list must include this member's address.
    * @default all networks
    */
-  cidrsAllowed?: readonly string[]
+  cidrsAllowed?: readonly string[] | undefined
   /**
    * Accepts only names of up to 128 letters, digits, dashes and dots.
    * @default false
    */
-  validateNodeNames?: boolean
+  validateNodeNames?: boolean | undefined
   /**
    * Sends nothing to members that do not state their name. Seeds must be `name/address`.
    * @default false
    */
-  requireNodeNames?: boolean
+  requireNodeNames?: boolean | undefined
   /** Admission rules for new members. This member does not join a cluster that violates them. */
-  admit?: AdmitRules
+  admit?: AdmitRules | undefined
 }
 
 /** Rules for new members. What is left out does not matter. */
@@ -31,20 +33,20 @@ export interface AdmitRules {
    * Tags that a member must have: this value, or one of these; an empty list for any value. If a
    * tag has comma-separated values, each of them must be in the list.
    */
-  tags?: Record<string, string | readonly string[]>
+  tags?: Record<string, string | readonly string[]> | undefined
   /** A name must begin with one of these. */
-  namePrefixes?: readonly string[]
+  namePrefixes?: readonly string[] | undefined
   /** A name must end with one of these. */
-  nameSuffixes?: readonly string[]
+  nameSuffixes?: readonly string[] | undefined
   /** Lowest and highest Serf protocol that a member may speak. */
-  protocol?: { least?: number; most?: number }
+  protocol?: { least?: number | undefined; most?: number | undefined } | undefined
   /**
    * A module with functions that decide, loaded in the thread of the gossip actor: see `Vetoes`.
    */
-  module?: { url: string; export?: string }
+  module?: { url: string; export?: string | undefined } | undefined
 }
 
-export type AdmissionSettings = Required<AdmissionOptions>
+export type AdmissionSettings = Completed<AdmissionOptions>
 
 export function checkAdmission(options: AdmissionOptions, nodeName: string): AdmissionSettings {
   const { cidrsAllowed = [], validateNodeNames = false, requireNodeNames = false, admit = {} } = options
@@ -90,11 +92,14 @@ export function isValidName(bytes: Uint8Array, start: number, end: number): bool
   return true
 }
 
+const RULES = ['tags', 'namePrefixes', 'nameSuffixes', 'protocol', 'module']
+
 function checkRules(admit: unknown): AdmitRules {
   if (typeof admit !== 'object' || admit === null)
     throw new InvalidOption('admit', admit, 'an object of rules')
   const rules: AdmitRules = {}
   for (const [name, value] of Object.entries(admit)) {
+    if (value === undefined && RULES.includes(name)) continue
     if (name === 'tags') rules.tags = checkRequiredTags(value)
     else if (name === 'namePrefixes') rules.namePrefixes = list('admit.namePrefixes', value)
     else if (name === 'nameSuffixes') rules.nameSuffixes = list('admit.nameSuffixes', value)
@@ -121,6 +126,7 @@ function checkProtocols(value: unknown): { least?: number; most?: number } {
   if (typeof value !== 'object' || value === null) throw new InvalidOption('admit.protocol', value, bound)
   const range: { least?: number; most?: number } = {}
   for (const [end, number] of Object.entries(value)) {
+    if (number === undefined) continue
     const isByte = typeof number === 'number' && Number.isInteger(number) && number >= 0 && number <= 255
     if (!isByte || (end !== 'least' && end !== 'most'))
       throw new InvalidOption('admit.protocol', value, bound)

@@ -94,7 +94,7 @@ function bytesOf(call: string, value: unknown): Uint8Array {
 }
 
 /** Checks the arguments of `forceLeave()`, and applies the defaults of its options. */
-export function checkForceLeave(name: unknown, options: { prune?: boolean }): { prune: boolean } {
+export function checkForceLeave(name: unknown, options: { prune?: boolean | undefined }): { prune: boolean } {
   if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
   assertKnownOptions('forceLeave', options, ['prune'])
   return { prune: options.prune ?? false }

@@ -1,11 +1,13 @@
 /** The option `discover`. */
+
 import { InvalidOption } from '../errors/errors.ts'
+import type { Completed } from '../util/optional.ts'
 
 export interface DiscoverOptions {
   /** The name of the cluster, as `-discover` of an agent. */
   name: string
   /** The network interface. Default all. */
-  interface?: string
+  interface?: string | undefined
 }
 
 export interface DiscoveryOption {
@@ -14,10 +16,10 @@ export interface DiscoveryOption {
    * agents with the same `-discover`. Anyone on the network can respond, so also set a `label` or
    * keys.
    */
-  discover?: string | DiscoverOptions
+  discover?: string | DiscoverOptions | undefined
 }
 
-export type DiscoverySettings = Required<DiscoverOptions>
+export type DiscoverySettings = Completed<DiscoverOptions>
 
 /** A part of a name in DNS has 63 bytes, of which Serf takes six. */
 const MAX_NAME_BYTES = 57

@@ -1,5 +1,7 @@
 /** Options about files that a member keeps. */
+
 import { InvalidOption } from '../errors/errors.ts'
+import type { Completed } from '../util/optional.ts'
 import { flag } from './checks.ts'
 
 export interface FileOptions {
@@ -7,26 +9,26 @@ export interface FileOptions {
    * A file that persists the member list and Lamport clocks, in Serf's format. After a restart, the
    * member rejoins, and delivers no event or query a second time.
    */
-  snapshotPath?: string
+  snapshotPath?: string | undefined
   /**
    * Rejoins from the snapshot even after a graceful leave.
    * @default false
    */
-  rejoinAfterLeave?: boolean
+  rejoinAfterLeave?: boolean | undefined
   /**
    * A file that persists the tags, as a JSON object of strings. If it exists, it overrides `tags`,
    * with a warning if they differ. `setTags()` writes it before broadcasting.
    */
-  tagsFile?: string
+  tagsFile?: string | undefined
   /**
    * A file that persists the keys, as a JSON array of base64 strings, primary key first. If it
    * exists, it overrides `encryptionKeys`. Each change is written before it is confirmed.
    */
-  keyringFile?: string
+  keyringFile?: string | undefined
 }
 
 /** An empty path stands for no file. */
-export type FileSettings = Required<FileOptions>
+export type FileSettings = Completed<FileOptions>
 
 /** Checks the paths, and that no two files share one, since they would overwrite each other. */
 export function checkFiles(options: FileOptions): FileSettings {

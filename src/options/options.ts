@@ -2,7 +2,9 @@
  * The options of a member. `checkOptions` checks them, and completes them to the settings
  * that the actors get.
  */
+
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
+import type { Optional } from '../util/optional.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../wire/tags.ts'
 import {
   checkConfirmedBy,
@@ -121,7 +123,7 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
 
 /** The options of `Cluster.create()`. All are optional. Times are in milliseconds. */
 export interface ClusterOptions
-  extends Partial<Numbers>,
+  extends Optional<Numbers>,
     AdmissionOptions,
     DiscoveryOption,
     FileOptions,
@@ -132,130 +134,130 @@ export interface ClusterOptions
    * The member's name, 1 to 128 bytes. It must be unique in the cluster.
    * @default the host name
    */
-  nodeName?: string
+  nodeName?: string | undefined
   /**
    * The IP address, interface or host name to listen on for UDP and TCP, with an optional port:
    * `10.0.0.1:7946`, `[::]:7946` or `eth0`. Port 0 picks a free port.
    * @default '0.0.0.0:7946'
    */
-  bind?: string
+  bind?: string | undefined
   /**
    * The address at which other members reach this one: an IP address, an interface, a host name or
    * `auto`, with an optional port. The log shows which address was chosen and why.
    * @default the bound address, or for a wildcard the source address of the route to the seeds
    */
-  advertise?: string
+  advertise?: string | undefined
   /** Metadata that all members see, up to 512 bytes when encoded. */
-  tags?: Record<string, string>
+  tags?: Record<string, string> | undefined
   /**
    * Tags that `setTags()` and the tags file cannot change or remove. They count toward the 512
    * bytes.
    */
-  fixedTags?: Record<string, string>
+  fixedTags?: Record<string, string> | undefined
   /**
    * With `false`, the member joins with the tag `starting`, and is not `ready` until `setReady()`.
    * Until then `owner()` and `pick()` skip it, and `/readyz` responds with 503.
    * @default true
    */
-  ready?: boolean
+  ready?: boolean | undefined
   /**
    * Default timings for a local network (`lan`), a wide area network (`wan`) or a single host
    * (`local`). Use the same on all members.
    * @default 'lan'
    */
-  profile?: Profile
+  profile?: Profile | undefined
   /**
    * How long members with certain tags stay listed after they fail or leave. The first matching
    * rule overrides `reconnectTimeout` and `tombstoneTimeout`.
    */
-  reapRules?: readonly ReapRule[]
+  reapRules?: readonly ReapRule[] | undefined
   /**
    * Compresses outgoing messages. Compressed messages are always accepted.
    * @default true
    */
-  compression?: boolean
+  compression?: boolean | undefined
   /**
    * Keys of 16, 24 or 32 bytes, as bytes or as base64 from `folkmoot keygen`. The first encrypts,
    * and all decrypt. Without keys, anyone who can reach the port can impersonate any member.
    */
-  encryptionKeys?: readonly (string | Uint8Array)[]
+  encryptionKeys?: readonly (string | Uint8Array)[] | undefined
   /**
    * Drops unencrypted messages when keys are set. To encrypt a running cluster, roll out three
    * changes: keys with `verifyIncoming` and `verifyOutgoing` off, then `verifyOutgoing` on, then
    * both on.
    * @default true
    */
-  verifyIncoming?: boolean
+  verifyIncoming?: boolean | undefined
   /**
    * Encrypts outgoing messages when keys are set.
    * @default true
    */
-  verifyOutgoing?: boolean
+  verifyOutgoing?: boolean | undefined
   /**
    * A cluster name of up to 255 bytes that every message must carry. Members with different labels
    * cannot communicate. Serf 0.9 and 0.10 do not support labels.
    */
-  label?: string
+  label?: string | undefined
   /**
    * Accepts messages without a label, for proxies that strip it.
    * @default false
    */
-  skipInboundLabelCheck?: boolean
+  skipInboundLabelCheck?: boolean | undefined
   /**
    * Name servers for resolving seeds, as `ip` or `ip:port`.
    * @default the system's
    */
-  dnsServers?: string[]
+  dnsServers?: string[] | undefined
   /**
    * Probes over TCP when a UDP probe fails.
    * @default true
    */
-  tcpFallbackPings?: boolean
+  tcpFallbackPings?: boolean | undefined
   /** Names of members that are never probed over TCP. */
-  tcpFallbackExcept?: readonly string[]
+  tcpFallbackExcept?: readonly string[] | undefined
   /**
    * Includes the suspicion in pings to a suspect (Lifeguard). For benchmarks.
    * @default true
    */
-  buddy?: boolean
+  buddy?: boolean | undefined
   /**
    * The fraction of `probeTimeout` after which an indirect-probe relay sends a nack. For
    * benchmarks.
    * @default 1
    */
-  nackAt?: number
+  nackAt?: number | undefined
   /**
    * Exchanges network coordinates, for `rtt()` and `nearest()`.
    * @default true
    */
-  coordinates?: boolean
+  coordinates?: boolean | undefined
   /**
    * Resolves name conflicts by a vote of all members.
    * @default true
    */
-  nameConflictResolution?: boolean
+  nameConflictResolution?: boolean | undefined
   /**
    * Runs the protocol on three worker threads (`per-actor`), on one (`one`), or on the calling
    * thread (`none`). Only `per-actor` guarantees that pings wait for no other work.
    * @default 'per-actor', or 'one' with `share`
    */
-  threads?: Threads
+  threads?: Threads | undefined
   /** The worker files, for bundles that do not keep them next to the library. */
-  workers?: ThreadFiles
+  workers?: ThreadFiles | undefined
   /**
    * What to do when the event loop has been blocked for `after` ms. Folkmoot's threads keep
    * responding, so other members cannot otherwise tell. `after: 0` disables it. With `threads:
    * 'none'`, the action must be `report`.
    * @default { after: 5000, action: 'report' }
    */
-  hostStall?: { after?: number; action?: HostStallAction }
+  hostStall?: { after?: number | undefined; action?: HostStallAction | undefined } | undefined
   /** Labels to add to all metrics. */
-  metricLabels?: Record<string, string>
+  metricLabels?: Record<string, string> | undefined
   /**
    * Receives log messages. Without one, only unhandled failures and problems with seeds are
    * reported, as process warnings.
    */
-  logger?: Logger
+  logger?: Logger | undefined
 }
 
 const DEFAULT_PORT = 7946

@@ -6,7 +6,7 @@ export interface ShareOption {
    * A name or an absolute directory path. Processes of the same host and user with the same value
    * share one member. The first process runs it, and the others attach to it.
    */
-  share?: string
+  share?: string | undefined
 }
 
 /** As in the settings. */
@@ -33,10 +33,10 @@ const UNSUPPORTED_OPTIONS = {
 }
 
 interface OtherOptions {
-  threads?: string
+  threads?: string | undefined
   transport?: unknown
   tagsFile?: unknown
-  hostStall?: { action?: string }
+  hostStall?: { action?: string | undefined } | undefined
 }
 
 export function checkShare(

@@ -47,7 +47,7 @@ export interface TransportModule {
   /** The URL of the module, such as `import.meta.resolve('../cluster/transport.js')`. */
   module: string
   /** The export that is a Transport. Default `default`. */
-  export?: string
+  export?: string | undefined
 }
 
 export interface TransportOptions {
@@ -55,7 +55,7 @@ export interface TransportOptions {
    * Replaces UDP and TCP: an object for `threads: 'none'`, such as one of `MemoryNetwork`, or a
    * module that is loaded in the threads. Default UDP and TCP.
    */
-  transport?: Transport | TransportModule
+  transport?: Transport | TransportModule | undefined
 }
 
 const EXPECTED_TRANSPORT = 'a Transport with the functions packets and streams, or { module, export? }'
@@ -67,7 +67,7 @@ const EXPECTED_TRANSPORT = 'a Transport with the functions packets and streams, 
 export function checkTransport({
   transport,
   threads,
-}: TransportOptions & { threads?: string }): TransportModule | undefined {
+}: TransportOptions & { threads?: string | undefined }): TransportModule | undefined {
   if (transport === undefined) return undefined
   if (typeof transport !== 'object' || transport === null)
     throw new InvalidOption('transport', transport, EXPECTED_TRANSPORT)

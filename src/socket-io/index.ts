@@ -11,11 +11,11 @@ import { Servers } from './servers.ts'
 
 export interface AdapterOptions {
   /** Servers with the same topic form one Socket.IO cluster. At most 200 bytes. Default `socket.io`. */
-  topic?: string
+  topic?: string | undefined
   /** Tags that every member with a server has. Other members are not contacted. Default none. */
-  tags?: Record<string, string>
+  tags?: Record<string, string> | undefined
   /** How long `fetchSockets()` and `serverSideEmit()` wait for responses, in ms. Default 5,000. */
-  requestsTimeout?: number
+  requestsTimeout?: number | undefined
 }
 
 /** The argument of `io.adapter()`. It serves one Socket.IO server, until `io.close()`. */

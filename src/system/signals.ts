@@ -13,14 +13,14 @@ export interface SignalOptions {
    * @default SIGINT and SIGTERM, SIGUSR2 (nodemon) unless something else listens for it, and on
    * Windows SIGBREAK (Ctrl-Break) and SIGHUP (a closed console)
    */
-  signals?: readonly NodeJS.Signals[]
+  signals?: readonly NodeJS.Signals[] | undefined
   /**
    * Options for `drain()`. With `false`, the member leaves immediately.
    * @default true
    */
-  drain?: DrainOptions | boolean
+  drain?: DrainOptions | boolean | undefined
   /** Called after the shutdown. The process then exits, unless something else keeps it alive. */
-  ended?: () => void
+  ended?: (() => void) | undefined
 }
 
 /** The result of `handleSignals()`. Call it to remove the signal handlers. */

@@ -132,7 +132,7 @@ async function start(t: TestContext, { ipv6, setUp, docker, options, seed }: Cas
   // One thread each, since it starts sooner and the choice of the address is the same.
   const [one, two] = await Promise.all(
     hosts.map(({ namespace }, i) =>
-      MemberProcess.start(t, { nodeName: `m${i}`, namespace, threads: 'none', ...options }),
+      MemberProcess.start(t, { namespace, threads: 'none', ...options, nodeName: `m${i}` }),
     ),
   )
   await two.join([seed])

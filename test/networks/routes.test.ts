@@ -36,7 +36,7 @@ describe('the routes of a machine', { concurrency: 2, skip: withoutNamespaces ||
       const hosts = [network.add(), network.add(), network.add(), network.add()]
       for (const host of hosts) addOwnGateway(host, gateway)
       const start = (nodeName: string, { namespace }: NetworkNamespace, options: ClusterOptions = {}) =>
-        MemberProcess.start(t, { nodeName, namespace, threads: 'none', ...options })
+        MemberProcess.start(t, { namespace, threads: 'none', ...options, nodeName })
       const seeds = [hosts[0].ip, hosts[1].ip]
       // The third learns its seed later. The agent has to be told its interface, since it
       // does not ask for routes.

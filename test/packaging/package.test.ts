@@ -12,6 +12,7 @@ import { describe, type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
+import { blocksOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import {
   consumer,
@@ -301,25 +302,20 @@ test('compiles in strict TypeScript without skipLibCheck', { skip }, async (t) =
     types: ['node'],
     noEmit: true,
   }
+  const examples = blocksOf('README.md').filter(({ info }) => /^(js|ts)/.test(info))
+  const readme = Object.fromEntries(examples.map(({ code, line }) => [`readme-${line}.mts`, code]))
   const folder = folderIn(t, await consumer(), {
     'right.mts': TYPED,
-    'first.mts': ESM,
+    ...readme,
     'wrong.mts': `import { Cluster } from 'folkmoot'\nawait Cluster.create({ nodeNam: 'x' })\n`,
     'package.json': '{}',
-    'tsconfig.json': JSON.stringify({ compilerOptions, files: ['right.mts'] }),
-    // Checks that are not part of `strict` are off.
-    'first.json': JSON.stringify({
-      extends: './tsconfig.json',
-      compilerOptions: { exactOptionalPropertyTypes: false, noUncheckedIndexedAccess: false },
-      files: ['first.mts'],
-    }),
+    'tsconfig.json': JSON.stringify({ compilerOptions, files: ['right.mts', ...Object.keys(readme)] }),
     'wrong.json': JSON.stringify({ extends: './tsconfig.json', files: ['wrong.mts'] }),
   })
   mkdirSync(join(folder, 'node_modules', '@types'), { recursive: true })
   symlinkSync(join(root, 'node_modules', '@types', 'node'), join(folder, 'node_modules', '@types', 'node'))
   const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   await run(process.execPath, [tsc, '-p', 'tsconfig.json'], { cwd: folder })
-  await run(process.execPath, [tsc, '-p', 'first.json'], { cwd: folder })
   await assert.rejects(run(process.execPath, [tsc, '-p', 'wrong.json'], { cwd: folder }), /nodeNam/)
 })
 

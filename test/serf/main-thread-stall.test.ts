@@ -23,7 +23,7 @@ const MAX_DETECTION_MS = 2_000 + 24_000 + 2_000
 const STOPPED_MS = scaled(3_000) - 3_000
 const WITHIN_MS = STALL_AFTER_MS + 60_000
 
-async function hostWithAgents(t: TestContext, options: ClusterOptions) {
+async function hostWithAgents(t: TestContext, options: Omit<ClusterOptions, 'nodeName'>) {
   const agents = await twoAgents(t)
   const host = await MemberProcess.start(t, {
     nodeName: 'host',

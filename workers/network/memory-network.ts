@@ -16,7 +16,7 @@ import { parseIp } from '../../src/wire/address.ts'
 
 export interface MemoryNetworkOptions {
   /** Called for everything that is sent. By default it arrives immediately. */
-  fate?: (crossing: Crossing) => Fate
+  fate?: ((crossing: Crossing) => Fate) | undefined
 }
 
 /** Largest packet, as with UDP over IPv4. */

@@ -25,24 +25,24 @@ export type DeliveryPolicy = 'latest-per-member' | 'drop-oldest' | 'lossless'
 
 export interface EventsOptions {
   /** The event types to yield, by default all. `lagged` is always yielded after a loss. */
-  types?: readonly ClusterEventType[]
+  types?: readonly ClusterEventType[] | undefined
   /** Ends the iteration. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
   /**
    * The maximum number of unread events. Merged member events do not count.
    * @default 4,096
    */
-  buffer?: number
+  buffer?: number | undefined
   /**
    * What to drop when the buffer is full.
    * @default 'latest-per-member'
    */
-  policy?: DeliveryPolicy
+  policy?: DeliveryPolicy | undefined
   /**
    * Whether the first event is `members`, the current member list.
    * @default 'members', unless `types` excludes it
    */
-  initial?: 'members' | 'none'
+  initial?: 'members' | 'none' | undefined
 }
 
 const MEMBER_TYPES = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const

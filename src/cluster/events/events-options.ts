@@ -5,10 +5,10 @@ import { assertSignal } from '../../options/checks.ts'
 const DEFAULT_BUFFER_EVENTS = 4_096
 
 interface CommonOptions<Type> {
-  types?: readonly Type[]
-  signal?: AbortSignal
-  buffer?: number
-  initial?: 'members' | 'none'
+  types?: readonly Type[] | undefined
+  signal?: AbortSignal | undefined
+  buffer?: number | undefined
+  initial?: 'members' | 'none' | undefined
 }
 
 export interface EventsSettings<Type> {

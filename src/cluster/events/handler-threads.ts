@@ -29,14 +29,14 @@ export interface HandlerOptions {
    * Its return value is the response to a query or request. If it returns nothing,
    * a query gets no response and a request an empty one. Default `default`.
    */
-  export?: string
+  export?: string | undefined
   /**
    * The timeout of one call in ms, from 1 to 86,400,000. The thread is then terminated. Default:
    * the deadline of a query; 30,000 for a user event or a message.
    */
-  timeout?: number
+  timeout?: number | undefined
   /** The number of concurrent calls, from 1 to 64, each in a dedicated thread. Default 1. */
-  concurrency?: number
+  concurrency?: number | undefined
 }
 
 /** A handler that was added by `handle()`. */

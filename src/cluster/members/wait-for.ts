@@ -17,7 +17,7 @@ export type MemberSelector<Of = Member> = MemberFilter | ((member: Of) => boolea
 
 export interface WaitOptions {
   /** Ends the wait. The promise rejects with the signal's reason. */
-  signal?: AbortSignal
+  signal?: AbortSignal | undefined
 }
 
 /**
@@ -55,7 +55,7 @@ export class MemberWaits<Of = Member> {
     const select = () =>
       typeof selector === 'function'
         ? inContext(() => this.#members().filter((member) => selector(member)))
-        : this.#members({ status: 'alive', ...selector })
+        : this.#members({ ...selector, status: selector?.status ?? 'alive' })
     return new Promise((resolve, reject) => {
       const end = () => {
         this.#waiting.delete(wait)

@@ -3,10 +3,12 @@
  * faults. Time passes only in `advance`, `until` and `settled`. Microtasks are drained after each
  * task.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterOptions } from 'folkmoot'
 import { InvalidArgument, SimulationBroken, SimulationTimeout } from '../../errors/errors.ts'
 import { parseDuration } from '../../util/durations.ts'
+import type { Optional } from '../../util/optional.ts'
 import { SeededRandom } from '../../util/random.ts'
 import { InvariantBroken } from '../checks/events.ts'
 import { CALM, type Cut, type Weather } from '../network.ts'
@@ -23,25 +25,25 @@ export type Duration = number | string
 
 export interface SimulationOptions {
   /** The seed of all random numbers. The same seed and test produce the same run. Default 1. */
-  seed?: number
+  seed?: number | undefined
   /** The number of processes at the start. Default 3. */
-  nodes?: number
+  nodes?: number | undefined
   /**
    * Options of all clusters. The simulation sets names and addresses. Files are on simulated disks.
    */
-  options?: ClusterOptions
+  options?: ClusterOptions | undefined
   /** The application of each process. Default: none. */
-  program?: Program
+  program?: Program | undefined
   /**
    * `joined`: new processes join the running ones. `formed`: the first processes receive the member
    * list without a join, which starts hundreds much faster. `apart`: no process joins.
    * @default 'joined'
    */
-  pool?: 'joined' | 'formed' | 'apart'
+  pool?: 'joined' | 'formed' | 'apart' | undefined
   /** Network faults. Default: no loss, and delays of 0.1 to 1 ms. */
-  weather?: Partial<Weather>
+  weather?: Optional<Weather> | undefined
   /** The time that `Date` shows at the start. Default: the first of January 2026, UTC. */
-  startAt?: Date | number
+  startAt?: Date | number | undefined
 }
 
 const DEFAULT_START = Date.UTC(2026, 0, 1)
@@ -113,7 +115,7 @@ export class Simulation {
     this.#startAt = Number(startAt)
     this.#world = new World({
       seed,
-      weather: { ...CALM, ...weather },
+      weather: weatherOf(weather),
       keep: (transition) => {
         this.#timeline.seen(transition)
         return false
@@ -232,7 +234,7 @@ export class Simulation {
    * Adds a firewall that rejects new TCP connections from one process to another. An omitted `from`
    * or `to` means every process. Datagrams and open connections are unaffected.
    */
-  reject({ from, to }: { from?: SimulatedProcess; to?: SimulatedProcess }): void {
+  reject({ from, to }: { from?: SimulatedProcess | undefined; to?: SimulatedProcess | undefined }): void {
     this.#note(`a firewall rejects TCP from ${from?.name ?? 'all'} to ${to?.name ?? 'all'}`)
     this.#world.network.reject({ from: from && nodeOf(from), to: to && nodeOf(to) })
   }
@@ -259,9 +261,9 @@ export class Simulation {
   }
 
   /** Sets the network faults. Omitted faults are turned off. */
-  set weather(weather: Partial<Weather>) {
+  set weather(weather: Optional<Weather>) {
     this.#note(`weather: ${JSON.stringify(weather)}`)
-    this.#world.network.weather = { ...CALM, ...weather }
+    this.#world.network.weather = weatherOf(weather)
   }
 
   get weather(): Weather {
@@ -418,4 +420,9 @@ function millisecondsOf(time: Duration): number {
   const milliseconds = typeof time === 'string' ? parsedMilliseconds(time) : time
   if (typeof milliseconds === 'number' && milliseconds >= 0) return milliseconds
   throw new InvalidArgument(`a time must be milliseconds from 0, or a text as '10s', not ${time}`)
+}
+
+function weatherOf(given: Optional<Weather> | undefined): Weather {
+  const { loss = CALM.loss, duplicates = CALM.duplicates, delay = CALM.delay, ...others } = given ?? {}
+  return { loss, duplicates, delay, ...others }
 }

@@ -11,12 +11,12 @@ export interface ConsulService {
   /** The name by which others discover the service. */
   name: string
   /** Unique on the node. Default the name. */
-  id?: string
-  port?: number
+  id?: string | undefined
+  port?: number | undefined
   /** Default the address of the node. */
-  address?: string
-  tags?: readonly string[]
-  meta?: Record<string, string>
+  address?: string | undefined
+  tags?: readonly string[] | undefined
+  meta?: Record<string, string> | undefined
 }
 
 export type ServiceStatus = 'passing' | 'warning' | 'critical'

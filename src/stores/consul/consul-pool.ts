@@ -17,9 +17,9 @@ export interface ConsulPoolOptions {
    * The time in ms after which Consul 1.10 and newer reap the node if it failed. Default 72 hours,
    * as for all nodes.
    */
-  forgetAfter?: number
+  forgetAfter?: number | undefined
   /** Further tags. `setTags()` changes these and no others. Default none. */
-  tags?: Record<string, string>
+  tags?: Record<string, string> | undefined
 }
 
 const HOUR_MS = 3_600_000

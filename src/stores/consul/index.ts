@@ -44,27 +44,27 @@ export interface ConsulOptions {
    * Addresses of Consul servers or agents, which are tried in turn. Default CONSUL_HTTP_ADDR, or
    * `http://127.0.0.1:8500`.
    */
-  url?: string | readonly string[]
+  url?: string | readonly string[] | undefined
   /**
    * Default CONSUL_HTTP_TOKEN, or the content of the file CONSUL_HTTP_TOKEN_FILE, which is
    * read for each request.
    */
-  token?: ConsulToken
+  token?: ConsulToken | undefined
   /**
    * Options for `tls.createSecureContext()`, or a function that returns them for each connection.
    * Default: the files CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY, which are also read
    * for each connection.
    */
-  tls?: Certificates
+  tls?: Certificates | undefined
   /** Services that this process offers. Default none. */
-  services?: readonly ConsulService[]
+  services?: readonly ConsulService[] | undefined
   /**
    * Sends the network coordinate of this member to Consul, for `consul rtt` and `?near=`.
    * Default `true`.
    */
-  coordinates?: boolean
+  coordinates?: boolean | undefined
   /** Logs when Consul is unreachable or rejects a request. */
-  logger?: Logger
+  logger?: Logger | undefined
 }
 
 /**

@@ -72,7 +72,11 @@ export class Etcd implements Leading, AsyncDisposable {
    * @example
    * await etcd({ url: 'http://127.0.0.1:2379' }).meet(cluster, 'web')
    */
-  meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal } = {}): Promise<void> {
+  meet(
+    cluster: Cluster,
+    clusterName: string,
+    options: { signal?: AbortSignal | undefined } = {},
+  ): Promise<void> {
     return this.#call('meet', this.#meet(cluster, clusterName, options))
   }
 
@@ -95,7 +99,11 @@ export class Etcd implements Leading, AsyncDisposable {
     this.#client.close()
   }
 
-  async #meet(cluster: Cluster, clusterName: string, options: { signal?: AbortSignal }): Promise<void> {
+  async #meet(
+    cluster: Cluster,
+    clusterName: string,
+    options: { signal?: AbortSignal | undefined },
+  ): Promise<void> {
     assertKnownOptions('meet', options, ['signal'])
     const { name } = cluster.localMember()
     const leaving = endingOf(cluster, 'etcd')

@@ -24,16 +24,16 @@ export type { EtcdUser } from './etcd-user.ts'
 
 export interface EtcdOptions {
   /** Addresses of etcd servers, which are tried in turn. Default `http://127.0.0.1:2379`. */
-  url?: string | readonly string[]
+  url?: string | readonly string[] | undefined
   /** The user, or a function that returns the current credentials. */
-  user?: EtcdUser | (() => EtcdUser)
+  user?: EtcdUser | (() => EtcdUser) | undefined
   /**
    * Options for `tls.createSecureContext()`, or a function that returns them for each connection.
    * @default the certificates that Node.js trusts
    */
-  tls?: Certificates
+  tls?: Certificates | undefined
   /** Logs when etcd is unreachable. */
-  logger?: Logger
+  logger?: Logger | undefined
 }
 
 const DEFAULT_URL = 'http://127.0.0.1:2379'

@@ -15,11 +15,11 @@ export type { Postgres, PostgresTerm } from './postgres-store.ts'
 
 export interface PostgresOptions {
   /** The table of the locks, which is created if it is missing. Default `folkmoot_leases`. */
-  table?: string
+  table?: string | undefined
   /** The schema of the table. By default, the `search_path` decides. */
-  schema?: string
+  schema?: string | undefined
   /** Logs when PostgreSQL is unavailable. */
-  logger?: Logger
+  logger?: Logger | undefined
 }
 
 /** PostgreSQL silently truncates longer identifiers. */

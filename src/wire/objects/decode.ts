@@ -31,14 +31,14 @@ import type { Carrier, SerfTree, Stopped, Tree } from './types.ts'
 
 export interface DecodeOptions {
   /** Keys of 16, 24 or 32 bytes, or their base64. All are tried, in their order. */
-  keys?: readonly (Uint8Array | string)[]
+  keys?: readonly (Uint8Array | string)[] | undefined
   /**
    * Label of the cluster, needed to decrypt replies on streams, which do not carry it. A label in
    * the bytes counts instead.
    */
-  label?: Text
+  label?: Text | undefined
   /** Whether user messages are decoded as Serf's, or left as bytes. Default `serf`. */
-  payloads?: 'serf' | 'bytes'
+  payloads?: 'serf' | 'bytes' | undefined
 }
 
 /** Names of memberlist's messages by type byte. */
