@@ -24,7 +24,7 @@ import { runCampaign } from './simulated/campaign.ts'
 import { runPool } from './simulated/measure.ts'
 
 /** Scenarios that have failed, each with the invariant that it broke. */
-const KEPT = join(import.meta.dirname, '..', '..', 'test', 'simulator', 'known-failures.jsonl')
+const KEPT = join(import.meta.dirname, '..', '..', 'test', 'simulator', 'campaign', 'known-failures.jsonl')
 
 const { values } = parseArgs({
   options: {

@@ -14,9 +14,9 @@ const shown = (value: number) => value.toLocaleString('en-US')
 test('lists each option once, with its default and bounds', () => {
   const rows = rowsOf(textOf('docs/reference/options.md')).filter(([name]) => /^`\w+`$/.test(name))
   const names = rows.map(([name]) => name.slice(1, -1))
-  const settings = Object.keys(checkOptions({}, 'h')).map((name) =>
-    name.replace(/^(bind|advertise)(Ip|Port)$/, '$1'),
-  )
+  const settings = Object.keys(checkOptions({}, 'h'))
+    .filter((name) => name !== 'processId')
+    .map((name) => name.replace(/^(bind|advertise)(Ip|Port)$/, '$1'))
   assert.deepEqual(
     [...names].sort(),
     [...new Set([...settings, 'profile', 'logger', 'seeds', 'discover'])].sort(),

@@ -10,7 +10,7 @@ export interface StoredSeeds {
   bugs: Record<string, number[]>
 }
 
-export const SEEDS_FILE: string = join(checkout, 'test', 'simulator', 'stored-seeds.json')
+export const SEEDS_FILE: string = join(checkout, 'test', 'simulator', 'campaign', 'stored-seeds.json')
 export const STORED: StoredSeeds = JSON.parse(readFileSync(SEEDS_FILE, 'utf8'))
 export const OUTDATED = 'The stored seeds are outdated. Run: node dist/test/simulator/campaign/find-seeds.js'
 
