@@ -1,6 +1,7 @@
 /** The events of a cluster, and the options of its methods. */
 
 import type { SchemaIssue } from '../errors/errors.ts'
+import type { MessageHeaders } from '../links/types.ts'
 import type { MemberEventType } from '../mail/event-records.ts'
 import type { Member, MemberStatus } from '../mail/member.ts'
 import type {
@@ -62,6 +63,8 @@ export interface ClusterEvents {
   invalid: [Invalid]
   /** `owner()` may return other members now. Not yielded by `events()`. */
   'owners-changed': [OwnersChanged]
+  /** `subscribers()` would return another result now. Not yielded by `events()`. */
+  'subscribers-changed': [SubscribersChanged]
   /** This member may have missed events or messages. For listeners only, not for iterators. */
   resync: [Resync]
   /**
@@ -89,6 +92,14 @@ export interface MemberFilter {
    * all others.
    */
   ready?: boolean | undefined
+}
+
+/** The members that get a message, and what it has besides its payload. */
+export interface PublishOptions extends MemberFilter {
+  /** With `name`: only this process of the member. */
+  process?: number | undefined
+  /** Up to 8 KiB as JSON. Undefined values are left out. */
+  headers?: MessageHeaders | undefined
 }
 
 export interface JoinOptions {
@@ -149,6 +160,12 @@ export interface OwnersChanged {
   readonly type: 'owners-changed'
   /** The members that are ready now. */
   readonly members: readonly Member[]
+}
+
+/** The result of an earlier `subscribers()` call for this topic is outdated. */
+export interface SubscribersChanged {
+  readonly type: 'subscribers-changed'
+  readonly topic: string
 }
 
 export type ResyncCause =

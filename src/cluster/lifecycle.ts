@@ -47,8 +47,11 @@ export interface DrainOptions {
 
 /** The result of a drain. The member has left in any case. */
 export interface Drained {
-  /** `done`: all work finished. `deadline`: the time ran out. `failed`: `until` threw. */
-  readonly how: 'done' | 'deadline' | 'failed'
+  /**
+   * `done`: all work finished. `deadline`: the time ran out. `failed`: `until` threw.
+   * `undelivered`: published messages could not be sent to a live member.
+   */
+  readonly how: 'done' | 'deadline' | 'failed' | 'undelivered'
   /** The error of `until`, if it failed. */
   readonly error: unknown
   /** Whether the tag `draining` was broadcast. It is not if the tags were full or time ran out. */
@@ -201,6 +204,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
 
   async #leaveOnce(): Promise<{ told: number }> {
     const { actorClient, links } = this.#context
+    // A drain goes on sending after the leave, until its own deadline.
+    if (links.isActive && !this.isDraining) await links.sendQueued()
     if (links.isActive) await links.flush()
     const told = await actorClient.ask('leave', { type: 'leave' })
     // The snapshot must record the leave before the process ends.
@@ -210,7 +215,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   }
 
   async #drainOnce(until: DrainOptions['until'], milliseconds: number): Promise<Drained> {
-    const { actorClient, mainThread } = this.#context
+    const { actorClient, mainThread, links } = this.#context
     const { signal } = this.#drainOver
     const passed = mainThread.sleep(milliseconds, signal).then((): 'passed' => 'passed')
     const deadline = { passed, signal }
@@ -235,6 +240,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
         if (how === 'done') how = 'deadline'
         await this.cutWork()
       }
+      if (how === 'done' && links.sender.hasUnsentMessages) how = 'undelivered'
       return { how, error, isPublished, told }
     } catch (error) {
       throw signal.aborted ? actorClient.closed('drain') : error

@@ -13,7 +13,7 @@ export type RequestFailure =
   | 'threw'
 
 const EXPLANATIONS: Readonly<Record<RequestFailure, string>> = {
-  'not-alive': 'the member is not alive',
+  'not-alive': 'the member or process is not alive',
   'no-links': 'the member is an agent or an older version',
   unreachable: 'no link could be opened',
   full: 'a queue is full',
@@ -57,14 +57,16 @@ export class RequestFailed extends FolkmootError {
   }
 }
 
-/** The payload of a message, a request or a response is too large. It was not sent. */
+/** The payload or the headers of a message, a request or a response are too large. It was not sent. */
 export class MessageTooLarge extends FolkmootError {
   /** The size in bytes; the number of UTF-16 units for a string with more units than the limit. */
   readonly bytes: number
   readonly limit: number
 
-  constructor(call: string, bytes: number, limit: number) {
-    super('ERR_MESSAGE_TOO_LARGE', `${call}: a payload of ${bytes} bytes exceeds the limit of ${limit} bytes`)
+  constructor(call: string, bytes: number, limit: number, part: 'payload' | 'headers' = 'payload') {
+    const subject =
+      part === 'payload' ? `a payload of ${bytes} bytes exceeds` : `headers of ${bytes} bytes exceed`
+    super('ERR_MESSAGE_TOO_LARGE', `${call}: ${subject} the limit of ${limit} bytes`)
     this.bytes = bytes
     this.limit = limit
   }

@@ -19,9 +19,9 @@ import type { LinkRequest } from './streams/tcp-streams.ts'
 const MAX_LINKS = 16_384
 /**
  * Bytes that a main thread has not read. The link that exceeds a limit is closed. A window does not
- * count topics, so with the longest topics and empty payloads it holds 4.2 MiB.
+ * count topics, so with the longest topics and empty payloads it holds 4.2 times its size.
  */
-const MAX_UNREAD_BYTES = { link: 5 * 2 ** 20, all: 256 * 2 ** 20 } as const
+const MAX_UNREAD_BYTES = { link: 18 * 2 ** 20, all: 256 * 2 ** 20 } as const
 /** The time for links to close by themselves after a change of the keys, and before a hand-over. */
 const KEY_CHANGE_TIMEOUT_MS = 30_000
 const HAND_OVER_TIMEOUT_MS = 1_000

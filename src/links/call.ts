@@ -2,8 +2,9 @@
 import { Received } from '../mail/payload.ts'
 import { Fifo } from '../util/fifo.ts'
 import type { IdMap } from '../util/id-map.ts'
+import { decodeHeaders } from './headers.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from './protocol.ts'
-import type { Message } from './types.ts'
+import type { Message, MessageHeaders } from './types.ts'
 
 /** The running handlers of a topic, or of all topics of a sender. */
 export class Load {
@@ -43,6 +44,12 @@ export class Origin extends Load {
   heldBytes = 0
   /** The serial number of the newest link that has carried its frames. */
   newestLink = 0
+  /** Its ID as applications see it. That of a process of 0.4 stays 0, since requests cannot address it. */
+  process = 0
+  /** It has sent a message, and has not said since that none is missing. */
+  owesGoodbye = false
+  /** Its newest link has ended without a goodbye. */
+  doubt: { readonly link: Caller; ticks: number } | undefined
 
   constructor(name: string, id: number) {
     super()
@@ -87,7 +94,7 @@ export class Call {
     this.frame = frame
     this.caller = caller
     this.cost = FRAME_COST_BYTES + frame.payload.length
-    this.size = OVERHEAD_BYTES.call + frame.topic.length + frame.payload.length
+    this.size = OVERHEAD_BYTES.call + frame.topic.length + frame.payload.length + (frame.headers?.length ?? 0)
   }
 
   get isRequest(): boolean {
@@ -117,6 +124,8 @@ export class Call {
 export class ReceivedMessage extends Received implements Message {
   override readonly topic: string
   readonly source: string
+  readonly process: number
+  readonly headers: MessageHeaders
   readonly isRequest: boolean
   override readonly payload: Uint8Array
   readonly #call: Call
@@ -125,6 +134,8 @@ export class ReceivedMessage extends Received implements Message {
     super()
     this.topic = call.frame.topic
     this.source = call.caller.origin.name
+    this.process = call.caller.origin.process
+    this.headers = decodeHeaders(call.frame.headers)
     this.isRequest = call.isRequest
     this.payload = payload
     this.#call = call

@@ -1,5 +1,6 @@
 /** Splits the plaintext of a link into frames. Each length is checked before memory is allocated. */
 import type { LinkContext } from './context.ts'
+import { MAX_HEADERS_BYTES } from './headers.ts'
 import {
   EMPTY,
   FRAME,
@@ -12,6 +13,7 @@ import {
 
 /** A large payload that makes no progress for 30 s loses its memory. */
 const MAX_STALLED_TICKS = 60
+const UTF8 = new TextDecoder()
 
 export interface FrameSink {
   /** The payload has a buffer of its own, which the application may change or transfer. */
@@ -48,6 +50,8 @@ export class FrameReader {
   #stalledTicks = 0
   #lastTopic = ''
   #lastTopicBytes = EMPTY
+  /** The headers of the next frame. */
+  #headers: string | undefined
   #isStopped = false
 
   constructor(sink: FrameSink, memory: LinkContext['memory']) {
@@ -88,21 +92,31 @@ export class FrameReader {
     const number = uint32At(bytes, at + 5)
     const topic = this.#topicAt(bytes, at + HEADER_BYTES, start)
     this.#frameCost = type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
+    const headers = this.#headers
+    this.#headers = undefined
     if (type === FRAME.part) this.#beginPart(length)
-    else if (length > MAX_PART_BYTES) this.#beginLarge(type, number, topic, length)
+    else if (type === FRAME.headers && length > MAX_HEADERS_BYTES)
+      this.#sink.onViolation('headers are too large')
+    else if (length > MAX_PART_BYTES)
+      this.#beginLarge({ type, number, topic, payload: EMPTY, headers }, length)
     else if (start + length > bytes.length) {
-      this.#current = { frame: { type, number, topic, payload: new Uint8Array(length) }, length, filled: 0 }
+      this.#current = {
+        frame: { type, number, topic, payload: new Uint8Array(length), headers },
+        length,
+        filled: 0,
+      }
       this.#missing = length
     } else {
       this.cost += this.#frameCost
-      this.#sink.onFrame({ type, number, topic, payload: copyOf(bytes, start, length) })
+      if (type === FRAME.headers) this.#headers = UTF8.decode(bytes.subarray(start, start + length))
+      else this.#sink.onFrame({ type, number, topic, payload: copyOf(bytes, start, length), headers })
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
     return start
   }
 
-  #beginLarge(type: number, number: number, topic: string, length: number): void {
+  #beginLarge(frame: Frame, length: number): void {
     if (length > MAX_PAYLOAD_BYTES) return this.#sink.onViolation('a payload is too large')
     if (this.#large !== undefined) return this.#sink.onViolation('two large payloads overlap')
     // Every byte is overwritten before the payload is passed on.
@@ -110,7 +124,7 @@ export class FrameReader {
       ? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
       : EMPTY
     this.#memory.heldBytes += payload.length
-    this.#large = { frame: { type, number, topic, payload }, length, filled: 0 }
+    this.#large = { frame: { ...frame, payload }, length, filled: 0 }
     this.#stalledTicks = 0
   }
 
@@ -137,6 +151,7 @@ export class FrameReader {
     if (assembly.filled === assembly.length) {
       if (assembly === this.#large) this.#releaseLarge()
       if (isSkipped) this.#sink.onSkipped(frame)
+      else if (frame.type === FRAME.headers) this.#headers = UTF8.decode(frame.payload)
       else this.#sink.onFrame(frame)
     }
     return at + length

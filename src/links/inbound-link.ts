@@ -4,6 +4,7 @@ import { IdMap } from '../util/id-map.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { LinkContext } from './context.ts'
 import { allocatorFor } from './frame-memory.ts'
+import { NO_HELLO } from './hello.ts'
 import type { Inbox } from './inbox.ts'
 import { Link } from './link.ts'
 import { type Batch, Outbox, Outgoing } from './outbox.ts'
@@ -43,13 +44,26 @@ export class InboundLink extends Link implements Caller {
   readonly #throttles = new Throttles()
 
   /** `serial` is higher for each link that is accepted. */
-  constructor(context: LinkContext, inbox: Inbox, events: InboundEvents, origin: Origin, serial: number) {
+  constructor(
+    context: LinkContext,
+    inbox: Inbox,
+    events: InboundEvents,
+    origin: Origin,
+    serial: number,
+    topics: number,
+  ) {
     super(context)
     this.origin = origin
     this.responses = new Outbox(context.memory)
     this.#serial = serial
     this.#inbox = inbox
     this.#events = events
+    this.sendHello(topics)
+  }
+
+  /** Whether it has carried the sender's latest messages. */
+  get isNewest(): boolean {
+    return this.#serial === this.origin.newestLink
   }
 
   retire(): void {
@@ -111,10 +125,11 @@ export class InboundLink extends Link implements Caller {
     this.showProgress()
   }
 
-  protected onAuthenticated({ type }: Frame): void {
+  protected onAuthenticated(): void {
     if (this.state === 'connecting') this.state = 'open'
     this.#events.onAuthenticated(this)
-    if (type !== FRAME.hello) this.#events.onWatch(this)
+    if (this.hello === NO_HELLO) this.#events.onWatch(this)
+    else this.origin.process = this.origin.id
   }
 
   protected handle(frame: Frame): void {
@@ -122,14 +137,21 @@ export class InboundLink extends Link implements Caller {
       case FRAME.message:
       case FRAME.request:
       case FRAME.gap:
-        if (this.#claimOrigin()) this.#inbox.receive(frame, this)
+        if (!this.#claimOrigin()) return
+        if (frame.type === FRAME.message) this.origin.owesGoodbye = true
+        else if (frame.type === FRAME.gap && frame.topic === '') this.#onAccounted()
+        return this.#inbox.receive(frame, this)
+      case FRAME.complete:
+        if (this.#serial >= this.origin.newestLink && this.#claimOrigin()) this.#onAccounted()
         return
       case FRAME.cancel:
         return this.#cancel(this.requests.get(frame.number), 'the caller has given up')
       case FRAME.confirm:
         return this.#events.onConfirmed(this, frame.number)
       case FRAME.watch:
-        return this.#events.onWatch(this)
+        this.#events.onWatch(this)
+        this.announcer?.check(frame.number)
+        return this.flushSoon()
     }
   }
 
@@ -159,6 +181,12 @@ export class InboundLink extends Link implements Caller {
     if (this.#serial < this.origin.newestLink) this.close('the link was replaced')
     else this.origin.newestLink = this.#serial
     return !this.isClosed
+  }
+
+  /** The sender has said whether messages are missing. */
+  #onAccounted(): void {
+    this.origin.owesGoodbye = false
+    this.origin.doubt = undefined
   }
 
   #cancel(call: Call | undefined, reason: string): void {

@@ -7,17 +7,21 @@
 import { Fifo } from '../util/fifo.ts'
 import type { LinkContext } from './context.ts'
 import { FrameReader, type FrameSink } from './frame-reader.ts'
+import { FEATURE, type Hello, NO_HELLO, OWN_FEATURES, readHello, writeHello } from './hello.ts'
 import type { Role } from './noise.ts'
 import { Batch, Outgoing } from './outbox.ts'
 import {
   encodeControl,
   encodeFrame,
   FRAME,
+  FRAME_COST_BYTES,
   type Frame,
   MAX_HELD_BYTES,
   MAX_QUEUED_BYTES,
+  MAX_WINDOW_BYTES,
   WINDOW_BYTES,
 } from './protocol.ts'
+import { SendWindow } from './send-window.ts'
 import { Session, type SessionTerms } from './session.ts'
 
 /** The peer works on one write while the next one is encrypted. */
@@ -38,13 +42,13 @@ export abstract class Link implements FrameSink {
   receivedBytes = 0
   /** Undefined until there is a stream. */
   wire: Wire | undefined
+  /** What the peer has said about itself. */
+  hello: Hello = NO_HELLO
   protected readonly context: LinkContext
-  /** The cost of all frames that were sent, and of those that the peer has read. */
-  protected sent = 0
-  protected confirmed = 0
+  protected readonly window: SendWindow
+  protected hasReceivedFrame = false
   readonly #reader: FrameReader
   #isStarted = false
-  #hasReceivedFrame = false
   /** Bytes have arrived that complete no frame, and the peer has had no sign of them. */
   #hasPartialFrame = false
   #session: Session | undefined
@@ -59,6 +63,7 @@ export abstract class Link implements FrameSink {
 
   constructor(context: LinkContext) {
     this.context = context
+    this.window = new SendWindow(context.environment.now)
     this.#reader = new FrameReader(this, context.memory)
   }
 
@@ -68,7 +73,7 @@ export abstract class Link implements FrameSink {
    * Called before the first frame is handled. Only a frame proves that the peer has the keys, since
    * the opener and the first handshake message can be replayed.
    */
-  protected abstract onAuthenticated(first: Frame): void
+  protected abstract onAuthenticated(): void
   abstract onSkipped(frame: Frame): void
   /** Adds frames of topics to a batch. */
   protected abstract fill(batch: Batch): void
@@ -87,7 +92,15 @@ export abstract class Link implements FrameSink {
 
   /** Whether the peer has read all frames of topics that were sent. */
   get isDelivered(): boolean {
-    return this.confirmed >= this.#dataThrough
+    return this.window.confirmed >= this.#dataThrough
+  }
+
+  get rttMs(): number {
+    return this.window.rttMs
+  }
+
+  supports(feature: keyof typeof FEATURE): boolean {
+    return (this.hello.features & FEATURE[feature]) !== 0
   }
 
   /** Starts the link after the greeting. Without `terms` it is not encrypted. */
@@ -126,18 +139,35 @@ export abstract class Link implements FrameSink {
 
   onFrame(frame: Frame): void {
     this.#hasPartialFrame = false
-    if (!this.#hasReceivedFrame) {
-      this.#hasReceivedFrame = true
-      this.onAuthenticated(frame)
+    if (!this.hasReceivedFrame) {
+      this.hasReceivedFrame = true
+      if (frame.type === FRAME.hello) this.hello = readHello(frame.payload)
+      this.window.allow(this.hello.windowBytes)
+      this.onAuthenticated()
       if (this.isClosed) return
     }
     if (frame.type === FRAME.sync) return this.sendCredit()
     if (frame.type !== FRAME.credit) return this.handle(frame)
-    if (frame.number > this.sent - this.confirmed) return this.onViolation('the peer has confirmed too much')
-    if (this.sent - this.confirmed >= WINDOW_BYTES) this.flushSoon()
-    this.confirmed += frame.number
+    const { window } = this
+    if (frame.number > window.sent - window.confirmed)
+      return this.onViolation('the peer has confirmed too much')
+    if (window.room <= 0) this.flushSoon()
+    window.onConfirmed(frame.number)
     this.onCredit()
     this.onProgress()
+  }
+
+  /** The reply to `sync` measures the round trip. A dialer of 0.4 sends nothing else until it has the topics. */
+  protected sendHello(topics = 0): void {
+    const { now, joinedAt, processId } = this.context.environment
+    const hello = {
+      features: OWN_FEATURES,
+      process: processId,
+      joinedForMs: now() - joinedAt(),
+      windowBytes: MAX_WINDOW_BYTES,
+    }
+    this.send(FRAME.hello, topics, '', writeHello(hello))
+    this.send(FRAME.sync)
   }
 
   /** Queues a control frame. */
@@ -158,7 +188,7 @@ export abstract class Link implements FrameSink {
   /** On a slow path, the peer would otherwise take the wait for credit for a stall or a dead connection. */
   protected showProgress(): void {
     if (this.#reader.cost > 0) this.sendCredit()
-    else if (this.#hasPartialFrame && this.#hasReceivedFrame) this.send(FRAME.sync)
+    else if (this.#hasPartialFrame && this.hasReceivedFrame) this.send(FRAME.sync)
     this.#hasPartialFrame = false
   }
 
@@ -172,7 +202,7 @@ export abstract class Link implements FrameSink {
   /** Asks for a reply although all was confirmed. Until it comes, the link counts as not delivered. */
   ping(): void {
     if (!this.isDelivered) return
-    this.#dataThrough = this.sent + 1
+    this.#dataThrough = this.window.sent + 1
     this.sync()
   }
 
@@ -208,7 +238,7 @@ export abstract class Link implements FrameSink {
 
   /** Returns whether another batch may follow. */
   #writeBatch(): boolean {
-    const batch = new Batch(Math.min(BATCH_BYTES, WINDOW_BYTES - (this.sent - this.confirmed)))
+    const batch = new Batch(Math.min(BATCH_BYTES, this.window.room), this.supports('headers'))
     for (let item = this.#control.first; item !== undefined && !batch.isFull; item = this.#control.first) {
       this.#control.shift()
       this.#countControl(-item.size)
@@ -217,8 +247,8 @@ export abstract class Link implements FrameSink {
     if (!batch.isFull) this.fillControl(batch)
     const controlCost = batch.cost
     if (!batch.isFull) this.fill(batch)
-    this.sent += batch.cost
-    if (batch.cost > controlCost) this.#dataThrough = this.sent
+    this.window.onSent(batch.cost)
+    if (batch.cost > controlCost) this.#dataThrough = this.window.sent
     if (this.#reader.cost > 0 && (batch.cost > 0 || this.#isCreditDue)) {
       batch.add(encodeControl(FRAME.credit, this.#reader.cost), 0)
       this.#reader.cost = 0
@@ -236,10 +266,11 @@ export abstract class Link implements FrameSink {
     return batch.isFull
   }
 
-  /** Writes a last frame before the close, even if the window is full. */
-  protected writeLast(type: number): void {
-    if (this.isClosed || !this.#hasReceivedFrame) return
+  /** Writes a frame at once, even if the window is full. */
+  protected writeNow(type: number): void {
+    if (this.isClosed || !this.hasReceivedFrame) return
     const pieces = [encodeControl(type)]
+    this.window.sent += FRAME_COST_BYTES
     if (this.#session === undefined) this.#write(pieces)
     else this.#session.write(pieces)
   }

@@ -15,6 +15,7 @@ import { Link } from './link.ts'
 import type { Batch, Outbox, Outgoing } from './outbox.ts'
 import { FRAME, type Frame, MAX_ERROR_LENGTH, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
+import type { SkippedTopics } from './skipped-topics.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
 const MAX_SESSION_BYTES = 2 ** 36
@@ -28,12 +29,16 @@ export interface LinkOwner {
   readonly outbox: Outbox
   /** Messages were lost, and the receiver has not been told. */
   hasGap: boolean
+  /** Messages were sent. If the link breaks, the next one must say whether any is missing. */
+  owesGoodbye: boolean
+  readonly skipped: SkippedTopics
   /** The receiver has proved that it has the keys. */
-  onAuthenticated(): void
-  onOpen(): void
+  onAuthenticated(link: OutboundLink): void
+  onOpen(link: OutboundLink): void
   /** The receiver has sent all its topics. The set follows their changes. */
   onTopics(topics: ReadonlySet<string>): void
-  onOverdue(): void
+  /** A subscription became ready before this process knew of it: one of `topics`, or any. */
+  onOverdue(topics: ReadonlySet<string> | undefined): void
   onProcesses(ids: readonly number[]): void
   /** The next link may start, since the receiver has read everything that this one has sent. */
   onRetired(): void
@@ -55,11 +60,14 @@ export class OutboundLink extends Link implements Carrier {
   /** The value of `sent` after the last message or gap. */
   #messagesThrough = 0
   #batch: Batch | undefined
+  /** The previous link has ended without a goodbye. */
+  #mustAccount: boolean
 
   constructor(context: LinkContext, owner: LinkOwner) {
     super(context)
     this.#owner = owner
-    this.send(FRAME.hello)
+    this.#mustAccount = owner.owesGoodbye
+    this.sendHello()
   }
 
   get topicCount(): number {
@@ -72,9 +80,17 @@ export class OutboundLink extends Link implements Carrier {
     this.#isWatching = true
   }
 
-  /** This process ends with messages that it has not sent. */
-  reportLoss(): void {
-    this.writeLast(FRAME.gap)
+  /** Asks whether subscriptions are on their way. The reply also shows that the connection works. */
+  checkTopics(): void {
+    const { skipped } = this.#owner
+    if (!skipped.isEmpty && this.supports('completeness')) this.send(FRAME.watch, skipped.startCheck())
+    this.ping()
+  }
+
+  /** Tells the receiver whether the messages that it has are all. */
+  sayGoodbye(hasGap: boolean): void {
+    if (hasGap || this.#owner.owesGoodbye) this.writeNow(hasGap ? FRAME.gap : FRAME.complete)
+    this.#owner.owesGoodbye = false
   }
 
   onSkipped({ type, number }: Frame): void {
@@ -84,6 +100,7 @@ export class OutboundLink extends Link implements Carrier {
   /** Moves to a new link without losing anything. */
   retire(): void {
     if (this.state === 'retired') return
+    if (this.state === 'open' && !this.#owner.skipped.isEmpty) this.checkTopics()
     this.state = 'retiring'
     this.sync()
     this.onProgress()
@@ -96,14 +113,16 @@ export class OutboundLink extends Link implements Carrier {
   }
 
   protected onAuthenticated(): void {
-    if (this.state !== 'retired') this.#owner.onAuthenticated()
+    if (this.state !== 'retired') this.#owner.onAuthenticated(this)
   }
 
   protected handle({ type, number, topic, payload }: Frame): void {
     if (type === FRAME.response) return this.requests.get(number)?.respond(payload)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
-    if (type === FRAME.overdue) return this.#owner.onOverdue()
+    const isCurrent = this.state !== 'retired' && this.hasTopics
+    if (type === FRAME.overdue)
+      return this.#owner.onOverdue(number === 1 && isCurrent ? this.#topics : undefined)
     if (this.state === 'retired') return
     const { outbox } = this.#owner
     switch (type) {
@@ -111,13 +130,16 @@ export class OutboundLink extends Link implements Carrier {
         return this.#onHello(number)
       case FRAME.subscribe:
         if (this.#topics.add(topic).size > MAX_PEER_TOPICS) this.onViolation('the peer has too many topics')
-        return
+        return this.context.topicsChanged(topic)
       case FRAME.unsubscribe:
         this.#topics.delete(topic)
+        this.context.topicsChanged(topic)
         outbox.resume(topic)
         return this.flushSoon()
       case FRAME.topics:
         return this.#onTopics()
+      case FRAME.checked:
+        return this.#owner.skipped.onChecked(number)
       case FRAME.throttle:
         if (!outbox.throttle(topic, number)) return this.onViolation('the peer throttles too many topics')
         return this.flushSoon()
@@ -139,8 +161,9 @@ export class OutboundLink extends Link implements Carrier {
     if (this.#owner.hasGap) {
       this.#owner.hasGap = false
       batch.addControl(FRAME.gap)
-      this.#messagesThrough = this.sent + batch.cost
-    }
+      this.#messagesThrough = this.window.sent + batch.cost
+    } else if (this.#mustAccount) batch.addControl(FRAME.complete)
+    this.#mustAccount = false
     this.#batch = batch
     this.#owner.outbox.take(batch, this.#onSent)
     this.#batch = undefined
@@ -155,6 +178,7 @@ export class OutboundLink extends Link implements Carrier {
       return this.retire()
     if (this.state === 'retiring' && this.isDelivered) {
       this.state = 'retired'
+      if (!this.#owner.hasGap && this.hasReceivedFrame) this.sayGoodbye(false)
       this.#owner.onRetired()
     }
     if (this.state === 'retired' && this.requests.size === 0) this.close('the link was replaced')
@@ -163,7 +187,7 @@ export class OutboundLink extends Link implements Carrier {
   protected onClosed(reason: string): void {
     for (const request of this.requests.values()) request.fail('broken', reason)
     if (this.state === 'retired') return
-    if (this.confirmed < this.#messagesThrough) this.#owner.hasGap = true
+    if (this.window.confirmed < this.#messagesThrough) this.#owner.hasGap = true
     this.#owner.onClosed(reason)
   }
 
@@ -172,7 +196,10 @@ export class OutboundLink extends Link implements Carrier {
       item.carrier = this
       if (!item.isLarge) item.dropFrame()
       this.requests.set(item.id, item)
-    } else this.#messagesThrough = this.sent + (this.#batch?.cost ?? 0)
+      return
+    }
+    this.#messagesThrough = this.window.sent + (this.#batch?.cost ?? 0)
+    this.#owner.owesGoodbye = true
   }
 
   #onHello(topics: number): void {
@@ -192,7 +219,7 @@ export class OutboundLink extends Link implements Carrier {
   #open(): void {
     this.state = 'open'
     this.flushSoon()
-    this.#owner.onOpen()
+    this.#owner.onOpen(this)
   }
 
   #onFailure(id: number, reason: string, payload: Uint8Array): void {

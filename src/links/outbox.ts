@@ -16,11 +16,21 @@ import {
   OVERHEAD_BYTES,
   payloadStart,
   STALL_TICKS,
+  TICK_INTERVAL_MS,
 } from './protocol.ts'
 
 /** Above this, `publish()` waits. */
 const HIGH_WATER_BYTES = 2 ** 20
 const NO_FRAME = Buffer.alloc(0)
+export const ANY_PROCESS = 0
+
+/** What a message or a request has besides its frame. */
+export interface Delivery {
+  readonly isBroadcast?: boolean
+  readonly process?: number | undefined
+  /** An encoded frame. */
+  readonly headers?: Buffer | undefined
+}
 
 /** An encoded frame. A published message is in the outboxes of all its receivers. */
 export class Outgoing {
@@ -32,18 +42,24 @@ export class Outgoing {
   readonly size: number
   /** Whether it is only for peers that are known to subscribe. */
   readonly isBroadcast: boolean
+  /** The only process that may receive it. */
+  readonly process: number
+  readonly headers: Buffer | undefined
   outboxes = 0
   /** A socket may still read from the frame, so only the garbage collector may free it. */
   isPinned = false
   /** A cancelled frame is skipped when its turn comes. */
   isCancelled = false
 
-  constructor(frame: Buffer, topic: string, isBroadcast = false, overhead: number = OVERHEAD_BYTES.frame) {
-    this.isBroadcast = isBroadcast
+  constructor(frame: Buffer, topic: string, delivery?: Delivery, overhead: number = OVERHEAD_BYTES.frame) {
+    this.isBroadcast = delivery?.isBroadcast ?? false
+    this.process = delivery?.process ?? ANY_PROCESS
+    this.headers = delivery?.headers
     this.frame = frame
     this.topic = topic
     this.cost = FRAME_COST_BYTES + frame.length - payloadStart(frame)
-    this.size = overhead + frame.length
+    this.size =
+      overhead + frame.length + (this.headers === undefined ? 0 : OVERHEAD_BYTES.frame + this.headers.length)
   }
 
   get isLarge(): boolean {
@@ -62,10 +78,12 @@ export class Batch {
   /** The large frames whose last part is in it. */
   readonly finishedLarge: Outgoing[] = []
   readonly #limit: number
+  readonly #takesHeaders: boolean
   cost = 0
 
-  constructor(limit: number) {
+  constructor(limit: number, takesHeaders = false) {
     this.#limit = limit
+    this.#takesHeaders = takesHeaders
   }
 
   get isFull(): boolean {
@@ -75,6 +93,11 @@ export class Batch {
   add(bytes: Uint8Array, cost: number): void {
     this.pieces.push(bytes)
     this.cost += cost
+  }
+
+  addHeaders({ headers }: Outgoing): void {
+    if (headers !== undefined && this.#takesHeaders)
+      this.add(headers, FRAME_COST_BYTES + headers.length - payloadStart(headers))
   }
 
   addControl(type: number, number?: number, topic?: string): void {
@@ -121,6 +144,7 @@ export class Outbox {
   #offset = 0
   /** Ticks since a frame was sent or confirmed. */
   #idleTicks = 0
+  #stallTicks = STALL_TICKS
 
   constructor(memory: LinkContext['memory']) {
     this.#memory = memory
@@ -135,6 +159,12 @@ export class Outbox {
     // Stalled peers may have used up the memory of the process. Those that keep up still get frames.
     const isShort = this.#memory.queuedBytes >= MAX_QUEUED_BYTES.process
     return this.bytes >= (isShort ? MAX_PART_BYTES : MAX_QUEUED_BYTES.peer)
+  }
+
+  /** Whether frames wait, and the receiver has lately read or granted some. */
+  get isMoving(): boolean {
+    if (this.#unthrottledBytes > 0 && this.#idleTicks < this.#stallTicks) return true
+    return [...this.#throttled].some(({ bytes, idleTicks }) => bytes > 0 && idleTicks < this.#stallTicks)
   }
 
   hasRoomFor(topic: string): boolean {
@@ -157,7 +187,7 @@ export class Outbox {
     const queue = this.#lanes.get(topic)?.queue
     if (queue === undefined || queue.length === 0) return false
     const isNoted = queue.at(queue.length - 1).frame[0] === FRAME.gap
-    if (!isNoted) this.push(new Outgoing(encodeFrame(FRAME.gap, 0, topic), topic, isBroadcast))
+    if (!isNoted) this.push(new Outgoing(encodeFrame(FRAME.gap, 0, topic), topic, { isBroadcast }))
     return true
   }
 
@@ -253,7 +283,9 @@ export class Outbox {
     this.#idleTicks = 0
   }
 
-  tick(): void {
+  /** Progress shows only after a round trip. */
+  tick(rttMs = 0): void {
+    this.#stallTicks = STALL_TICKS + Math.floor(rttMs / TICK_INTERVAL_MS)
     if (this.hasCancelled) this.remove(({ isCancelled }) => isCancelled)
     this.hasCancelled = false
     this.#idleTicks = this.#unthrottledBytes > 0 ? this.#idleTicks + 1 : 0
@@ -264,8 +296,8 @@ export class Outbox {
   /** A slow receiver sets the pace of publishers. A stalled one does not. */
   #holdsUp(lane: Lane): boolean {
     if (this.#throttled.has(lane))
-      return lane.idleTicks < STALL_TICKS && lane.bytes > HIGH_WATER_BYTES / this.#throttled.size
-    const holdsUp = this.#idleTicks < STALL_TICKS && this.#unthrottledBytes > HIGH_WATER_BYTES
+      return lane.idleTicks < this.#stallTicks && lane.bytes > HIGH_WATER_BYTES / this.#throttled.size
+    const holdsUp = this.#idleTicks < this.#stallTicks && this.#unthrottledBytes > HIGH_WATER_BYTES
     this.#isAboveHighWater ||= holdsUp
     return holdsUp
   }
@@ -307,11 +339,13 @@ export class Outbox {
       if (item.isCancelled) this.#finish(lane, item, onSent)
       else if (lane.allowance <= 0) break
       else if (!item.isLarge) {
+        batch.addHeaders(item)
         batch.add(item.frame, item.cost)
         this.#finish(lane, item, onSent)
       } else if (this.#large === undefined) {
         this.#large = lane
         this.#offset = payloadStart(item.frame)
+        batch.addHeaders(item)
         batch.add(item.frame.subarray(0, this.#offset), FRAME_COST_BYTES)
       } else return false
     }

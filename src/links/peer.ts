@@ -1,17 +1,25 @@
 /**
  * Another process, as this one sends to it: its queue, its topics, and the link to it. The opposite
  * direction has a separate link, so two processes that dial each other at once do not conflict.
+ *
+ *     idle --dial--> connecting --> open --retired--> reconnecting --> open
+ *                        |   '--told to retry------------^   |
+ *                        '--failed--> unreachable <--failed after the grace
+ *
+ * A broken link leads to `unreachable`, which dials with backoff. A failure of the member leads to `idle`.
  */
 import type { Member } from '../mail/member.ts'
 import { backoffDelay } from '../util/backoff.ts'
+import { BoundedSet } from '../util/bounded-map.ts'
 import { SOLE_PROCESS } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
 import type { Dialer } from './dialer.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
-import { Outbox, type Outgoing } from './outbox.ts'
+import { ANY_PROCESS, Outbox, type Outgoing } from './outbox.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Request, removeRequests } from './request.ts'
-import { SILENT_TICKS, SilenceCheck } from './silence-check.ts'
+import { SilenceCheck } from './silence-check.ts'
+import { SkippedTopics } from './skipped-topics.ts'
 import type { LinkInfo } from './types.ts'
 
 const MIN_RETRY_MS = 50
@@ -19,6 +27,13 @@ const MAX_GRACE_RETRY_MS = 200
 const MAX_RETRY_MS = 5_000
 /** After a receiver has asked for a new link, failed dials do not fail requests for this long. */
 const RECONNECT_GRACE_MS = 2_000
+/** A frame for a process that was forgotten costs a new link. */
+const MAX_FORMER_PROCESSES = 16
+
+type PeerState =
+  | { readonly name: 'idle' | 'connecting' | 'open' }
+  | { readonly name: 'reconnecting'; readonly graceEndsAt: number }
+  | { readonly name: 'unreachable'; readonly error: string }
 
 /** The member that a peer belongs to. */
 export interface PeerGroup {
@@ -29,33 +44,36 @@ export interface PeerGroup {
   readonly isLocal: boolean
   /** Whether frames may wait for a member that is not alive. */
   readonly isHolding: boolean
+  /** Whether the topics are needed even while nothing is sent. */
+  readonly isWatched: boolean
+  /** Whether the peer only queues frames for the processes of a share. */
+  isStaging(peer: Peer): boolean
   /** `from` has learned which processes the member has. */
   onProcesses(from: Peer, ids: readonly number[]): void
-  /** A link of a peer has opened or failed. */
+  /** `joinedAt`: the earliest time at which the peer's process can have joined. */
+  onHello(from: Peer, joinedAt: number): void
+  /** A link of a peer has opened, failed, or brought its topics. */
   onOutcome(): void
 }
 
 export class Peer implements LinkOwner {
+  /** The ID by which it is dialled. */
   readonly processId: number
   readonly outbox: Outbox
+  readonly skipped = new SkippedTopics()
   hasGap = false
-  /** A message was withheld because of the topics, so a late subscription may have missed it. */
-  hasSkipped = false
-  /**
-   * `unlisted`: the shared member lacks this process, which may return. `gone`: it has not returned.
-   * `staging`: the member has turned out to be shared, and the queue waits for its processes.
-   */
-  presence: 'listed' | 'unlisted' | 'gone' | 'staging' = 'listed'
-  /** Why the last link has failed. Undefined once a link is open. */
-  error: string | undefined
+  owesGoodbye = false
+  /** `unlisted`: the shared member lacks this process, which may return. `gone`: it has not returned. */
+  presence: 'listed' | 'unlisted' | 'gone' = 'listed'
   /** As the last open link has reported them. */
   topics: ReadonlySet<string> | undefined
+  /** The ID of the process that the last open link has reached. 0 for a process of 0.4 without `share`. */
+  process: number
   readonly #context: LinkContext
   readonly #group: PeerGroup
   readonly #dialer: Dialer
   readonly #silence: SilenceCheck
-  /** Ticks since a message was skipped for which the link has not been pinged. */
-  #ticksSinceSkip: number | undefined
+  #state: PeerState = { name: 'idle' }
   #link: OutboundLink | undefined
   /** Links that only wait for responses. */
   #retired: OutboundLink[] = []
@@ -63,15 +81,17 @@ export class Peer implements LinkOwner {
   #needsTopics: boolean
   /** The processes in a greeting that the handshake has yet to authenticate. */
   #greeted: readonly number[] = []
+  /** IDs that a link has shown not to be the member's process. */
+  #formerProcesses: Set<number> | undefined
+  #dialledAt = 0
   #retryAt = 0
-  #graceEndsAt = 0
   #retries = 0
 
   constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, processId: number) {
     this.#context = context
     this.#dialer = dialer
     this.#group = group
-    this.processId = processId
+    this.processId = this.process = processId
     this.#needsTopics = processId !== SOLE_PROCESS
     this.outbox = new Outbox(context.memory)
     this.#silence = new SilenceCheck(context, {
@@ -84,23 +104,27 @@ export class Peer implements LinkOwner {
     })
   }
 
-  /** Whether it has skipped messages, and has no link that could have told it of a new subscription. */
-  get mayHideGap(): boolean {
-    return this.hasSkipped && this.#link?.state !== 'open'
-  }
-
-  /** Whether frames wait for a receiver that can be reached. */
-  get isSending(): boolean {
-    return this.error === undefined && this.outbox.bytes > 0
+  get state(): PeerState['name'] {
+    return this.#state.name
   }
 
   get hasLink(): boolean {
     return this.#link !== undefined || this.#retired.some(({ isClosed }) => !isClosed)
   }
 
+  /** Whether frames wait for a receiver that can be reached. */
+  get isSending(): boolean {
+    return this.state !== 'unreachable' && this.outbox.bytes > 0
+  }
+
   /** Whether the receiver has read everything, or cannot be reached. */
   get isFlushed(): boolean {
-    return this.error !== undefined || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
+    return this.state === 'unreachable' || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
+  }
+
+  /** Whether messages, or the report of their loss, have yet to be sent. */
+  get hasUnsentMessages(): boolean {
+    return this.hasGap || [...this.outbox].some((item) => !(item instanceof Request))
   }
 
   /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
@@ -111,6 +135,7 @@ export class Peer implements LinkOwner {
       link?.watchTopics()
     }
     if (isFiltered && link?.state === 'open' && link.hasTopics && this.#skips(message)) return undefined
+    if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return undefined
     if (this.presence === 'gone') this.hasGap = true
     else if (this.outbox.hasRoomFor(message.topic)) this.outbox.push(message)
     else {
@@ -122,6 +147,7 @@ export class Peer implements LinkOwner {
   }
 
   request(request: Request): void {
+    if (request.process !== ANY_PROCESS && !this.#mayBe(request.process)) return request.fail('not-alive')
     if (!this.outbox.hasRoomFor(request.topic)) return request.fail('full')
     request.outbox = this.outbox
     this.outbox.push(request)
@@ -130,19 +156,23 @@ export class Peer implements LinkOwner {
     if (this.#link?.state === 'connecting') this.#dialer.expedite(this.#link)
   }
 
+  /** The application relies on the topics. */
+  watchTopics(): void {
+    this.#link?.watchTopics()
+    this.#silence.onRelied()
+    this.advance()
+  }
+
   /** Sends what is queued, and dials if that needs a link. */
   advance(): void {
     if (this.#link !== undefined) {
       if (this.#link.state === 'open' && (this.outbox.bytes > 0 || this.hasGap)) this.#link.flushSoon()
       return
     }
-    if (this.presence === 'staging') return
+    if (this.#group.isStaging(this)) return
     const { member, isHolding } = this.#group
     if (this.presence === 'gone' || (member === undefined && !isHolding)) return this.#discard()
-    // A publisher stays linked to learn of new topics, and so does any sender to a shared member.
-    const needsLink =
-      this.outbox.bytes > 0 || this.hasGap || this.hasSkipped || this.processId !== SOLE_PROCESS
-    if (member === undefined || !needsLink) return
+    if (member === undefined || !this.#needsLink()) return
     if (this.#context.environment.now() >= this.#retryAt) this.#dial(member)
     else this.#context.wakeAt(this.#retryAt)
   }
@@ -151,66 +181,79 @@ export class Peer implements LinkOwner {
     this.#link?.sync()
   }
 
-  flush(): void {
+  /** Writes what the window allows, and tells the receiver whether messages remain. */
+  sayGoodbye(): void {
     this.#link?.flush()
-  }
-
-  /** Writes what the window allows, and tells the receiver if messages remain. */
-  flushLast(): void {
-    this.flush()
-    if (this.hasGap || [...this.outbox].some((item) => !(item instanceof Request))) this.#link?.reportLoss()
+    this.#link?.sayGoodbye(this.hasUnsentMessages)
   }
 
   retire(): void {
     this.#link?.retire()
   }
 
-  /** Closes all links. */
+  /** Closes all links, and forgets what they have reported. */
   disconnect(reason: string): void {
     for (const link of [...this.#retired, this.#link]) link?.close(reason)
-    this.error = undefined
+    this.#state = { name: 'idle' }
+    this.topics = undefined
     this.#retryAt = this.#retries = 0
+  }
+
+  /** `process` is the member's new process, if that is known. */
+  onRestart(process: number | undefined): void {
+    const isOld = this.processId === SOLE_PROCESS && process !== undefined && this.process !== process
+    if (isOld && this.#link?.state !== 'connecting') this.disconnect('the member has restarted')
+    // A restarted host resets a connection as soon as it is used.
+    else this.#link?.ping()
+    this.#retryAt = 0
+    this.advance()
   }
 
   tick(): void {
     const link = this.#link
-    this.outbox.tick()
+    this.outbox.tick(link?.rttMs)
     link?.tick()
     for (const retired of this.#retired) retired.tick()
     if (this.#retired.length > 0) this.#retired = this.#retired.filter(({ isClosed }) => !isClosed)
     if (link?.state === 'connecting' && ++link.ticks > HANDSHAKE_TIMEOUT_TICKS)
       link.close('the handshake timed out')
     else link?.sync()
-    if (link !== undefined && link === this.#link && link.state !== 'connecting') this.#checkSilence(link)
+    if (link === undefined || link !== this.#link || link.state === 'connecting') return
+    const verdict = this.#silence.tick(link)
+    if (verdict === 'dead') link.close('the connection has died')
+    else if (verdict === 'unproven') link.checkTopics()
   }
 
   /** Queues the messages of another process of the member, since this one was not known in time. */
   inherit(from: Peer): void {
     this.hasGap ||= from.hasGap
-    for (const item of from.outbox) if (!(item instanceof Request)) this.publish(item)
+    for (const item of from.outbox)
+      if (!(item instanceof Request) && item.process === ANY_PROCESS) this.publish(item)
   }
 
-  onAuthenticated(): void {
+  onAuthenticated({ hello }: OutboundLink): void {
     this.#group.onProcesses(this, this.#greeted)
     this.#greeted = []
+    if (hello.process !== ANY_PROCESS) this.#group.onHello(this, this.#dialledAt - hello.joinedForMs)
   }
 
-  onOpen(): void {
-    this.error = undefined
-    this.#graceEndsAt = this.#retries = 0
-    if (this.#link !== undefined) this.#dialer.finished(this.#link)
+  onOpen(link: OutboundLink): void {
+    this.#state = { name: 'open' }
+    this.#retries = 0
+    if (this.processId === SOLE_PROCESS) this.#onProcess(link)
+    this.#dialer.finished(link)
     this.#group.onOutcome()
   }
 
   onTopics(topics: ReadonlySet<string>): void {
-    const before = this.topics
-    if (before !== undefined && [...topics].some((topic) => !before.has(topic))) this.onOverdue()
     this.topics = topics
+    if (!this.skipped.isEmpty) this.onOverdue(topics)
     this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
+    if (this.#link?.state === 'open') this.#group.onOutcome()
   }
 
-  onOverdue(): void {
-    this.hasGap ||= this.hasSkipped
+  onOverdue(topics: ReadonlySet<string> | undefined): void {
+    this.hasGap ||= topics === undefined ? !this.skipped.isEmpty : this.skipped.includesAny(topics)
     this.advance()
   }
 
@@ -219,13 +262,13 @@ export class Peer implements LinkOwner {
     if (this.presence !== 'unlisted') return
     // The process reports that it has left the member. It still responds to what is sent now.
     this.presence = 'gone'
-    this.flush()
+    this.#link?.flush()
     this.retire()
   }
 
   onRetired(): void {
     if (this.#link !== undefined) this.#retired.push(this.#link)
-    this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
+    this.#startGrace()
     this.#unlink()
     this.advance()
   }
@@ -233,22 +276,26 @@ export class Peer implements LinkOwner {
   onClosed(reason: string): void {
     const { environment, counters } = this.#context
     const now = environment.now()
-    const isInGrace = now < this.#graceEndsAt
+    const isInGrace = this.#state.name === 'reconnecting' && now < this.#state.graceEndsAt
     this.#unlink()
-    if (this.#group.member === undefined || this.presence === 'staging') return this.advance()
+    if (this.#group.member === undefined || this.#group.isStaging(this)) {
+      this.#state = { name: 'idle' }
+      return this.advance()
+    }
     this.#retryAt =
       now + backoffDelay(this.#retries++, MIN_RETRY_MS, isInGrace ? MAX_GRACE_RETRY_MS : MAX_RETRY_MS)
     this.#context.wakeAt(this.#retryAt)
     if (isInGrace) return
     counters.add('links.broken')
-    if (this.error === undefined) environment.probe(this.#group.name)
-    this.error = reason
+    if (this.state !== 'unreachable') environment.probe(this.#group.name)
+    this.#state = { name: 'unreachable', error: reason }
     if (this.presence === 'unlisted') this.presence = 'gone'
     for (const request of removeRequests(this.outbox)) request.fail('unreachable', reason)
     this.#group.onOutcome()
   }
 
   describe(): LinkInfo[] {
+    const error = this.#state.name === 'unreachable' ? this.#state.error : undefined
     const info = (link: OutboundLink | undefined, state: LinkInfo['state']): LinkInfo => ({
       member: this.#group.name,
       direction: 'outbound',
@@ -260,50 +307,75 @@ export class Peer implements LinkOwner {
       pending: link?.requests.size ?? 0,
       sentBytes: link?.sentBytes ?? 0,
       receivedBytes: link?.receivedBytes ?? 0,
-      error: state === 'retrying' ? this.error : undefined,
+      error: state === 'retrying' ? error : undefined,
     })
     const infos = this.#retired.filter(({ isClosed }) => !isClosed).map((link) => info(link, 'closing'))
     const link = this.#link
-    const isRetrying =
-      this.error !== undefined && this.presence !== 'gone' && this.#group.member !== undefined
-    if (isRetrying) infos.push(info(link, 'retrying'))
+    if (error !== undefined && this.presence !== 'gone' && this.#group.member !== undefined)
+      infos.push(info(link, 'retrying'))
     else if (link?.state === 'connecting' || link?.state === 'open') infos.push(info(link, link.state))
     else if (link !== undefined) infos.push(info(link, 'closing'))
     return infos
   }
 
-  #checkSilence(link: OutboundLink): void {
-    if (this.#silence.tick(link)) return link.close('the connection has died')
-    // Skipping a message relies on the link too, since a dead one reports no new topics.
-    if (this.#ticksSinceSkip === undefined || ++this.#ticksSinceSkip < SILENT_TICKS) return
-    this.#ticksSinceSkip = undefined
-    link.ping()
+  /** A sender to a shared member stays linked to learn of its processes. */
+  #needsLink(): boolean {
+    if (this.outbox.bytes > 0 || this.hasGap || this.owesGoodbye || !this.skipped.isEmpty) return true
+    return this.#group.isWatched || this.processId !== SOLE_PROCESS
+  }
+
+  /** Whether a frame for a process may be queued. Only a new link can show that the member has restarted. */
+  #mayBe(process: number): boolean {
+    if (this.processId !== SOLE_PROCESS) return this.presence !== 'gone'
+    if (this.#formerProcesses?.has(process)) return false
+    if (this.#link?.state === 'open' && process !== this.process) this.#link.retire()
+    return true
+  }
+
+  #onProcess({ hello: { process }, hasTopics }: OutboundLink): void {
+    const others = this.outbox.remove((item) => item.process !== ANY_PROCESS && item.process !== process)
+    for (const item of others) {
+      this.#formerProcesses ??= new BoundedSet(MAX_FORMER_PROCESSES)
+      this.#formerProcesses.add(item.process)
+      if (item instanceof Request) item.fail('not-alive')
+    }
+    this.#formerProcesses?.delete(process)
+    if (process !== this.process && !hasTopics) this.topics = undefined
+    this.process = process
   }
 
   #skips({ topic }: Outgoing): boolean {
     if (this.#group.isLocal || this.topics?.has(topic)) return false
-    this.hasSkipped = true
-    this.#ticksSinceSkip ??= 0
+    this.skipped.add(topic)
+    this.#silence.onRelied()
     return true
   }
 
   #dial(member: Member): void {
     const link = new OutboundLink(this.#context, this)
+    const state = this.#state
     this.#link = link
     this.#greeted = []
-    if (this.#needsTopics || this.hasSkipped) link.watchTopics()
+    this.#dialledAt = this.#context.environment.now()
+    const isGraceOver = state.name === 'reconnecting' && this.#dialledAt >= state.graceEndsAt
+    if (state.name === 'idle' || (isGraceOver && this.#retries === 0)) this.#state = { name: 'connecting' }
+    if (this.#needsTopics || this.#group.isWatched || !this.skipped.isEmpty) link.watchTopics()
+    if (!this.skipped.isEmpty) this.#silence.onRelied()
     this.#dialer.dial({
       link,
       member,
       process: this.processId,
       onGreeting: ({ isAccepted, processes }, isEncrypted) => {
-        if (!isAccepted && this.#graceEndsAt === 0 && this.error === undefined)
-          this.#graceEndsAt = this.#context.environment.now() + RECONNECT_GRACE_MS
-        // No handshake follows a refusal, so its list is only a hint: see `Destination.onProcesses()`.
+        if (!isAccepted && this.state === 'connecting') this.#startGrace()
+        // No handshake follows a refusal, so its list is only a hint: see `Processes.onListed()`.
         if (isAccepted && isEncrypted) this.#greeted = processes
         else this.#group.onProcesses(this, processes)
       },
     })
+  }
+
+  #startGrace(): void {
+    this.#state = { name: 'reconnecting', graceEndsAt: this.#context.environment.now() + RECONNECT_GRACE_MS }
   }
 
   #unlink(): void {

@@ -23,7 +23,7 @@ export const FRAME = {
   credit: 2,
   /** Asks for credit now. */
   sync: 3,
-  /** The first frame, since 0.5. From the acceptor, `number` is the count of its topics. */
+  /** The first frame: see `hello.ts`. From the acceptor, `number` is the count of its topics. */
   hello: 4,
 
   // From the process that has dialled
@@ -35,8 +35,12 @@ export const FRAME = {
   gap: 13,
   /** Confirms the `topics` frame with this `number`. */
   confirm: 14,
-  /** Asks for the topics and their changes. A dialer that sends no `hello` gets them unasked. */
+  /** Asks for the topics and their changes, and with a `number` for `checked`. 0.4 gets them unasked. */
   watch: 15,
+  /** The headers of the next message or request. */
+  headers: 16,
+  /** No message is missing before this frame. It is the goodbye of a link, or starts the next one. */
+  complete: 17,
 
   // From the process that has accepted
   response: 20,
@@ -46,7 +50,7 @@ export const FRAME = {
   unsubscribe: 23,
   /** All subscriptions up to version `number` have been sent. */
   topics: 24,
-  /** A subscription became `ready` without a confirmation. */
+  /** A subscription became `ready` without a confirmation. If `number` is 1, it was sent on this link. */
   overdue: 25,
   /** The topic has a backlog. From now on it may only send what these frames grant in `number`. */
   throttle: 26,
@@ -58,6 +62,8 @@ export const FRAME = {
   retire: 29,
   /** The processes of a shared member. */
   processes: 30,
+  /** All changes of the topics before the `watch` frame with this `number` have been sent. */
+  checked: 31,
 } as const
 
 const MiB = 2 ** 20
@@ -77,6 +83,8 @@ export const FRAME_COST_BYTES = 64
 export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640 } as const
 /** The cost of the frames that the peer's main thread has not read, per link and direction. */
 export const WINDOW_BYTES = MiB
+/** What `hello` announces. A window grows to this on paths with a long round trip. */
+export const MAX_WINDOW_BYTES = 4 * MiB
 /** Queued for one topic of one peer, for one peer, and in the whole process. */
 export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
 /** Received from one process and from all, and not handled yet. */
@@ -96,6 +104,8 @@ export interface Frame {
   readonly number: number
   readonly topic: string
   readonly payload: Uint8Array
+  /** The JSON of the `headers` frame before it. */
+  readonly headers?: string | undefined
 }
 
 export const EMPTY = new Uint8Array(0)

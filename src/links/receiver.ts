@@ -6,12 +6,14 @@ import type { LinkContext } from './context.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox } from './inbox.ts'
 import type { Link, Wire } from './link.ts'
-import { FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const
+/** A sender whose link has broken gets this long, 2.5 to 3 s, to say that no message is missing. */
+const DOUBT_TICKS = 6
 
 type Mail<Type> = Extract<FromRelay, { type: Type }>
 
@@ -58,7 +60,7 @@ export class Receiver implements InboundEvents {
 
   /** Connects a link of this process to itself, without a socket. */
   acceptLocal(outbound: Link): void {
-    const inbound = this.#newLink(this.#context.environment.nodeName, 0)
+    const inbound = this.#newLink(this.#context.environment.nodeName, this.#context.environment.processId)
     outbound.wire = wireTo(inbound)
     inbound.wire = wireTo(outbound)
     outbound.start('initiator')
@@ -83,6 +85,22 @@ export class Receiver implements InboundEvents {
 
   membersChanged(): void {
     for (const link of this.links) this.#checkSender(link)
+    for (const origin of this.#origins.values())
+      if (origin.doubt && this.#context.environment.member(origin.name)?.status === 'failed')
+        this.#reportDoubt(origin)
+  }
+
+  /** `process` is the member's new process, if that is known. */
+  onRestart(name: string, process: number | undefined): void {
+    const isOld = (origin: Origin) => origin.name === name && origin.id !== process
+    for (const link of this.#relayed.values()) {
+      if (!isOld(link.origin)) continue
+      // A restarted host resets a connection as soon as it is used.
+      if (process === undefined) link.ping()
+      else link.close('the caller has restarted')
+    }
+    if (process !== undefined)
+      for (const origin of this.#origins.values()) if (isOld(origin)) this.#reportDoubt(origin)
   }
 
   tick(): void {
@@ -91,8 +109,10 @@ export class Receiver implements InboundEvents {
     for (const link of this.links) link.tick()
     this.inbox.tick()
     const linked = new Set([...this.links].map(({ origin }) => origin))
-    for (const [key, origin] of this.#origins)
-      if (origin.lanes.size === 0 && !linked.has(origin)) this.#origins.delete(key)
+    for (const [key, origin] of this.#origins) {
+      if (origin.doubt !== undefined && ++origin.doubt.ticks >= DOUBT_TICKS) this.#reportDoubt(origin)
+      if (origin.lanes.size === 0 && !linked.has(origin) && !origin.doubt) this.#origins.delete(key)
+    }
   }
 
   close(): void {
@@ -139,6 +159,17 @@ export class Receiver implements InboundEvents {
     this.links.delete(link)
     this.#handshakes.delete(link)
     this.#subscriptions.onClosed(link)
+    const { origin } = link
+    if (origin.owesGoodbye && link.isNewest && link.supports('completeness'))
+      origin.doubt ??= { link, ticks: 0 }
+  }
+
+  #reportDoubt(origin: Origin): void {
+    const link = origin.doubt?.link
+    if (link === undefined) return
+    origin.doubt = undefined
+    origin.owesGoodbye = false
+    this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link)
   }
 
   #onProcesses({ processes, senders }: Mail<'link-processes'>): void {
@@ -177,15 +208,19 @@ export class Receiver implements InboundEvents {
   #newLink(source: string, sender: number): InboundLink {
     const key = `${sender} ${source}`
     const origin = this.#origins.get(key) ?? new Origin(source, sender)
-    const link = new InboundLink(this.#context, this.inbox, this, origin, ++this.#lastSerial)
+    const link = new InboundLink(
+      this.#context,
+      this.inbox,
+      this,
+      origin,
+      ++this.#lastSerial,
+      this.#subscriptions.size,
+    )
     this.#origins.set(key, origin)
     this.links.add(link)
     this.#handshakes.add(link)
     this.#checkSender(link)
     this.#context.keepTicking()
-    link.send(FRAME.hello, this.#subscriptions.size)
-    // A dialer of 0.4 sends nothing until it has the topics, except the credit that this asks for.
-    link.send(FRAME.sync)
     return link
   }
 

@@ -5,7 +5,7 @@ import { Received } from '../mail/payload.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import type { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
-import { type Outbox, Outgoing } from './outbox.ts'
+import { type Delivery, type Outbox, Outgoing } from './outbox.ts'
 import { OVERHEAD_BYTES } from './protocol.ts'
 import type { Reply } from './types.ts'
 
@@ -26,7 +26,7 @@ export interface Carrier {
   onSettled(id: number, isAbandoned: boolean): void
 }
 
-export interface RequestCall {
+export interface RequestCall extends Delivery {
   readonly member: string
   readonly topic: string
   readonly key: string | undefined
@@ -50,7 +50,7 @@ export class Request extends Outgoing {
 
   /** The request is in `pending` until it is settled. */
   constructor(context: LinkContext, pending: IdMap<Request>, id: number, frame: Buffer, call: RequestCall) {
-    super(frame, call.topic, false, OVERHEAD_BYTES.request)
+    super(frame, call.topic, call, OVERHEAD_BYTES.request)
     this.id = id
     this.call = call
     this.startedAt = context.environment.now()

@@ -9,11 +9,13 @@ import type { LinkContext } from './context.ts'
 import { Destination } from './destination.ts'
 import type { Dialer } from './dialer.ts'
 import { allocatorFor } from './frame-memory.ts'
+import { encodeHeaders } from './headers.ts'
 import { Outgoing } from './outbox.ts'
 import type { Peer } from './peer.ts'
 import { checkTopic, encodeChecked, FRAME, supportsLinks } from './protocol.ts'
+import { RecentBroadcasts, type Selects } from './recent-broadcasts.ts'
 import { Request } from './request.ts'
-import type { Reply, RequestOptions } from './types.ts'
+import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from './types.ts'
 
 const DEFAULT_TIMEOUT_MS = 5_000
 /** A loop that awaits `publish()` would never let a socket be read, so it yields after either limit. */
@@ -21,6 +23,14 @@ const MAX_PER_TURN = { messages: 1_024, bytes: 2 ** 20 } as const
 /** Each wake visits all pending requests, so a timeout can be late by 1 ms for every 250, up to the limit. */
 const TIMEOUT_SLACK = { requestsPerMs: 250, maxMs: 80 } as const
 const RESOLVED = Promise.resolve()
+
+export interface PublishDetails {
+  /** With the name of a member: the only process that gets the message. */
+  readonly process?: number | undefined
+  readonly headers?: MessageHeaders | undefined
+  /** The filter that has selected the members. */
+  readonly selects?: Selects | undefined
+}
 
 export class Sender {
   readonly requests = new IdMap<Request>()
@@ -30,6 +40,7 @@ export class Sender {
   readonly #destinations = new Map<string, Destination>()
   /** The destinations of the member lists that were published to. */
   #routes = new WeakMap<readonly Member[], readonly Destination[]>()
+  readonly #recent = new RecentBroadcasts()
   #lastId = 0
   /** What was published since `publish()` has last yielded. */
   #messages = 0
@@ -46,6 +57,13 @@ export class Sender {
     return [...this.#destinations.values()].flatMap(({ peers }) => peers)
   }
 
+  /** Whether a live process lacks messages, or the report of their loss. */
+  get hasUnsentMessages(): boolean {
+    return [...this.#destinations.values()].some(
+      ({ member, listedPeers }) => member !== undefined && listedPeers.some((peer) => peer.hasUnsentMessages),
+    )
+  }
+
   get isActive(): boolean {
     return this.#destinations.size > 0
   }
@@ -54,15 +72,23 @@ export class Sender {
    * `to`: the members that get the message if they subscribe. Or the name of one member, which gets
    * it without waiting for its subscription to propagate.
    */
-  publish(topic: string, payload: unknown, to: readonly Member[] | string): Promise<void> {
+  publish(
+    topic: string,
+    payload: unknown,
+    to: readonly Member[] | string,
+    details?: PublishDetails,
+  ): Promise<void> {
     const { environment, counters, memory } = this.#context
     checkTopic('publish', topic)
     const frame = encodeChecked('publish', allocatorFor(memory), FRAME.message, 0, topic, payload)
     const isBroadcast = typeof to !== 'string'
-    const message = new Outgoing(frame, topic, isBroadcast)
+    const process = checkProcess('publish', details?.process)
+    const headers = encodeHeaders('publish', details?.headers)
+    const message = new Outgoing(frame, topic, { isBroadcast, process, headers })
+    if (isBroadcast) this.#recent.add(topic, environment.now(), to, details?.selects)
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
-    for (const destination of isBroadcast ? this.#routeTo(to) : [this.#destination(to)]) {
+    for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
       if (!destination.isLocal || this.#isSubscribed(topic)) destination.publish(message, waits)
     }
     if (waits.length > 0) return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
@@ -73,7 +99,7 @@ export class Sender {
   }
 
   request(
-    to: Pick<Member, 'name'> | string | undefined,
+    to: RequestTarget | string | undefined,
     topic: string,
     payload: unknown,
     options?: RequestOptions,
@@ -84,6 +110,8 @@ export class Sender {
       const name = typeof to === 'object' ? to?.name : to
       if (to !== undefined && typeof name !== 'string')
         throw new InvalidArgument('request: the first argument must be a member or a name')
+      const process = checkProcess('request', typeof to === 'object' ? to.process : undefined)
+      const headers = encodeHeaders('request', options?.headers)
       this.#lastId = nextId(this.#lastId)
       const allocate = allocatorFor(this.#context.memory)
       const frame = encodeChecked('request', allocate, FRAME.request, this.#lastId, topic, payload)
@@ -96,6 +124,8 @@ export class Sender {
       const call = {
         member: name,
         topic,
+        process,
+        headers,
         key: options?.key,
         signal: options?.signal,
         timeout,
@@ -106,12 +136,35 @@ export class Sender {
       const member = this.#context.environment.member(name)
       if (member !== undefined && member.status !== 'alive') request.fail('not-alive')
       else if (member !== undefined && !supportsLinks(member)) request.fail('no-links')
-      else this.#destination(name).request(request)
+      else this.destination(name).request(request)
     })
   }
 
-  membersChanged(): void {
+  /** Tells all processes that messages of this member may be missing. */
+  reportLoss(members: readonly Member[]): void {
+    for (const destination of this.#routeTo(members)) destination.reportLoss()
+  }
+
+  /** `joined` returns the names of the members that have become alive. */
+  membersChanged(joined: () => Iterable<string>): void {
+    const { environment } = this.#context
+    if (!this.#recent.isEmpty) this.#recent.expire(environment.now())
+    // A member that returns after a failure has been told of its gap already.
+    const newcomers = this.#recent.isEmpty
+      ? []
+      : [...joined()].filter((name) => !this.#destinations.get(name)?.hasFailed)
     for (const destination of this.#destinations.values()) destination.update()
+    for (const name of newcomers) {
+      const member = environment.member(name)
+      if (member?.status !== 'alive' || !supportsLinks(member) || name === environment.nodeName) continue
+      const missed = this.#recent.missedBy(name, environment.joinedAt())
+      if (missed.size > 0) this.destination(name).onMissed(missed)
+    }
+  }
+
+  /** `process` is the member's new process, if that is known. */
+  onRestart(name: string, process: number | undefined): void {
+    for (const peer of this.#destinations.get(name)?.peers ?? []) peer.onRestart(process)
   }
 
   wake(now: number): void {
@@ -137,9 +190,6 @@ export class Sender {
   /** Writes what the windows allow, and closes all links. Pending requests reject with `error`. */
   close(error: Error): void {
     for (const request of this.requests.values()) request.abort(error)
-    // The link to this process would call handlers here, possibly inside another of its handlers.
-    for (const { isLocal, peers } of this.#destinations.values())
-      if (!isLocal) for (const peer of peers) peer.flushLast()
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
   }
@@ -152,13 +202,13 @@ export class Sender {
         .filter(
           (member) => supportsLinks(member) && (member.status === 'alive' || member.status === 'failed'),
         )
-        .map(({ name }) => this.#destination(name))
+        .map(({ name }) => this.destination(name))
       this.#routes.set(members, route)
     }
     return route
   }
 
-  #destination(name: string): Destination {
+  destination(name: string): Destination {
     let destination = this.#destinations.get(name)
     if (destination === undefined) {
       destination = new Destination(this.#context, this.#dialer, name)
@@ -169,8 +219,13 @@ export class Sender {
   }
 }
 
+function checkProcess(call: string, process: unknown): number | undefined {
+  if (process === undefined || (typeof process === 'number' && process >>> 0 === process)) return process
+  throw new InvalidArgument(`${call}: process must be the ID of a process, as in message.process`)
+}
+
 function checkOptions(options: RequestOptions): void {
-  assertKnownOptions('request', options, ['timeout', 'signal', 'key'])
+  assertKnownOptions('request', options, ['timeout', 'signal', 'key', 'headers'])
   const { timeout, signal, key } = options
   if (timeout !== undefined && !(typeof timeout === 'number' && timeout > 0))
     throw new InvalidArgument('request: timeout must be a number of milliseconds above 0')

@@ -6,10 +6,10 @@
  */
 import type { LinkContext } from './context.ts'
 import { Link } from './link.ts'
-import { FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 
 /** A link that owes a reply is checked after 3 s of silence. */
-export const SILENT_TICKS = 6
+const SILENT_TICKS = 6
 /** A peer that has just been unblocked gets 1.5 s or more to respond on the link as well. */
 const GRACE_TICKS = 4
 
@@ -22,7 +22,7 @@ class TrialLink extends Link {
   constructor(context: LinkContext, onEnded: (link: Link) => void) {
     super(context)
     this.#onEnded = onEnded
-    this.send(FRAME.hello)
+    this.sendHello()
   }
 
   onSkipped(): void {}
@@ -52,14 +52,27 @@ export class SilenceCheck {
   #trial: TrialLink | undefined
   #receivedBytes = 0
   #silentTicks = 0
+  #ticksSinceRelied: number | undefined
 
   constructor(context: LinkContext, dialer: TrialDialer) {
     this.#context = context
     this.#dialer = dialer
   }
 
-  /** Returns whether the link is dead. */
-  tick({ isDelivered, receivedBytes }: Link): boolean {
+  /** The link's topics were used. That sends nothing, but a dead link would report no new ones. */
+  onRelied(): void {
+    this.#ticksSinceRelied ??= 0
+  }
+
+  /** `unproven`: the link was relied on, and should now be asked for a reply. */
+  tick(link: Link): 'dead' | 'unproven' | undefined {
+    if (this.#isDead(link)) return 'dead'
+    if (this.#ticksSinceRelied === undefined || ++this.#ticksSinceRelied < SILENT_TICKS) return undefined
+    this.#ticksSinceRelied = undefined
+    return 'unproven'
+  }
+
+  #isDead({ isDelivered, receivedBytes }: Link): boolean {
     if (isDelivered || receivedBytes !== this.#receivedBytes) this.reset()
     else this.#silentTicks += 1
     this.#receivedBytes = receivedBytes

@@ -115,6 +115,7 @@ export class Subscriptions implements HandlerTable {
   }
 
   #announce(topic: string, isSubscribed: boolean): void {
+    this.#context.topicsChanged(topic)
     for (const [link, announcer] of this.#watchers) {
       announcer.change(topic, isSubscribed)
       if (isSubscribed && link.confirmedVersion === undefined) link.isOverdue = true

@@ -12,6 +12,9 @@ export class TopicAnnouncer {
   readonly #changes = new Map<string, boolean>()
   #version: number | undefined
   #isOverdue = false
+  /** The peer may never see a topic that became ready: it predates the link, or has been undone. */
+  #hidesTopic = true
+  #check = 0
 
   constructor(topics: ReadonlyMap<string, unknown>, version: number) {
     this.#unsent = topics.keys()
@@ -23,13 +26,20 @@ export class TopicAnnouncer {
   }
 
   change(topic: string, isSubscribed: boolean): void {
-    if (this.#changes.delete(topic)) return
+    if (this.#changes.delete(topic)) {
+      this.#hidesTopic = true
+      return
+    }
     if (!isSubscribed || this.#unsent === undefined) this.#changes.set(topic, isSubscribed)
   }
 
   /** Asks the peer to confirm the subscriptions up to this version. */
   askToConfirm(version: number): void {
     this.#version = version
+  }
+
+  check(number: number): void {
+    this.#check = number
   }
 
   reportOverdue(): void {
@@ -48,10 +58,12 @@ export class TopicAnnouncer {
       if (next.done) this.#unsent = undefined
       else batch.addControl(FRAME.subscribe, 0, next.value)
     }
-    // Both frames refer to all subscriptions before them.
+    // These frames refer to all subscriptions before them.
     if (this.#version !== undefined) batch.addControl(FRAME.topics, this.#version)
-    if (this.#isOverdue) batch.addControl(FRAME.overdue)
+    if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
+    if (this.#check > 0) batch.addControl(FRAME.checked, this.#check)
     this.#version = undefined
-    this.#isOverdue = false
+    this.#isOverdue = this.#hidesTopic = false
+    this.#check = 0
   }
 }

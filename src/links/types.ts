@@ -1,11 +1,37 @@
 /** The types that applications see of links. */
 import type { Payload } from '../mail/payload.ts'
 
+export type MessageHeaders = Readonly<Record<string, string | undefined>>
+
+/** A process of a member. `request()` and `publish()` accept it as their target. */
+export interface Subscriber {
+  readonly name: string
+  /** Its `processId`, or 0 for a member of Folkmoot 0.4 without `share`. */
+  readonly process: number
+}
+
+/** Sorted by name. The subscribers of members that cannot be reached come last. */
+export interface Subscribers extends Array<Subscriber> {
+  /** The live members whose subscriptions are unknown or may be outdated. If empty, the list is complete. */
+  readonly unreachable: readonly string[]
+}
+
+/** A member, or one of its processes. */
+export interface RequestTarget {
+  readonly name: string
+  /** Without it, or with 0, any process of the member. */
+  readonly process?: number | undefined
+}
+
 /** A published message or a request, as its handler receives it. */
 export interface Message extends Payload {
   readonly topic: string
   /** The name of the member that sent it. */
   readonly source: string
+  /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */
+  readonly process: number
+  /** Frozen, and without a prototype, so every name is data. Empty if the sender has set none. */
+  readonly headers: MessageHeaders
   /** Whether the sender waits for the return value of the handler. */
   readonly isRequest: boolean
   /**
@@ -39,7 +65,9 @@ export interface RequestOptions {
    * For a member with the option `share`: requests with the same key go to the same process.
    * Default: round-robin.
    */
-  key?: string
+  key?: string | undefined
+  /** Up to 8 KiB as JSON. Undefined values are left out. */
+  headers?: MessageHeaders | undefined
 }
 
 /** The response to a request. */

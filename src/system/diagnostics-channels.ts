@@ -23,6 +23,7 @@ const TYPES: Readonly<Record<Exclude<keyof ClusterEvents, 'invalid'>, true>> = {
   'join-refused': true,
   connection: true,
   'owners-changed': true,
+  'subscribers-changed': true,
   resync: true,
   'host-stall': true,
   'host-recovered': true,

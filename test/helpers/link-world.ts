@@ -127,7 +127,7 @@ export class LinkWorld {
     const member = { ...madeUpMember(name), address: '127.0.0.1', port, status, ...changes }
     this.#members = [...this.#members.filter((one) => one.name !== name), member]
     for (const { processes } of this.hosts.values())
-      for (const one of processes) one.thread.run(() => one.links.membersChanged())
+      for (const one of processes) one.thread.run(() => one.links.membersChanged(() => []))
   }
 
   /** Connects to a member. Returns undefined if nothing listens. */
@@ -312,6 +312,7 @@ export class LinkProcess {
       nodeName: host.name,
       processId: this.id,
       isShared: host.options.share !== undefined,
+      joinedAt: () => 0,
       now: () => schedule.now + this.busyMs,
       defer: (run) => this.soon(run),
       timer: (milliseconds, run) => {
@@ -345,6 +346,8 @@ export class LinkProcess {
       relay: (mail) => host.tell(mail),
       probe: (name) => this.probed.push(name),
       messagesLost: (source) => this.onLost(source),
+      hasSubscribersListener: () => false,
+      subscribersChanged: () => undefined,
       handlerFailed: (topic, reason, error) => this.failures.push([topic, reason, error]),
     })
   }

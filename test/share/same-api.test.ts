@@ -16,6 +16,7 @@ import {
   type ConflictLost,
   type HostStall,
   type OwnersChanged,
+  type Subscriber,
   sockets,
   type Transport,
   typed,
@@ -245,6 +246,18 @@ const API: Record<ApiName, Row> = {
     },
     expected: 'x',
   },
+  subscribers: {
+    play: async ({ cluster, peer }) => {
+      for (const one of [cluster, peer]) await one.subscribe('listed', () => String(one.processId)).ready
+      const found = await eventually('both subscribers', async () => {
+        const list = await peer.subscribers('listed')
+        return list.length === 2 && list
+      })
+      const ask = (target: Subscriber) => peer.request(target, 'listed', '', { timeout: QUERY_TIMEOUT_MS })
+      return Promise.all(found.map(async (target) => (await ask(target)).json() === target.process))
+    },
+    expected: [true, true],
+  },
   links: {
     play: async ({ cluster }) => {
       await cluster.request('peer', 'nothing', '', { timeout: QUERY_TIMEOUT_MS }).catch(() => undefined)
@@ -458,6 +471,14 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
       return (await eventOf(cluster, 'owners-changed', change, hasTag)).type
     },
     expected: 'owners-changed',
+  },
+  'subscribers-changed': {
+    play: async ({ cluster, peer }) => {
+      await cluster.subscribers('watched')
+      const change = async () => void peer.subscribe('watched', () => undefined)
+      return (await eventOf(cluster, 'subscribers-changed', change, ({ topic }) => topic === 'watched')).topic
+    },
+    expected: 'watched',
   },
   resync: {
     play: async ({ cluster, visitor }) =>

@@ -10,7 +10,7 @@ import { Ipv6Zones } from './ipv6-zones.ts'
  * A write behind this many unsent bytes closes the connection. A push/pull is a single write, and a
  * link stays within its window unless the peer sends credit for bytes that it has not read.
  */
-const MAX_UNSENT_BYTES = 5 * 2 ** 20
+const MAX_UNSENT_BYTES = 18 * 2 ** 20
 
 export class TcpConnections implements Streams {
   readonly #events: StreamEvents

@@ -23,6 +23,7 @@ import type {
   QueryEvent,
   Resync,
   ResyncCause,
+  SubscribersChanged,
 } from '../event-types.ts'
 import { DeliveredMembers, type DeliveredRecord } from '../members/delivered-members.ts'
 import type { Mirror } from '../members/mirror.ts'
@@ -156,7 +157,7 @@ export class Listeners implements EventSink {
    */
   callListeners(
     type: keyof ClusterEvents,
-    event: ClusterEvent | OwnersChanged | Resync | Error,
+    event: ClusterEvent | OwnersChanged | SubscribersChanged | Resync | Error,
   ): readonly unknown[] {
     if (this.#mainThread.isTraced(type))
       this.#inContext(() => this.#mainThread.trace(type, { cluster: this.#emitter, event: ownCopy(event) }))
@@ -172,7 +173,7 @@ export class Listeners implements EventSink {
 
   #onFailed(
     type: keyof ClusterEvents,
-    event: ClusterEvent | OwnersChanged | Resync | Error,
+    event: ClusterEvent | OwnersChanged | SubscribersChanged | Resync | Error,
     error: unknown,
   ): void {
     if (this.#openQueries.isLogged(error)) return

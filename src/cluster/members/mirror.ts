@@ -27,6 +27,8 @@ export class Mirror {
   readonly #unnamed = new RowSet()
   /** Counts the records that have changed a member. */
   changes = 0
+  /** The rows that have become alive since `takeJoined()` was last called. */
+  #joinedRows: number[] = []
   #through = 0
   #isStale = false
   #waiting: { through: number; resolve: () => void }[] = []
@@ -93,6 +95,13 @@ export class Mirror {
     }
     this.#records.compact()
     this.#reach(through)
+  }
+
+  /** Returns a function that lists the members that have become alive since the last call. */
+  takeJoined(): () => string[] {
+    const rows = this.#joinedRows
+    this.#joinedRows = []
+    return () => rows.flatMap((row) => this.#nameOf(row) ?? [])
   }
 
   /** Resolves when the mirror holds all events up to this number. */
@@ -181,6 +190,7 @@ export class Mirror {
     this.#beforeChange(row, reader.kind)
     this.#sorted = undefined
     this.changes += 1
+    if (reader.kind === EVENT.memberJoin) this.#joinedRows.push(row)
     if (reader.kind === EVENT.memberReap) {
       this.#remove(row)
       return

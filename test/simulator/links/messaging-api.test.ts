@@ -57,7 +57,8 @@ test('delivers through a short partition, and reports the gap of a long one', as
     sim.heal()
     await sim.advance('1m')
   }
-  assert.deepEqual(log, ['n2 0s', 'n2 2s', 'n2 lost n1'])
+  // Once when the link ends, and again when the sender can confirm it.
+  assert.deepEqual(log, ['n2 0s', 'n2 2s', 'n2 lost n1', 'n2 lost n1'])
 })
 
 test('sends the queued messages before it leaves', async (t) => {

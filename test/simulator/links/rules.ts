@@ -106,7 +106,7 @@ export const SAFETY: Rules = {
       const next = history.by('handle', receiver).find(({ id, topic, index }) => {
         if (topic !== message.topic || index < message.index || index > (report?.index ?? index)) return false
         const sent = history.sent(id)
-        // A message to one name does not wait until its sender has learned of a late subscription.
+        // The exception that guarantee 3 states: a message to one name does not wait for a late subscription.
         if (topic === CHANGING_TOPIC && sent?.type === 'publish' && sent.members.length === 1) return false
         return sent?.process === message.process && sent.sequence > message.sequence
       })
@@ -140,10 +140,8 @@ export const TIMING: Rules = {
       if (history.isCalm(message.at, dueAt) && (closed?.at ?? dueAt) >= dueAt)
         yield `${receiver} missed ${message.id}`
     }
-    // A subscription that is made while a link is replaced can cause a report without a loss.
-    const rotatedAt = history.all('rotation').at(0)?.at ?? Number.POSITIVE_INFINITY
     for (const { process, source, at } of history.all('messages-lost'))
-      if (history.isCalm(0, at) && at < rotatedAt) yield `${process} reported a loss from ${source}`
+      if (history.isCalm(0, at)) yield `${process} reported a loss from ${source}`
   },
 
   *'4: in a healthy cluster a request has the result of its handler'(history) {

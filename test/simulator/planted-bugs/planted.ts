@@ -173,7 +173,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a broken link loses messages silently': {
     source: 'src/links/outbound-link.ts',
-    changes: [['this.confirmed < this.#messagesThrough', 'false']],
+    changes: [['this.window.confirmed < this.#messagesThrough', 'false']],
     trial: 'links, breaks',
   },
   'a broken link leaves its requests pending': {
@@ -205,7 +205,10 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a leave drops queued messages': {
     source: 'src/cluster/lifecycle.ts',
-    changes: [['await links.flush()', 'await undefined']],
+    changes: [
+      ['await links.flush()', 'await undefined'],
+      ['await links.sendQueued()', 'await undefined'],
+    ],
     trial: 'links, leave',
   },
   'a new process of a share misses messages silently': {

@@ -200,7 +200,7 @@ test('closes a link that exceeds its window while the main thread is blocked', a
   const { world, a, b } = await pair()
   const end = await dial(a.host)
   b.block()
-  end.write(new Uint8Array(6 * MiB))
+  end.write(new Uint8Array(19 * MiB))
   await world.run(10)
   assert.deepEqual([end.isClosed, b.host.counter('drop.link-unread')], [true, 1])
 })

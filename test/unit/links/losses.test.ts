@@ -1,8 +1,9 @@
 /** Dead connections, slow receivers and ends of a process: nothing is lost without a report. */
 import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import type { LinkWorld } from '../../helpers/link-world.ts'
-import { KEY, MiB, NEW_KEY, never, pair, WITH_KEY } from './scene.ts'
+import { LinkWorld } from '../../helpers/link-world.ts'
+import { KEY, MiB, NEW_KEY, never, pair, resultOf, WITH_KEY } from './scene.ts'
 
 function dropFirstConnection({ connections: [end] }: LinkWorld): void {
   end.isDropped = end.other.isDropped = true
@@ -128,4 +129,137 @@ test('sends all queued messages to a slow subscriber before it has finished', as
   await a.links.close(new Error())
   await world.run(60_000)
   assert.deepEqual([handled, b.log], [8_000, []])
+})
+
+test('reports nothing if a link breaks after its messages were confirmed', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  void a.publish('news', 'confirmed')
+  await world.run(2_000)
+  world.connections[0].reset()
+  await world.run(60_000)
+  assert.deepEqual(b.log, ['confirmed'])
+})
+
+test('reports a link that ends without a goodbye, if its sender does not return', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  void a.publish('news', 'first')
+  await world.run(100)
+  void a.publish('news', 'never sent')
+  a.kill()
+  await world.run(3_100)
+  assert.deepEqual(b.log, ['first', 'lost'])
+})
+
+test('ends the links of an old process at its restart, although their connections are silent', async () => {
+  const { world, a, b, result } = await pair()
+  b.subscribe('hang', never)
+  const request = a.request('b', 'hang', '', { timeout: 60_000 })
+  await world.run(100)
+  a.links.memberRestarted('b', b.id)
+  assert.equal(world.openConnections.length, 1)
+  dropFirstConnection(world)
+  a.links.memberRestarted('b', b.id + 1)
+  b.links.memberRestarted('a', a.id + 1)
+  assert.deepEqual(
+    [await result(request), b.links.describe(), world.now < 200],
+    ['broken, may have run', [], true],
+  )
+})
+
+test('paces an awaiting publisher on a path with a round trip of 3 s', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  world.delay = 1_500
+  let received = 0
+  b.subscribe('news', () => received++)
+  await world.outcome(a.request('b', 'news', '', { timeout: 60_000 }))
+  await world.run(10_000)
+  const publishAll = async () => {
+    for (let i = 0; i < 150; i++) await a.publish('news', new Uint8Array(MiB / 2))
+  }
+  await world.outcome(publishAll())
+  await world.run(60_000)
+  assert.deepEqual([received, b.log], [151, []])
+})
+
+test('uses a larger window on a long path, but not on a slow one', async () => {
+  const measure = async (path: Partial<LinkWorld>) => {
+    const world = Object.assign(new LinkWorld(), path)
+    const [a, b] = [world.add('a'), world.add('b')]
+    b.subscribe('small', () => undefined)
+    b.subscribe('bulk', () => undefined)
+    const send = (topic: string, bytes: number) =>
+      a.request('b', topic, new Uint8Array(bytes), { timeout: 600_000 })
+    const bulk = Promise.all(Array.from({ length: 30 }, () => send('bulk', MiB)))
+    await world.run(600_000, () => b.stats['links.requests.received'] >= 15)
+    const sentAt = world.now
+    await world.outcome(send('small', 1))
+    const smallMs = world.now - sentAt
+    await world.outcome(bulk)
+    return { smallMs, allMs: world.now }
+  }
+  assert.ok((await measure({ delay: 50 })).allMs < 1_500)
+  assert.ok((await measure({ delay: 10, bytesPerMs: 1_024 })).smallMs < 1_400)
+})
+
+test('finds messages unsent while a live member cannot be reached', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  b.host.stop()
+  await world.run(100)
+  void a.publish('news', 'queued')
+  await world.outcome(a.links.finish())
+  assert.equal(a.links.sender.hasUnsentMessages, true)
+  world.list('b', 'failed')
+  assert.equal(a.links.sender.hasUnsentMessages, false)
+})
+
+test('replaces the link when only the port of a member changes', async () => {
+  const { world } = await pair()
+  world.list('b', 'alive', { port: 7 })
+  assert.equal(world.connections[0].isClosed, true)
+})
+
+test('removes the abort listener of a request that has its response', async () => {
+  const { a, result } = await pair()
+  const { signal } = new AbortController()
+  await result(a.request('b', 'echo', '', { signal }))
+  assert.deepEqual(getEventListeners(signal, 'abort'), [])
+})
+
+test('passes a gap on to the process that replaces the only one of a share', async () => {
+  const world = new LinkWorld()
+  const [a, old] = [world.add('a'), world.add('web', { share: 'web' })]
+  await world.outcome(old.record('news').ready)
+  void a.publish('news', 'first')
+  await world.run(5_000)
+  a.block()
+  const next = old.host.attach()
+  old.kill()
+  world.list('web', 'failed')
+  a.unblock()
+  await world.run(5_000)
+  next.record('news')
+  void a.publish('news', 'missed')
+  world.list('web', 'alive')
+  await world.run(5_000)
+  assert.deepEqual(next.log, ['lost'])
+})
+
+test('addresses each process of a share, and fails at once for one that has exited', async () => {
+  const world = new LinkWorld()
+  const [a, first] = [world.add('a'), world.add('web', { share: 'web' })]
+  const all = [first, first.host.attach(), first.host.attach()]
+  for (const one of all) one.subscribe('who', () => String(one.id))
+  const ask = async ({ id }: { id: number }) =>
+    resultOf(await world.outcome(a.links.sender.request({ name: 'web', process: id }, 'who', '')))
+  for (const one of all) assert.equal(await ask(one), String(one.id))
+  all[1].kill()
+  await world.run(10)
+  assert.deepEqual(
+    [await ask(all[1]), await ask({ id: 7 }), world.now < 200],
+    ['not-alive', 'not-alive', true],
+  )
 })

@@ -1,0 +1,170 @@
+/**
+ * The processes of a member, each with its peer. A member is first dialled as a single process. If it
+ * turns out to be shared, its frames are staged in that first peer until the topics of its processes
+ * are known.
+ */
+import { hashOf } from '../util/bytes.ts'
+import { MAX_PROCESSES, SOLE_PROCESS } from '../wire/messages/link-opener.ts'
+import { ANY_PROCESS, type Outgoing } from './outbox.ts'
+import type { Peer } from './peer.ts'
+import { Request } from './request.ts'
+
+/** A blocked process delays the first frames to the other processes of a share for up to a second. */
+const STAGING_TICKS = 2
+/** Processes that are gone are remembered, so that one that returns is told of its gap. */
+const MAX_GONE_PEERS = 64
+
+export class Processes {
+  peers: Peer[]
+  staged: Peer | undefined
+  readonly #newPeer: (processId: number) => Peer
+  #stagingTicks = 0
+  #turn = 0
+
+  constructor(newPeer: (processId: number) => Peer) {
+    this.#newPeer = newPeer
+    this.peers = [newPeer(SOLE_PROCESS)]
+  }
+
+  /** The peers of the processes that run, as far as this one knows. */
+  get listed(): Peer[] {
+    return this.peers.filter(({ presence }) => presence === 'listed')
+  }
+
+  /** Adds the promises of long queues to `waits`. */
+  publish(message: Outgoing, waits: Promise<void>[]): void {
+    let { peers } = this
+    let isFiltered = message.isBroadcast
+    if (this.staged !== undefined) peers = [this.staged]
+    else if (message.process !== ANY_PROCESS) peers = this.#addressedBy(message)
+    // A named message spares the processes of a share that lack its topic, if another one has it.
+    else isFiltered ||= peers.length > 1 && peers.some((peer) => subscribes(peer, message))
+    for (const peer of peers) {
+      const room = peer.publish(message, isFiltered)
+      if (room !== undefined) waits.push(room)
+    }
+  }
+
+  request(request: Request): void {
+    if (this.staged !== undefined) return this.staged.request(request)
+    if (request.process === ANY_PROCESS)
+      return (this.peers.length === 1 ? this.peers[0] : this.#choose(request)).request(request)
+    const [peer] = this.#addressedBy(request)
+    if (peer === undefined) request.fail('not-alive')
+    else peer.request(request)
+  }
+
+  /** Lists can be outdated or wrong, so each only adds processes, and only `from` can be found missing. */
+  onListed(from: Peer, ids: readonly number[]): void {
+    if (ids.length === 0) return
+    if (this.staged !== undefined && ids.includes(SOLE_PROCESS)) {
+      // The member is not shared after all, and its queue is still complete.
+      this.staged.presence = 'listed'
+      this.staged = undefined
+    }
+    const isMissing = !ids.includes(from.processId)
+    if (isMissing) from.presence = 'unlisted'
+    if (isMissing && from.processId === SOLE_PROCESS) {
+      this.staged = from
+      this.#stagingTicks = 0
+    }
+    const known = new Map(this.peers.map((peer) => [peer.processId, peer]))
+    for (const id of ids) {
+      let peer = known.get(id)
+      if (peer === undefined) {
+        peer = this.#add(id)
+        if (peer === undefined) continue
+        known.set(id, peer)
+        if (this.staged === undefined) peer.inherit(from)
+      }
+      peer.presence = 'listed'
+      peer.advance()
+    }
+    if (isMissing && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
+  }
+
+  /** A link has opened or failed. */
+  onOutcome(): void {
+    const isKnown = ({ topics, state }: Peer) => topics !== undefined || state === 'unreachable'
+    if (this.staged !== undefined && this.listed.every(isKnown)) this.distribute()
+  }
+
+  /** Without a process to dial, the list would never be corrected. The member is asked as at first. */
+  restartIfAllGone(): void {
+    if (this.peers.some(({ presence }) => presence !== 'gone')) return
+    const peer = this.#newPeer(SOLE_PROCESS)
+    peer.hasGap = this.peers.some(({ hasGap }) => hasGap)
+    this.peers.push(peer)
+    peer.advance()
+  }
+
+  /** Passes the staged frames to the processes, in their order. */
+  distribute(): void {
+    const { staged } = this
+    if (staged === undefined) return
+    this.staged = undefined
+    this.peers = this.peers.filter((peer) => peer !== staged)
+    for (const peer of this.peers) peer.hasGap ||= staged.hasGap
+    for (const item of staged.outbox.remove(() => true)) {
+      if (item instanceof Request) this.request(item)
+      else this.publish(item, [])
+    }
+  }
+
+  tick(): void {
+    const isOverdue = this.staged !== undefined && ++this.#stagingTicks >= STAGING_TICKS
+    if (isOverdue && this.listed.some(({ topics }) => topics !== undefined)) this.distribute()
+    for (const peer of this.peers) peer.tick()
+    if (this.peers.length <= MAX_GONE_PEERS) return
+    const gone = this.peers.filter((peer) => peer.presence === 'gone' && !peer.hasLink)
+    if (gone.length > MAX_GONE_PEERS) this.peers = this.peers.filter((peer) => peer !== gone[0])
+  }
+
+  #add(id: number): Peer | undefined {
+    if (this.peers.length >= 2 * MAX_PROCESSES) return undefined
+    const peer = this.#newPeer(id)
+    this.peers.push(peer)
+    return peer
+  }
+
+  /** A process of a share can send before it is listed here, so an unknown one is dialled. */
+  #addressedBy({ process }: Outgoing): Peer[] {
+    const known =
+      this.peers.find(({ processId }) => processId === process) ??
+      this.peers.find(({ processId, presence }) => processId === SOLE_PROCESS && presence === 'listed')
+    if (known !== undefined) return [known]
+    const peer = this.#add(process)
+    if (peer === undefined) return []
+    peer.presence = 'unlisted'
+    return [peer]
+  }
+
+  /** The frames for a process that the share lacks end here, unless the member is no longer shared. */
+  #readdress(from: Peer, sole: Peer | undefined): void {
+    for (const item of from.outbox.remove(({ process }) => process !== ANY_PROCESS)) {
+      if (!(item instanceof Request)) sole?.publish(item)
+      else if (sole === undefined) item.fail('not-alive')
+      else sole.request(item)
+    }
+  }
+
+  /** One of the most promising processes: by rendezvous hashing of the key, or round-robin. */
+  #choose(request: Request): Peer {
+    const preferences = [
+      (peer: Peer) => peer.presence === 'listed',
+      (peer: Peer) => peer.topics?.has(request.topic) ?? true,
+      (peer: Peer) => peer.state !== 'unreachable',
+      (peer: Peer) => subscribes(peer, request),
+    ]
+    let candidates = this.peers
+    for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
+    if (request.call.key === undefined) return candidates[this.#turn++ % candidates.length]
+    const key = Buffer.from(request.call.key)
+    const scores = candidates.map(({ processId }) => hashOf(processId, key, 0, key.length))
+    return candidates[scores.indexOf(Math.max(...scores))]
+  }
+}
+
+function subscribes({ presence, topics }: Peer, { topic }: Outgoing): boolean {
+  return presence === 'listed' && topics?.has(topic) === true
+}

@@ -1,0 +1,72 @@
+/** `messages-lost` comes when messages may be missing, and only then. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { simulate } from 'folkmoot/simulator'
+
+const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds))
+
+async function scene(t: TestContext) {
+  const sim = await simulate({ nodes: 3 })
+  t.after(() => sim.end())
+  const [a, b, c] = sim.nodes.map(({ cluster }) => cluster)
+  const log: string[] = []
+  b.subscribe('news', (message) => log.push(message.text()))
+  b.on('messages-lost', () => log.push('lost'))
+  return { sim, log, a, b, c }
+}
+
+test('reports a publisher that is killed, but not one that shuts down', async (t) => {
+  const { sim, log, a, c } = await scene(t)
+  for (const one of [a, c]) await one.publish('news', 'hello')
+  await sim.advance('1s')
+  await sim.settled(c.shutdown())
+  await sim.advance('30s')
+  assert.deepEqual(log, ['hello', 'hello'])
+  sim.nodes[0].kill()
+  await sim.advance('30s')
+  assert.deepEqual(log, ['hello', 'hello', 'lost'])
+})
+
+test('reports nothing for a late subscription to a topic that was not published lately', async (t) => {
+  const { sim, log, a, b } = await scene(t)
+  for (const topic of ['old', 'new']) {
+    await a.publish(topic)
+    await sim.advance('1m')
+  }
+  await a.publish('unrelated')
+  sim.nodes[0].block()
+  await sim.settled(b.subscribe('new', () => undefined).ready)
+  sim.nodes[0].unblock()
+  await sim.advance('10s')
+  assert.deepEqual(log, [])
+})
+
+test('tells a new member of messages that were published before their sender listed it', async (t) => {
+  for (const isBusy of [false, true]) {
+    const { sim, a } = await scene(t)
+    await a.publish('news', 'before the join')
+    await sim.advance('5s')
+    sim.nodes[0].block()
+    const [{ cluster }] = await sim.start(1)
+    const log: string[] = []
+    cluster.on('messages-lost', ({ source }) => log.push(source))
+    await sim.until(() => cluster.connection === 'joined')
+    await sim.settled(cluster.subscribe('news', (message) => log.push(message.text())).ready)
+    assert.equal(a.memberCount, 3)
+    if (isBusy) await a.publish('news', 'missed')
+    sim.nodes[0].unblock()
+    await sim.advance('1m')
+    assert.deepEqual(log, isBusy ? ['n1'] : [])
+    await sim.end()
+  }
+})
+
+test('goes on sending in leave() while a slow subscriber makes progress', async (t) => {
+  const { sim, log, a, b } = await scene(t)
+  let handled = 0
+  b.subscribe('jobs', () => sleep(1_000).then(() => handled++))
+  for (let i = 0; i < 6_000; i++) void a.publish('jobs', 'x'.repeat(1_000))
+  await sim.settled(a[Symbol.asyncDispose]())
+  await sim.advance('10s')
+  assert.deepEqual([handled, log], [6_000, []])
+})
