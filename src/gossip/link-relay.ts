@@ -86,19 +86,16 @@ export class LinkRelay implements TimedPart {
     if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', request)
     if (!this.#admission.admitsLink(source, offer.sender)) return this.#refuse('not-admitted', request)
     if (this.#links.size >= MAX_LINKS) return this.#refuse('full', request)
-    const target = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)
-    const isAccepted = target !== undefined && !this.#isHandingOver
+    const facade = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)?.facade
+    const isAccepted = facade !== undefined && !this.#isHandingOver
     const greeting = writeGreeting({ isAccepted, processes: this.#listedIds })
     this.#environment.write(stream, greeting.slice())
     if (!isAccepted) return false
     const { sender } = offer
     const secret = isEncrypted ? offer.secret : undefined
-    this.#links.set(stream, { facade: target.facade, sender, passed: 0, read: 0, closeAt: NEVER })
+    this.#links.set(stream, { facade, sender, passed: 0, read: 0, closeAt: NEVER })
     this.#environment.keep?.(stream)
-    this.#send(
-      { type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting },
-      target.facade,
-    )
+    this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting }, facade)
     return true
   }
 
@@ -133,10 +130,10 @@ export class LinkRelay implements TimedPart {
 
   /** The processes of a shared member have changed. */
   setProcesses(processes: readonly SharedProcess[]): void {
-    const before = new Set(this.#processes.map(({ facade }) => facade))
-    const facades = new Set(processes.map(({ facade }) => facade))
+    const before = this.#facades
     const senders = [...new Set([...this.#links.values()].map(({ sender }) => sender))]
     this.#processes = processes
+    const facades = this.#facades
     for (const [stream, { facade }] of this.#links) if (!facades.has(facade)) this.close(stream)
     // Without links there is nobody to tell.
     if (senders.length === 0) return
@@ -173,6 +170,10 @@ export class LinkRelay implements TimedPart {
     return this.#context.framing.encryption.keyring.size > 0
   }
 
+  get #facades(): Set<number> {
+    return new Set(this.#processes.flatMap(({ facade }) => facade ?? []))
+  }
+
   get #listedIds(): number[] {
     return this.#processes.filter(({ hasLeft }) => !hasLeft).map(({ id }) => id)
   }
@@ -181,7 +182,7 @@ export class LinkRelay implements TimedPart {
     const closeAt = this.#context.clock.now + timeout
     for (const link of this.#links.values()) link.closeAt = Math.min(link.closeAt, closeAt)
     if (this.#links.size > 0) this.wakeAt = Math.min(this.wakeAt, closeAt)
-    for (const { facade } of this.#processes) this.#send({ type: 'link-retire', includesOutbound }, facade)
+    for (const facade of this.#facades) this.#send({ type: 'link-retire', includesOutbound }, facade)
   }
 
   #finishHandOver(): void {

@@ -72,7 +72,8 @@ test('files of processes that were killed are in nobody’s way', async (t) => {
   const next = await Promise.all([1, 2, 3].map(() => SharingProcess.start(t, options)))
   const addresses = await Promise.all(next.map((one) => one.call('address')))
   assert.equal(new Set(addresses).size, 1)
-  assert.equal(readdirSync(join(options.share, 'folkmoot')).length, 2)
+  const files = () => readdirSync(join(options.share, 'folkmoot'))
+  await eventually('the claim, the member and three lifelines remain', () => files().length === 5)
 })
 
 test('two processes that cannot find each other never run two members of one port', async (t) => {

@@ -29,7 +29,10 @@ test('socket files that a cleaner has removed are created again', async (t) => {
   const first = await create(t, share)
   const directory = join(share, 'folkmoot')
   for (const file of readdirSync(directory)) rmSync(join(directory, file))
-  await eventually('the claim and the socket of the member', () => readdirSync(directory).length === 2)
+  await eventually(
+    'the claim, the lifeline and the socket of the member',
+    () => readdirSync(directory).length === 3,
+  )
   assert.equal(addressOf(await create(t, share)), addressOf(first))
 })
 

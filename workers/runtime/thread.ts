@@ -42,7 +42,7 @@ export interface ThreadData {
 /** Without a limit, a flood of warnings would become a flood of mail. */
 const MAX_LINES_PER_SECOND = 50
 
-function sendToFacade(mail: ToFacade): void {
+export function sendToFacade(mail: ToFacade): void {
   if (mail.type === 'link-data' && parentPort !== null) return postLinkMail(parentPort, mail)
   parentPort?.postMessage(mail, mail.type === 'events' || mail.type === 'mirror' ? transfersOf(mail) : [])
 }

@@ -81,7 +81,7 @@ function secure(directory: string): boolean {
   return true
 }
 
-function namesIn(directory: string): string[] {
+export function namesIn(directory: string): string[] {
   try {
     return readdirSync(directory)
   } catch {

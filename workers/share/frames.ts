@@ -8,9 +8,12 @@
  */
 import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
+import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 
 const HEADER_BYTES = 4
 const JSON_START = 0x7b
+/** The time for a process that does not read to make room for a last message. */
+const END_TIMEOUT_MS = 300
 
 /** The longest body in each encoding. */
 export interface FrameLimits {
@@ -33,6 +36,7 @@ export class Frames<Sent> {
   #chunks: Buffer[] = []
   #length = 0
   #needed = HEADER_BYTES
+  #isEnding = false
 
   constructor(socket: Socket, limits: FrameLimits, events: FrameEvents) {
     this.socket = socket
@@ -60,6 +64,19 @@ export class Frames<Sent> {
     this.#write(Buffer.from(JSON.stringify(mail)))
   }
 
+  /** Sends a last message, and reads no more. Resolves when the socket is closed. */
+  async end(last: Sent): Promise<void> {
+    const { socket } = this
+    if (socket.destroyed) return
+    const closed = new Promise((resolve) => socket.once('close', resolve))
+    const timer = setTimeout(() => socket.destroy(), END_TIMEOUT_MS)
+    this.#isEnding = true
+    this.send(last)
+    socket.end(() => socket.destroy())
+    await closed
+    clearTimeout(timer)
+  }
+
   #write(body: Buffer): void {
     if (!this.socket.writable) return
     const header = Buffer.allocUnsafe(HEADER_BYTES)
@@ -71,6 +88,7 @@ export class Frames<Sent> {
   }
 
   #add(chunk: Buffer): void {
+    if (this.#isEnding) return
     this.#chunks.push(chunk)
     this.#length += chunk.length
     if (this.#length < this.#needed) return
@@ -96,7 +114,7 @@ export class Frames<Sent> {
     const message = this.#decode(body)
     if (typeof message === 'object' && message !== null) this.#events.receive(message)
     else this.#refuse()
-    return !this.socket.destroyed
+    return !this.socket.destroyed && !this.#isEnding
   }
 
   #decode(body: Buffer): unknown {

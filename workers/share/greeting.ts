@@ -76,6 +76,6 @@ export class Greeting {
   }
 
   abort(): void {
-    if (this.#link === undefined) this.#frames.socket.destroy()
+    if (this.#link === undefined) void this.#frames.end({ type: 'goodbye' })
   }
 }

@@ -12,7 +12,7 @@ import type { Overrides, Tags } from './processes.ts'
  * Processes with the same number can attach to each other, whatever their package versions are.
  * It covers the messages of `mail.ts` and all that they contain. 0.3.0 has no number.
  */
-export const PROTOCOL = 1
+export const PROTOCOL = 2
 
 /** A process and its thread must be from one build, which an install in place can change. */
 export const BUILD = `${VERSION} (share protocol ${PROTOCOL})`

@@ -11,12 +11,13 @@ import { InvalidArgument } from '../../src/errors/errors.ts'
 import { serializeError } from '../../src/errors/serialize.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { Command, SharedState } from '../../src/mail/commands.ts'
-import type { Self, ToDispatch, ToMainThread, ToRelay } from '../../src/mail/mail.ts'
+import type { Self, SharedProcess, ToDispatch, ToMainThread, ToRelay } from '../../src/mail/mail.ts'
 import { maxTagsBytes } from '../../src/options/encryption.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { isEqual } from '../../src/util/bytes.ts'
 import { VERSION } from '../../src/util/version.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
+import { type AbsenceEnvironment, AbsentProcesses } from './absent.ts'
 import { admissionOf } from './admission.ts'
 import { DroppedMessages } from './dropped.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from './handshake.ts'
@@ -39,7 +40,7 @@ const GRACE_MS = 1_000
 const NOBODY_TOLD: Reply<unknown> = { ok: true, value: { told: 0 }, after: 0 }
 const ignore = (): void => undefined
 
-export interface HostEnvironment {
+export interface HostEnvironment extends AbsenceEnvironment {
   readonly pid: number
   /** The crash memory, which gossip keeps up to date. */
   readonly memory: Uint8Array
@@ -59,6 +60,10 @@ export interface HostStart {
   readonly tags: Tags
   /** Undefined unless the member was taken over from another process. */
   readonly shared: SharedState | undefined
+  /** The other processes that have a lifeline. */
+  readonly others: readonly number[]
+  /** Whether the member has run before, in another process or in a thread that has crashed. */
+  readonly isContinued: boolean
 }
 
 interface HandOver {
@@ -82,6 +87,9 @@ export class HostState {
     { queries: Set<number>; readers: Set<number>; links: ProcessLinks; linkId: number | undefined }
   >()
   readonly #waiting = new Map<number, Hello>()
+  readonly #absent: AbsentProcesses
+  /** Connections that have said goodbye, and are about to end. */
+  readonly #parting = new Set<number>()
   /** The number of processes of the previous host process that have not returned yet. */
   #expected: number
   readonly #expectedUntil: number
@@ -101,7 +109,8 @@ export class HostState {
   /** The processes that gossip's relay was last given, as JSON. */
   #linkProcesses = ''
 
-  constructor(settings: Settings, { self, tags, shared }: HostStart, environment: HostEnvironment) {
+  constructor(settings: Settings, start: HostStart, environment: HostEnvironment) {
+    const { self, tags, shared, others, isContinued } = start
     this.#settings = settings
     this.#environment = environment
     this.#self = self
@@ -115,6 +124,8 @@ export class HostState {
     // After a crash of the thread, only the tags show that there were other processes.
     this.#expected = shared?.expected ?? (this.#tags.isCurrent ? 0 : Number.POSITIVE_INFINITY)
     this.#expectedUntil = environment.now() + RETURN_TIMEOUT_MS
+    this.#absent = new AbsentProcesses(environment, () => this.#review())
+    for (const processId of others) this.#absent.add(processId, isContinued ? 'inherited' : 'leftover')
   }
 
   /** Call this about once a second, and more often during a hand-over. */
@@ -131,12 +142,19 @@ export class HostState {
   }
 
   disconnected(id: number): void {
-    const { queries = [], readers = [] } = this.#attached.get(id) ?? {}
+    const attached = this.#attached.get(id)
+    const { queries = [], readers = [] } = attached ?? {}
+    const { linkId } = attached ?? this.#waiting.get(id) ?? {}
+    const isStaying = !this.#parting.delete(id) && this.#processes.staying.includes(id)
     const { ask, tell } = this.#environment
     this.#attached.delete(id)
     this.#waiting.delete(id)
     this.#processes.remove(id)
     if (this.#isClosing) return
+    // The host process may see a new connection of a process before the end of its old one.
+    const isBack = [...this.#attached.values()].some((other) => other.linkId === linkId)
+    if (linkId !== undefined && isStaying && !isBack)
+      this.#absent.add(linkId, attached === undefined ? 'waiting' : 'dropped')
     tell({ type: 'detach', facade: id })
     for (const query of queries) ask({ type: 'query-close', query }, ignore)
     for (const reader of readers) ask({ type: 'end-pings', reader }, ignore)
@@ -146,7 +164,8 @@ export class HostState {
   receive(id: number, mail: ToHost): void {
     const { send, tell, disconnect } = this.#environment
     const attached = this.#attached.get(id)
-    if (attached === undefined) return disconnect(id)
+    if (mail.type === 'goodbye') this.#parting.add(id)
+    if (attached === undefined || mail.type === 'goodbye') return disconnect(id)
     switch (mail.type) {
       case 'command': {
         // The process repeats commands without a reply at the next host process.
@@ -232,7 +251,7 @@ export class HostState {
     }
     const isQuery = mail.type === 'query-answers' || mail.type === 'query-ended'
     const id = isQuery ? Math.floor(mail.query / ID_RANGE) : facade
-    if (id === HOST_ID) return false
+    if (id === HOST_ID || mail.type === 'process-crashed') return false
     if (mail.type === 'query-ended') this.#attached.get(id)?.queries.delete(mail.query)
     this.#attached.get(id)?.links.onMail(mail)
     const { send, memory } = this.#environment
@@ -253,6 +272,7 @@ export class HostState {
   /** The member is about to close. Dispatch sends all events that it holds for slow processes. */
   closing(): void {
     this.#isClosing = true
+    this.#absent.clear()
     this.#environment.tell({ type: 'flush-deliveries' })
   }
 
@@ -317,6 +337,7 @@ export class HostState {
     }
     // A waiting process serves requests too, so the member has its tags and does not leave without
     // it.
+    if (hello.linkId !== undefined) this.#absent.remove(hello.linkId)
     processes.add(id, hasRoomForTags ? hello.tags : {})
     if (admission.state === 'wait') {
       if (!this.#waiting.has(id)) this.#respond(id, { ...admission, self: this.#self })
@@ -351,13 +372,14 @@ export class HostState {
     this.#advanceHandOver()
   }
 
-  /** Tells gossip's relay which processes accept links. */
+  /** Tells gossip's relay which processes accept links, now or when they are attached again. */
   #updateLinks(): void {
     const staying = new Set(this.#processes.staying)
     const all = [[HOST_ID, this.#settings.share] as const, ...this.#attached]
-    const processes = all.flatMap(([facade, one]) =>
+    const processes: SharedProcess[] = all.flatMap(([facade, one]) =>
       one?.linkId === undefined ? [] : [{ facade, id: one.linkId, hasLeft: !staying.has(facade) }],
     )
+    for (const id of this.#absent.listed) processes.push({ facade: undefined, id, hasLeft: false })
     const json = JSON.stringify(processes)
     if (json !== this.#linkProcesses) this.#environment.relay({ type: 'link-share', processes })
     this.#linkProcesses = json

@@ -7,7 +7,7 @@
  * attaches again when it reads again.
  */
 import type { Socket } from 'node:net'
-import type { ToMainThread } from '../../src/mail/mail.ts'
+import type { ToFacade, ToMainThread } from '../../src/mail/mail.ts'
 import type { Settings } from '../../src/options/options.ts'
 import type { ShareSettings } from '../../src/options/share.ts'
 import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../../src/system/timers.ts'
@@ -16,9 +16,10 @@ import { isHello, isNumberedCommand, isToHost, TO_HOST_LIMITS } from './checks/t
 import { Frames } from './frames.ts'
 import { BUILD } from './handshake.ts'
 import { HOST_ID, type HostStart, HostState } from './host-state.ts'
+import { removeLifeline, watchLifeline } from './lifeline.ts'
 import { LocalServer } from './local-server.ts'
 import type { ToAttached } from './mail.ts'
-import { memberPath } from './rendezvous.ts'
+import { lifelinePaths, lifelinesOf, memberPath } from './rendezvous.ts'
 
 /** A process with more unread bytes is disconnected. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
@@ -32,6 +33,8 @@ const CLOSE_TIMEOUT_MS = 300
 
 export class Host {
   readonly #settings: Settings
+  readonly #share: ShareSettings
+  readonly #toOwnProcess: (mail: ToFacade) => void
   readonly #memory: Uint8Array
   readonly #server: LocalServer
   readonly #connections = new Map<number, Frames<ToAttached>>()
@@ -40,12 +43,19 @@ export class Host {
   #lastId = HOST_ID
   #timer: NodeJS.Timeout | undefined
 
-  constructor(settings: Settings, share: ShareSettings, memory: SharedArrayBuffer) {
+  constructor(
+    settings: Settings,
+    share: ShareSettings,
+    memory: SharedArrayBuffer,
+    toOwnProcess: (mail: ToFacade) => void,
+  ) {
     if (share.build !== BUILD)
       throw new Error(
         `Folkmoot was updated to ${BUILD} after this process had loaded it. Restart the process`,
       )
     this.#settings = settings
+    this.#share = share
+    this.#toOwnProcess = toOwnProcess
     this.#memory = new Uint8Array(memory)
     this.#server = new LocalServer(
       () => memberPath(share.location, share.id),
@@ -72,7 +82,10 @@ export class Host {
       begin: async (actor, self, restored) => {
         if (actor === 'gossip') {
           const tags = restored?.tags ?? this.#settings.tags
-          this.#state = this.#newState(member, { self, tags, shared: restored?.crash?.shared })
+          const { crash } = restored ?? {}
+          const others = lifelinesOf(this.#share.location).filter((id) => id !== this.#settings.processId)
+          const start = { self, tags, shared: crash?.shared, others, isContinued: crash !== undefined }
+          this.#state = this.#newState(member, start)
           return member.begin(actor, self, restored)
         }
         await member.begin(actor, self, restored)
@@ -118,6 +131,8 @@ export class Host {
   }
 
   #newState(member: Placement, start: HostStart): HostState {
+    // Finding a path reads the disk, which is only allowed before the member has begun.
+    const pathOf = lifelinePaths(this.#share.location)
     return new HostState(this.#settings, start, {
       pid: process.pid,
       memory: this.#memory,
@@ -132,6 +147,9 @@ export class Host {
       ask: (command, done) => void member.ask(command).then(done),
       tell: (mail) => member.tell(mail),
       relay: (mail) => member.relay(mail),
+      watch: (processId, ended) => watchLifeline(pathOf(processId), ended),
+      crashed: (processId) => this.#toOwnProcess({ type: 'process-crashed', lifeline: pathOf(processId) }),
+      forget: (processId) => removeLifeline(pathOf(processId)),
     })
   }
 

@@ -43,7 +43,7 @@ export class HostLink implements Actors {
   /** Undefined unless the host process has closed the member gracefully. */
   successor: Mail<'closed'>['successor'] | undefined
   readonly #pid: number
-  readonly #frames: Pick<Frames<ToHost>, 'send' | 'socket'>
+  readonly #frames: Pick<Frames<ToHost>, 'send' | 'end' | 'socket'>
   readonly #events: LinkEvents
   readonly #waiting = new Map<number, { resolve(reply: unknown): void; reject(error: Error): void }>()
   /** The queries that the member has started, until they end. */
@@ -57,7 +57,7 @@ export class HostLink implements Actors {
 
   constructor(
     pid: number,
-    frames: Pick<Frames<ToHost>, 'send' | 'socket'>,
+    frames: Pick<Frames<ToHost>, 'send' | 'end' | 'socket'>,
     { self, replica }: Mail<'begin'>,
     events: LinkEvents,
   ) {
@@ -121,9 +121,7 @@ export class HostLink implements Actors {
   async shutdown(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    const closed = new Promise((resolve) => this.#frames.socket.once('close', resolve))
-    this.#frames.socket.destroy()
-    await closed
+    await this.#frames.end({ type: 'goodbye' })
   }
 
   receive(mail: Exclude<FromHost, { type: 'begin' }>): void {

@@ -21,6 +21,8 @@ export type ToHost =
   /** Requests a heartbeat. */
   | { type: 'beat' }
   | { type: 'readiness'; readiness: Readiness }
+  /** The process shuts down. A connection that ends without this may be that of a crash. */
+  | { type: 'goodbye' }
 
 /** The state that every attached process keeps, so that it can take over after a crash. */
 export interface Replica {
@@ -31,10 +33,13 @@ export interface Replica {
   processes: number
 }
 
+/** Only the host process reports the crash of a process. */
+export type ForAttached = Exclude<ToFacade, { type: 'process-crashed' }>
+
 export type ToAttached =
   | { type: 'begin'; self: Self; replica: Replica }
   /** `clocks`: the start of the crash memory, which changes all the time. */
-  | { type: 'mail'; mail: ToFacade; clocks: Uint8Array }
+  | { type: 'mail'; mail: ForAttached; clocks: Uint8Array }
   | { type: 'reply'; number: number; reply: Reply<unknown> }
   | { type: 'replica'; replica: Replica }
   | { type: 'beat' }

@@ -4,6 +4,7 @@
  *     ID.claim    a socket of each candidate process. The kernel closes it when the process exits
  *     ID.port     the port that it binds for a takeover. The file is touched until the member runs
  *     ID.member   the socket of the member, to which the other processes attach
+ *     N.process   the socket of `lifeline.ts`, of each process. N is its `processId`
  *
  * Windows has named pipes instead of files. A pipe's name can be taken only once, so all processes
  * use the same ID there.
@@ -14,7 +15,7 @@ import { uptime, userInfo } from 'node:os'
 import { basename, extname, join } from 'node:path'
 import { ShareFailed } from '../../src/errors/share.ts'
 import { clearInterval, date, performance, setInterval, sleep } from '../../src/system/timers.ts'
-import { allDirectories, ownDirectory, pathsIn } from './directories.ts'
+import { allDirectories, namesIn, ownDirectory, pathsIn } from './directories.ts'
 import type { Rival } from './election.ts'
 import { isAddressInUse, LocalServer, PIPES } from './local-server.ts'
 
@@ -31,7 +32,8 @@ const SCAN_INTERVAL_MS = 1_000
 const CLAIM_SUFFIX = '.claim'
 const PORT_SUFFIX = '.port'
 const MEMBER_SUFFIX = '.member'
-const IS_WINDOWS = process.platform === 'win32'
+const LIFELINE_SUFFIX = '.process'
+export const IS_WINDOWS = process.platform === 'win32'
 const PIPE_ID = '0-0'
 
 /** A process that runs the member, or wants to. */
@@ -44,6 +46,22 @@ export interface Claimant extends Rival {
 /** The path at which the process with this ID serves the member. Throws ShareFailed. */
 export function memberPath(share: string, id: string): string {
   return pathOf(share, id, MEMBER_SUFFIX)
+}
+
+/** Returns a function for the path of each process's lifeline. Throws ShareFailed. */
+export function lifelinePaths(share: string): (processId: number) => string {
+  const prefix = IS_WINDOWS ? `${pipePrefix(share)}.` : `${ownDirectory(share)}/`
+  return (processId) => `${prefix}${processId}${LIFELINE_SUFFIX}`
+}
+
+/** The IDs of the processes that have a lifeline, or have left one behind. Throws ShareFailed. */
+export function lifelinesOf(share: string): number[] {
+  const paths = IS_WINDOWS ? namesIn(PIPES).map((name) => PIPES + name) : pathsIn(ownDirectory(share))
+  const pathOf = lifelinePaths(share)
+  return paths.flatMap((path) => {
+    const id = Number(idOf(path).split('.').at(-1)) >>> 0
+    return id > 0 && path === pathOf(id) ? [id] : []
+  })
 }
 
 export class Rendezvous {
@@ -139,7 +157,7 @@ export class Rendezvous {
       this.#directories = allDirectories(this.#share)
       this.#scannedAt = now
     }
-    return this.#directories.flatMap(pathsIn)
+    return this.#directories.flatMap(pathsIn).filter((path) => !path.endsWith(LIFELINE_SUFFIX))
   }
 
   #claimants(paths: readonly string[]): Promise<Claimant | undefined>[] {

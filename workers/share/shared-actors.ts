@@ -12,7 +12,8 @@ import type { Reply } from '../../src/mail/actor.ts'
 import type { Command } from '../../src/mail/commands.ts'
 import type { DeliveryControl, Self, ToFacade, ToRelay } from '../../src/mail/mail.ts'
 import type { Connection, Notice } from '../../src/mail/notices.ts'
-import { clearInterval, performance, setInterval } from '../../src/system/timers.ts'
+import { clearInterval, performance, setInterval, setTimeout } from '../../src/system/timers.ts'
+import { messageOf } from '../../src/util/error-text.ts'
 import type { LogLevel } from '../../src/util/log-limiter.ts'
 import { VERSION } from '../../src/util/version.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
@@ -20,10 +21,11 @@ import { AcceptedEvents, isAcceptedEvent } from './accepted-events.ts'
 import { CallQueue, type QueuedCall } from './call-queue.ts'
 import { DroppedMessages } from './dropped.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
+import { Lifeline, removeLifeline } from './lifeline.ts'
 import { HostLink, HostMoved, SILENCE_MS } from './link.ts'
 import type { TagsSet } from './mail.ts'
 import { ReceivedEvents } from './received-events.ts'
-import { Rendezvous } from './rendezvous.ts'
+import { IS_WINDOWS, Rendezvous } from './rendezvous.ts'
 import { Search } from './search.ts'
 import type { Inheritance, SharedMemberSettings } from './take-over.ts'
 import { placeholderOf, replyWhileWaiting } from './waiting.ts'
@@ -32,6 +34,8 @@ import { placeholderOf, replyWhileWaiting } from './waiting.ts'
 const SUCCESSOR_TIMEOUT_MS = 3_000
 /** How long queued events and queries wait for the member to join its cluster. */
 const JOIN_TIMEOUT_MS = 10_000
+/** If this process ends sooner after it has reported a crash, its successor repeats the report. */
+const REPORT_DELIVERY_MS = 1_000
 const TICK_INTERVAL_MS = 1_000
 
 const CLOCK = {
@@ -44,6 +48,7 @@ export class SharedActors implements Actors {
   readonly #settings: SharedMemberSettings
   readonly #events: ActorEvents
   readonly #rendezvous: Rendezvous
+  readonly #lifeline: Lifeline
   readonly #search: Search
   readonly #queue = new CallQueue()
   readonly #dropped = new DroppedMessages('from-host')
@@ -78,6 +83,7 @@ export class SharedActors implements Actors {
     const rendezvous = new Rendezvous(settings.share.location)
     this.#events = events
     this.#rendezvous = rendezvous
+    this.#lifeline = new Lifeline(settings.share.location, settings.processId)
     this.#settings = {
       ...settings,
       share: { ...settings.share, id: rendezvous.id, build: BUILD, linkId: settings.processId },
@@ -87,10 +93,11 @@ export class SharedActors implements Actors {
       rendezvous,
       actorEvents: {
         ...events,
-        receive: (mail) => this.#receive(mail),
+        receive: (mail) => (mail.type === 'process-crashed' ? this.#reportCrash(mail) : this.#receive(mail)),
         ended: (death) => {
           // Another process may be able to run the member.
           rendezvous.release()
+          this.#lifeline.close()
           events.ended(death)
         },
       },
@@ -196,6 +203,7 @@ export class SharedActors implements Actors {
   #settle({ command, resolve }: QueuedCall, reply: Reply<unknown>): void {
     if (command.type === 'leave') {
       this.#hasLeft = true
+      this.#lifeline.close()
       if (this.#waiting !== undefined) this.#giveUp(new ClusterLeft('share'))
     }
     if (reply.ok && isAcceptedEvent(reply.value)) {
@@ -232,6 +240,13 @@ export class SharedActors implements Actors {
     })
     this.#events.receive({ ...mail, notices })
     if (this.#holdsEventsUntil !== undefined && this.#connection !== 'joining') this.#releaseEvents()
+  }
+
+  /** The lifeline of the crashed process stays until the report is out, so that a successor finds it. */
+  #reportCrash(mail: Extract<ToFacade, { type: 'process-crashed' }>): void {
+    if (this.#end !== undefined) return
+    this.#events.receive(mail)
+    setTimeout(() => this.#end === undefined && removeLifeline(mail.lifeline), REPORT_DELIVERY_MS).unref()
   }
 
   #changeTo(connection: Connection): Notice[] {
@@ -280,6 +295,9 @@ export class SharedActors implements Actors {
     if (this.#death !== undefined) {
       actors.ask({ type: 'resend-events', events: this.#accepted.all }).catch(() => undefined)
       this.#events.restarted(this.#death)
+      // A named pipe leaves no file behind that shows the crash.
+      if (IS_WINDOWS && !(actors instanceof HostLink))
+        this.#events.receive({ type: 'process-crashed', lifeline: '' })
     }
     this.#death = undefined
     this.#resolveStart()
@@ -287,7 +305,11 @@ export class SharedActors implements Actors {
   }
 
   #resolveStart(): void {
-    this.#started?.()
+    if (this.#started === undefined) return
+    this.#lifeline.open().catch((error: unknown) => {
+      this.#log('warn', `a take-over may treat this process as gone: ${messageOf(error)}`)
+    })
+    this.#started()
     this.#started = undefined
   }
 
@@ -339,6 +361,7 @@ export class SharedActors implements Actors {
 
   #stop(error: Error): void {
     this.#end = error
+    this.#lifeline.close()
     clearInterval(this.#timer)
     this.#sendQueued()
   }

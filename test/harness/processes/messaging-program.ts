@@ -34,6 +34,15 @@ const functions = {
 
   counts: () => counts,
 
+  subscribe: (topic: string) => cluster.subscribe(topic, () => topic).ready,
+
+  async publishAndCrash(topic: string): Promise<void> {
+    await cluster.publish(topic, 'last')
+    process.kill(process.pid, 'SIGKILL')
+  },
+
+  shutdown: () => cluster.shutdown(),
+
   /** Resolves when a link to that member is open. */
   async connect(name: string): Promise<void> {
     await cluster.waitFor({ name }, 1)

@@ -6,6 +6,7 @@ import type { Self, ToDispatch, ToRelay } from '../../../src/mail/mail.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { type Hello, type HelloResponse, PROTOCOL } from '../../../workers/share/handshake.ts'
 import { HOST_ID, HostState } from '../../../workers/share/host-state.ts'
+import type { LifelineEnd } from '../../../workers/share/lifeline.ts'
 import type { Readiness, ToAttached } from '../../../workers/share/mail.ts'
 import { crashMemoryOf } from '../../../workers/share/member-state.ts'
 import type { Tags } from '../../../workers/share/processes.ts'
@@ -28,15 +29,23 @@ export class LoneHost {
   /** `prepared`: the successor was named. `unprepared`: other processes remain. */
   readonly results: ('prepared' | 'unprepared' | 'last')[] = []
   readonly relayed: ToRelay[] = []
+  /** The functions that end the watched lifelines, by process ID. */
+  readonly lifelines = new Map<number, (end: LifelineEnd) => void>()
+  readonly crashed: number[] = []
   readonly #unanswered: { command: Command; done(reply: Reply<unknown>): void }[] = []
   readonly #sent: { id: number; message: ToAttached | HelloResponse }[] = []
 
   /** `own`: the tags of the host process. `tags`: those that the member starts with. */
-  constructor({ own = {}, tags = own, shared }: { own?: Tags; tags?: Tags; shared?: SharedState } = {}) {
+  constructor({
+    own = {},
+    tags = own,
+    shared,
+    others = [],
+  }: { own?: Tags; tags?: Tags; shared?: SharedState; others?: number[] } = {}) {
     const settings = checkOptions({ share: 'web', nodeName: 'web', tags: own }, 'host')
     this.state = new HostState(
       settings,
-      { self: SELF, tags, shared },
+      { self: SELF, tags, shared, others, isContinued: shared !== undefined },
       {
         pid: 1,
         memory: this.crash.buffer,
@@ -52,6 +61,12 @@ export class LoneHost {
         },
         tell: (mail) => this.told.push(mail),
         relay: (mail) => this.relayed.push(mail),
+        watch: (processId, ended) => {
+          this.lifelines.set(processId, ended)
+          return () => this.lifelines.delete(processId)
+        },
+        crashed: (processId) => this.crashed.push(processId),
+        forget: () => undefined,
       },
     )
   }

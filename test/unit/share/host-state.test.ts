@@ -324,6 +324,46 @@ describe('links', () => {
     assert.equal(host.relayed.length, lists)
   })
 
+  const listed = ({ relayed }: LoneHost) =>
+    relayed.findLast((mail) => mail.type === 'link-share')?.processes.map(({ id, facade }) => [id, facade])
+
+  test('a successor lists the other processes until they attach or exit, and reports only crashes', () => {
+    const host = new LoneHost({ shared: { tags: {}, overrides: {}, expected: 4 }, others: [6, 7, 8, 9] })
+    host.pass(3_600_000)
+    assert.equal(listed(host)?.length, 4)
+    host.hello(1, { linkId: 6 })
+    host.lifelines.get(7)?.('missing')
+    host.lifelines.get(8)?.('crashed')
+    assert.deepEqual(listed(host), [
+      [6, 1],
+      [9, undefined],
+    ])
+    assert.deepEqual([host.crashed, host.lifelines.has(6)], [[8], false])
+  })
+
+  test('a new member does not report the crashes of an earlier one', () => {
+    const host = new LoneHost({ others: [7] })
+    host.lifelines.get(7)?.('crashed')
+    assert.deepEqual([listed(host), host.crashed], [[], []])
+  })
+
+  test('a process stays listed if its connection ends without a goodbye or a leave', () => {
+    const host = new LoneHost()
+    for (const id of [1, 2, 3, 4]) host.hello(id, { linkId: 10 + id })
+    host.hello(5, { linkId: 15, protocol: PROTOCOL - 1 })
+    host.state.receive(1, { type: 'goodbye' })
+    host.command(2, LEAVE)
+    for (const id of [1, 2, 3, 4, 5]) host.state.disconnected(id)
+    assert.deepEqual(listed(host), [
+      [13, undefined],
+      [14, undefined],
+    ])
+    host.lifelines.get(13)?.('closed')
+    host.lifelines.get(14)?.('missing')
+    host.lifelines.get(15)?.('missing')
+    assert.deepEqual([listed(host), host.crashed], [[], [14]])
+  })
+
   const accepted = (stream: number) =>
     ({
       type: 'link-accepted',

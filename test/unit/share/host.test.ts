@@ -18,7 +18,7 @@ const settings = checkOptions({ share: 'web', nodeName: 'web' }, 'host')
 
 function hostOf(t: TestContext, build = BUILD) {
   const share = { location: folderOf(t, 'share-'), tags: {}, id: 'a-1', build }
-  const host = new Host(settings, share, newCrashMemory())
+  const host = new Host(settings, share, newCrashMemory(), () => undefined)
   const calls: string[] = []
   const member: Placement = {
     ask: async ({ type }) => {

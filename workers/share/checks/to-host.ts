@@ -154,6 +154,7 @@ export const isToHost = union<ToHost>('type', {
     }),
   },
   beat: {},
+  goodbye: {},
   readiness: { readiness: oneOf('preparing', 'ready', 'unable') },
 })
 
