@@ -7,6 +7,7 @@ import type { TimedPart } from '../mail/actor.ts'
 import type { LinkOpener } from '../mail/commands.ts'
 import type { FromRelay, SharedProcess, ToRelay } from '../mail/mail.ts'
 import { isEqual, textOf } from '../util/bytes.ts'
+import { fingerprint } from '../wire/framing/keyring.ts'
 import { writeStream } from '../wire/framing/stream-writer.ts'
 import { readOffer, SOLE_PROCESS, writeGreeting } from '../wire/messages/link-opener.ts'
 import { writePing } from '../wire/messages/pings.ts'
@@ -22,8 +23,9 @@ const MAX_LINKS = 16_384
  * count topics, so with the longest topics and empty payloads it holds 4.2 times its size.
  */
 const MAX_UNREAD_BYTES = { link: 18 * 2 ** 20, all: 256 * 2 ** 20 } as const
-/** The time for links to close by themselves after a change of the keys, and before a hand-over. */
+/** How long a link still brings new messages and requests after its key was removed. */
 const KEY_CHANGE_TIMEOUT_MS = 30_000
+/** The time for links to close by themselves before a hand-over. */
 const HAND_OVER_TIMEOUT_MS = 1_000
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -33,7 +35,11 @@ interface RelayedLink {
   /** Bytes that were passed to the main thread, and those that it has reported as read. */
   passed: number
   read: number
-  closeAt: number
+  /** The key that has admitted it. Undefined without encryption. */
+  readonly key: Uint8Array | undefined
+  state: 'open' | 'retired' | 'expired'
+  /** The end of the state `retired`. */
+  expiresAt: number
 }
 
 export class LinkRelay implements TimedPart {
@@ -44,7 +50,8 @@ export class LinkRelay implements TimedPart {
   readonly #links = new Map<number, RelayedLink>()
   #processes: readonly SharedProcess[]
   #unread = 0
-  #isHandingOver = false
+  /** When a hand-over closes the remaining links. */
+  #closeAllAt = NEVER
   /** The command `retire-links`, until it is answered. */
   #handOver: number | undefined
 
@@ -73,27 +80,29 @@ export class LinkRelay implements TimedPart {
     }
     const encryption = { ...framing.encryption, verifyOutgoing: true }
     const bytes = writeStream(writePing(ping), { ...framing, encryption, compression: false }, 'opener')
-    return { bytes, isEncrypted: this.#hasKeys }
+    const [primary] = this.#keys
+    return { bytes, key: primary && fingerprint(primary) }
   }
 
   /** Returns whether the stream has become a link. */
   accept(request: LinkRequest): boolean {
-    const { stream, ip, source, offer: bytes, isEncrypted } = request
+    const { stream, ip, source, offer: bytes } = request
+    const key = request.key?.object.export()
     const offer = readOffer(bytes)
     if (offer === undefined || this.#context.settings.withoutLinks)
       return this.#refuse('unsupported', request)
     if (!this.#admission.allowsAddress(ip)) return this.#refuse('network', request)
-    if (this.#hasKeys && !isEncrypted) return this.#refuse('unencrypted', request)
+    if (!admits(this.#keys, key)) return this.#refuse('unencrypted', request)
     if (!this.#admission.admitsLink(source, offer.sender)) return this.#refuse('not-admitted', request)
     if (this.#links.size >= MAX_LINKS) return this.#refuse('full', request)
     const facade = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)?.facade
-    const isAccepted = facade !== undefined && !this.#isHandingOver
+    const isAccepted = facade !== undefined && this.#closeAllAt === NEVER
     const greeting = writeGreeting({ isAccepted, processes: this.#listedIds })
     this.#environment.write(stream, greeting.slice())
     if (!isAccepted) return false
     const { sender } = offer
-    const secret = isEncrypted ? offer.secret : undefined
-    this.#links.set(stream, { facade, sender, passed: 0, read: 0, closeAt: NEVER })
+    const secret = key && offer.secret
+    this.#links.set(stream, { facade, sender, passed: 0, read: 0, key, state: 'open', expiresAt: NEVER })
     this.#environment.keep?.(stream)
     this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting }, facade)
     return true
@@ -135,39 +144,49 @@ export class LinkRelay implements TimedPart {
     this.#processes = processes
     const facades = this.#facades
     for (const [stream, { facade }] of this.#links) if (!facades.has(facade)) this.close(stream)
+    // The keys may have changed while a process was not attached.
+    for (const facade of facades) if (!before.has(facade)) this.#sendKeys(this.#keys, facade)
     // Without links there is nobody to tell.
     if (senders.length === 0) return
     const mail = { type: 'link-processes', processes: this.#listedIds } as const
     for (const facade of facades) this.#send(before.has(facade) ? mail : { ...mail, senders }, facade)
   }
 
-  /** Call this before the keys are replaced. A link must not outlive the key that admitted it. */
+  /** Call this before the keys are replaced. A link takes no new work beyond the key that admitted it. */
   onKeys(keys: readonly Uint8Array[]): void {
-    const before = this.#context.framing.encryption.keyring.keys
-    const isRemoved = before.some((old) => !keys.some((key) => isEqual(key, old)))
-    if (isRemoved || (before.length === 0 && keys.length > 0)) this.#retire(KEY_CHANGE_TIMEOUT_MS, true)
+    const before = this.#keys
+    if (before.length === 0 ? keys.length === 0 : before.every((key) => admits(keys, key))) return
+    for (const facade of this.#facades) this.#sendKeys(keys, facade)
+    for (const [stream, link] of this.#links) if (!admits(keys, link.key)) this.#retire(stream, link)
   }
 
   /** Another process is about to take over the port. The reply follows when no link is left. */
   handOver(command: number): void {
-    this.#isHandingOver = true
     this.#handOver = command
-    if (this.#links.size > 0) this.#retire(HAND_OVER_TIMEOUT_MS, false)
+    this.#closeAllAt = this.#context.clock.now + HAND_OVER_TIMEOUT_MS
+    this.wakeAt = Math.min(this.wakeAt, this.#closeAllAt)
+    for (const [stream, link] of this.#links) this.#retire(stream, link)
     this.#finishHandOver()
   }
 
   wake(): void {
     const { now } = this.#context.clock
     if (now < this.wakeAt) return
-    this.wakeAt = NEVER
-    for (const [stream, { closeAt }] of this.#links) {
-      if (now >= closeAt) this.close(stream)
-      else this.wakeAt = Math.min(this.wakeAt, closeAt)
+    this.wakeAt = now < this.#closeAllAt ? this.#closeAllAt : NEVER
+    for (const [stream, link] of this.#links) {
+      if (now >= this.#closeAllAt) this.close(stream)
+      else if (link.state !== 'retired') continue
+      else if (now < link.expiresAt) this.wakeAt = Math.min(this.wakeAt, link.expiresAt)
+      else {
+        // Only the main thread can tell new work from the frames that running requests need.
+        link.state = 'expired'
+        this.#send({ type: 'link-expired', stream }, link.facade)
+      }
     }
   }
 
-  get #hasKeys(): boolean {
-    return this.#context.framing.encryption.keyring.size > 0
+  get #keys(): Uint8Array[] {
+    return this.#context.framing.encryption.keyring.keys
   }
 
   get #facades(): Set<number> {
@@ -178,11 +197,16 @@ export class LinkRelay implements TimedPart {
     return this.#processes.filter(({ hasLeft }) => !hasLeft).map(({ id }) => id)
   }
 
-  #retire(timeout: number, includesOutbound: boolean): void {
-    const closeAt = this.#context.clock.now + timeout
-    for (const link of this.#links.values()) link.closeAt = Math.min(link.closeAt, closeAt)
-    if (this.#links.size > 0) this.wakeAt = Math.min(this.wakeAt, closeAt)
-    for (const facade of this.#facades) this.#send({ type: 'link-retire', includesOutbound }, facade)
+  #retire(stream: number, link: RelayedLink): void {
+    if (link.state !== 'open') return
+    link.state = 'retired'
+    link.expiresAt = this.#context.clock.now + KEY_CHANGE_TIMEOUT_MS
+    this.wakeAt = Math.min(this.wakeAt, link.expiresAt)
+    this.#send({ type: 'link-retire', stream }, link.facade)
+  }
+
+  #sendKeys(keys: readonly Uint8Array[], facade: number): void {
+    this.#send({ type: 'link-keys', keys: keys.map(fingerprint) }, facade)
   }
 
   #finishHandOver(): void {
@@ -203,4 +227,9 @@ export class LinkRelay implements TimedPart {
   #send(mail: FromRelay, facade: number): void {
     this.#environment.toLinks?.(mail, facade)
   }
+}
+
+/** Whether a member with these keys accepts a link with that key, or with undefined, without one. */
+function admits(keys: readonly Uint8Array[], key: Uint8Array | undefined): boolean {
+  return key === undefined ? keys.length === 0 : keys.some((one) => isEqual(one, key))
 }

@@ -40,6 +40,7 @@ export class Dialer {
   readonly #active = new Set<Link>()
   #streams: Promise<LinkStreams> | undefined
   #lastStream = 0
+  #keyChanges = 0
 
   constructor(context: LinkContext, connectToSelf: (link: Link) => void) {
     this.#context = context
@@ -63,6 +64,13 @@ export class Dialer {
   finished(link: Link): void {
     this.#queued.delete(link)
     if (this.#active.delete(link)) this.#advance()
+  }
+
+  /** Retires the links whose openers these keys would not produce. `keys` are fingerprints. */
+  onKeys(keys: readonly string[]): void {
+    this.#keyChanges += 1
+    for (const { link, opener } of [...this.#open.values()])
+      if (opener.key === undefined ? keys.length > 0 : !keys.includes(opener.key)) link.retire()
   }
 
   /** Unresponsive members do not keep their places. */
@@ -98,11 +106,13 @@ export class Dialer {
     const { link, member } = dial
     const secret = environment.randomKey()
     const offer = writeOffer({ receiver: dial.process, sender: environment.processId, secret })
+    const keyChanges = this.#keyChanges
     const opener = await environment.opener(member.name, offer)
     if (link.isClosed) return
     this.#streams ??= this.#newStreams()
     const streams = await this.#streams
     if (link.isClosed) return
+    if (keyChanges !== this.#keyChanges) return this.#start(dial)
     const id = --this.#lastStream
     const wire: Wire = {
       write: (pieces, length) => {
@@ -145,12 +155,13 @@ export class Dialer {
     if (greeting === 'incomplete') return
     if (greeting === 'invalid')
       return link.close('the member rejects the link, likely because the keys differ')
-    stream.onGreeting(greeting, opener.isEncrypted)
+    const isEncrypted = opener.key !== undefined
+    stream.onGreeting(greeting, isEncrypted)
     if (!greeting.isAccepted) link.close('the member does not accept the link now')
     if (link.isClosed) return
     const names = { dialer: this.#context.environment.nodeName, acceptor: member.name }
     const terms = { ...names, secret, greeting: bytes.subarray(0, greeting.length) }
-    link.start('initiator', opener.isEncrypted ? terms : undefined)
+    link.start('initiator', isEncrypted ? terms : undefined)
     link.read(bytes.subarray(greeting.length))
   }
 }

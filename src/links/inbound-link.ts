@@ -14,6 +14,8 @@ import type { TopicAnnouncer } from './topic-announcer.ts'
 
 /** Small requests can ask for large responses. While this much waits, no request of the topic or link runs. */
 const CONGESTION_BYTES = { topic: 4 * 2 ** 20, link: 32 * 2 ** 20 } as const
+/** The time for the caller to read the last responses of an expired link: 30 s. */
+const LAST_RESPONSES_TICKS = 60
 
 export interface InboundEvents {
   onAuthenticated(link: InboundLink): void
@@ -38,6 +40,9 @@ export class InboundLink extends Link implements Caller {
   isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
+  /** Its key is gone. It stays open only for the requests that it has brought before. */
+  isExpired = false
+  #ticksSinceLastResponse = 0
   readonly #serial: number
   readonly #inbox: Inbox
   readonly #events: InboundEvents
@@ -69,6 +74,11 @@ export class InboundLink extends Link implements Caller {
   retire(): void {
     if (this.state !== 'closing') this.send(FRAME.retire)
     this.state = 'closing'
+  }
+
+  expire(): void {
+    this.isExpired = true
+    this.announcer = undefined
   }
 
   isCongested(topic: string): boolean {
@@ -123,6 +133,11 @@ export class InboundLink extends Link implements Caller {
   override tick(): void {
     super.tick()
     this.showProgress()
+    if (!this.isExpired || this.requests.size > 0) return
+    this.sync()
+    // The first tick leaves time for the last credit and failures.
+    const isDone = this.#ticksSinceLastResponse > 0 && this.responses.bytes === 0 && this.isDelivered
+    if (isDone || ++this.#ticksSinceLastResponse > LAST_RESPONSES_TICKS) this.close('its key was removed')
   }
 
   protected onAuthenticated(): void {
@@ -133,6 +148,8 @@ export class InboundLink extends Link implements Caller {
   }
 
   protected handle(frame: Frame): void {
+    if (this.isExpired && (frame.type === FRAME.message || frame.type === FRAME.request))
+      return this.onSkipped(frame)
     switch (frame.type) {
       case FRAME.message:
       case FRAME.request:

@@ -75,6 +75,8 @@ export abstract class Link implements FrameSink {
    */
   protected abstract onAuthenticated(): void
   abstract onSkipped(frame: Frame): void
+  /** Lets further work continue on a new link. */
+  abstract retire(): void
   /** Adds frames of topics to a batch. */
   protected abstract fill(batch: Batch): void
   /** Called after frames were sent or confirmed. */

@@ -51,10 +51,12 @@ export class Receiver implements InboundEvents {
     return this.#subscriptions.add(topic, handler)
   }
 
-  receive(mail: Exclude<FromRelay, { type: 'link-retire' }>): void {
+  receive(mail: Exclude<FromRelay, { type: 'link-keys' }>): void {
     if (mail.type === 'link-data') this.#relayed.get(mail.stream)?.read(mail.bytes)
     else if (mail.type === 'link-closed') this.#relayed.get(mail.stream)?.close('the link was closed')
     else if (mail.type === 'link-accepted') this.#acceptRelayed(mail)
+    else if (mail.type === 'link-retire') this.#relayed.get(mail.stream)?.retire()
+    else if (mail.type === 'link-expired') this.#expire(this.#relayed.get(mail.stream))
     else this.#onProcesses(mail)
   }
 
@@ -148,7 +150,7 @@ export class Receiver implements InboundEvents {
   }
 
   onWatch(link: InboundLink): void {
-    this.#subscriptions.onWatch(link)
+    if (!link.isExpired) this.#subscriptions.onWatch(link)
   }
 
   onConfirmed(link: InboundLink, version: number): void {
@@ -170,6 +172,12 @@ export class Receiver implements InboundEvents {
     origin.doubt = undefined
     origin.owesGoodbye = false
     this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link)
+  }
+
+  #expire(link: InboundLink | undefined): void {
+    if (link === undefined) return
+    this.#subscriptions.onClosed(link)
+    link.expire()
   }
 
   #onProcesses({ processes, senders }: Mail<'link-processes'>): void {

@@ -26,6 +26,7 @@ class TrialLink extends Link {
   }
 
   onSkipped(): void {}
+  retire(): void {}
   protected handle(): void {}
   protected fill(): void {}
   protected onProgress(): void {}

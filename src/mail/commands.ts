@@ -181,7 +181,8 @@ export type GossipCommand =
 
 export interface LinkOpener {
   bytes: Uint8Array
-  isEncrypted: boolean
+  /** The fingerprint of the key that has encrypted it. Undefined without keys. */
+  key: string | undefined
 }
 
 /** The reply of a shared member to `user-event`. `message`: the event as it is broadcast. */

@@ -18,6 +18,7 @@ import { toLatin } from '../../util/bytes.ts'
 import { FramingWarnings } from '../../util/log-limiter.ts'
 import type { MetricName } from '../../util/metric-names.ts'
 import { labelBytes, outgoingEncryption } from '../../wire/framing/framing.ts'
+import type { Key } from '../../wire/framing/keyring.ts'
 import {
   LARGE_STREAM_BYTES,
   StreamReader,
@@ -93,7 +94,8 @@ export interface LinkRequest {
   readonly ip: string
   readonly source: Uint8Array
   readonly offer: Uint8Array
-  readonly isEncrypted: boolean
+  /** The key that has decrypted it. Undefined if it was not encrypted. */
+  readonly key: Key | undefined
 }
 
 /** A stream that a peer has opened. */
@@ -349,9 +351,9 @@ export class TcpStreams {
   #settle(stream: Stream, step: StreamStep): void {
     stream.isSettled = true
     this.#checkLength(stream)
-    const isEncrypted = (stream.reader?.sealedLength ?? 0) > 0
+    const key = stream.reader?.key
     stream.reader = undefined
-    if (stream.request === undefined) this.#serve(stream, step, isEncrypted)
+    if (stream.request === undefined) this.#serve(stream, step, key)
     else this.#conclude(stream, stream.request, step)
   }
 
@@ -365,7 +367,7 @@ export class TcpStreams {
   }
 
   /** Handles a message on a stream that a peer has opened. */
-  #serve(stream: Stream, step: StreamStep, isEncrypted: boolean): void {
+  #serve(stream: Stream, step: StreamStep, key: Key | undefined): void {
     const { counters, self } = this.#context
     if (self.isMuted && (step.kind === 'push-pull' || step.kind === 'ping')) {
       counters.add('drop.host-stalled')
@@ -375,7 +377,7 @@ export class TcpStreams {
       case 'push-pull':
         return this.#onMessage(step, stream)
       case 'ping':
-        this.#answerPing(stream, readPing(step.bytes, step.start, step.end), isEncrypted)
+        this.#answerPing(stream, readPing(step.bytes, step.start, step.end), key)
         return
       case 'user':
         if (step.payload.length > 0) this.#onMessage(step, stream)
@@ -391,13 +393,13 @@ export class TcpStreams {
     }
   }
 
-  #answerPing(stream: Stream, ping: Ping | undefined, isEncrypted: boolean): void {
+  #answerPing(stream: Stream, ping: Ping | undefined, key: Key | undefined): void {
     const { counters, framing, self } = this.#context
     if (ping === undefined || ping.sourceNode.length > MAX_PEER_NAME_BYTES) counters.add('drop.stream-ping')
     else if (!self.answersTo(ping.node)) counters.add('drop.ping-for-another')
     else if (ping.link !== undefined) {
       const { id, ip } = stream
-      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, isEncrypted }))
+      if (this.onLink({ stream: id, ip, source: ping.sourceNode, offer: ping.link, key }))
         return void this.#open.delete(id)
     } else {
       this.#write(stream, writeStream(writeAck(ping.seqNo, null, true), framing, 'reply'))

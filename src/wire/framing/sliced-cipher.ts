@@ -68,6 +68,8 @@ export class SlicedEncryption {
 
 /** Tries one key after another. `Keyring.open` does the same in one call. */
 export class SlicedDecryption {
+  /** The key that was tried last. After `done`, the one that matches. */
+  key: Key | undefined
   readonly #sealed: Uint8Array
   readonly #extra: Uint8Array
   readonly #plain: Uint8Array
@@ -113,6 +115,7 @@ export class SlicedDecryption {
   #next(): DecipherGCM | undefined {
     const key = this.#keys.pop()
     if (key === undefined) return undefined
+    this.key = key
     const nonce = this.#sealed.subarray(1, SEAL_HEADER_BYTES)
     const decipher = createDecipheriv(key.algorithm, key.object, nonce, SEAL_TAG)
     decipher.setAuthTag(this.#sealed.subarray(SEAL_HEADER_BYTES + this.#plain.length))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OutboundLink } from '../../../src/links/outbound-link.ts'
 import type { Reply } from '../../../src/links/types.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { KEY, NEW_KEY, never, numbers, pair, resultOf, tally, WITH_KEY } from './scene.ts'
@@ -124,17 +125,65 @@ test('replaces links without loss when a key is removed, but not when one is add
   }
   assert.deepEqual(await tally(world, requests), { done: 100 })
   await world.run(2_000)
-  assert.deepEqual([b.log, world.connections.length, world.openConnections.length], [texts, 3, 1])
+  assert.deepEqual([b.log, world.connections.length, world.openConnections.length], [texts, 2, 1])
 })
 
-test('closes a link 30 s after the removal of its key, whatever the main threads do', async () => {
-  const { world, a, b } = await pair(WITH_KEY)
-  for (const one of [a, b]) one.block()
+test('keeps a link when a key is removed that it does not depend on', async () => {
+  const { world, a, b, result } = await pair({ encryptionKeys: [KEY, NEW_KEY] })
+  for (const { host } of [a, b]) host.setKeys(KEY)
+  await world.run(40_000)
+  assert.deepEqual([await result(a.request('b', 'echo', 'same')), world.connections.length], ['same', 1])
+})
+
+for (const side of ['a', 'b'] as const) {
+  test(`finishes a long request on a link whose key ${side} has removed, and then closes the link`, async () => {
+    const { world, a, b, result } = await pair(WITH_KEY)
+    b.subscribe('report', () => world.sleep(100_000).then(() => 'done'))
+    const report = a.request('b', 'report', '', { timeout: 200_000 })
+    for (const { host } of [a, b]) host.setKeys(NEW_KEY, KEY)
+    await world.run(100)
+    const removing = { a, b }[side]
+    removing.host.setKeys(NEW_KEY)
+    await world.run(100)
+    assert.deepEqual([await result(a.request('b', 'echo', 'new')), world.connections.length], ['new', 2])
+    assert.equal(await result(report), 'done')
+    await world.run(2_000)
+    assert.deepEqual([world.openConnections.length, b.log], [1, []])
+  })
+}
+
+test('takes no new work from a link 30 s after the removal of its key, whatever the sender does', async (t) => {
+  const { world, a, b, result } = await pair(WITH_KEY)
+  b.subscribe('report', () => world.sleep(40_000).then(() => 'done'))
+  await world.outcome(b.record('news').ready)
+  const report = a.request('b', 'report', '', { timeout: 200_000 })
+  await world.run(100)
+  t.mock.method(OutboundLink.prototype, 'retire', () => undefined)
   b.host.setKeys(NEW_KEY)
   await world.run(29_000)
-  assert.equal(world.openConnections.length, 1)
+  assert.equal(await result(a.request('b', 'echo', 'in time')), 'in time')
+  await world.run(2_000)
+  void a.publish('news', 'late')
+  assert.equal(await result(a.request('b', 'echo', 'late')), 'full')
+  assert.deepEqual([await result(report), b.log], ['done', ['lost']])
   await world.run(2_000)
   assert.equal(world.openConnections.length, 0)
+})
+
+test('replaces the links of a process of a share whose key was removed while it was not attached', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [
+    world.add('a', { ...WITH_KEY, share: 'web' }),
+    world.add('b', { encryptionKeys: [KEY, NEW_KEY] }),
+  ]
+  b.subscribe('echo', () => undefined)
+  await world.outcome(a.request('b', 'echo'))
+  a.host.share([])
+  a.host.setKeys(NEW_KEY)
+  a.host.share()
+  await world.run(100)
+  await world.outcome(a.request('b', 'echo'))
+  assert.deepEqual([world.connections.length, world.openConnections.length], [2, 1])
 })
 
 test('never sends plaintext once it has a key, and continues when both members have it', async () => {

@@ -84,7 +84,8 @@ test('reports a skipped message after a failure of any length', async () => {
 })
 
 test('reports a skipped message if a key change retires the link that has a pending request', async () => {
-  const { world, a, b } = await pair({ encryptionKeys: [NEW_KEY, KEY] })
+  const { world, a, b } = await pair(WITH_KEY)
+  for (const { host } of [a, b]) host.setKeys(NEW_KEY, KEY)
   b.subscribe('hang', never)
   a.request('b', 'hang', '', { timeout: 20_000 }).catch(() => undefined)
   await world.run(1_000)

@@ -154,7 +154,7 @@ const ANSWERS: Answers = {
     MAX_ITEMS,
   ),
   probe: oneOf('alive', 'failed', 'unknown'),
-  'link-opener': object({ bytes: bytes(MAX_OPENER_BYTES), isEncrypted: flag }),
+  'link-opener': object({ bytes: bytes(MAX_OPENER_BYTES), key: optional(name) }),
   'retire-links': none,
   query: object({ lasts: float }),
   'query-close': none,
