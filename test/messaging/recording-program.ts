@@ -1,5 +1,6 @@
 /** Runs the application of the simulator's link rules in a real process, and appends its history to a file. */
 import { openSync, writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { serveCalls } from '../harness/processes/child-process.ts'
 import { type Application, applicationOn, TOPICS } from '../simulator/links/application.ts'
@@ -11,7 +12,22 @@ const library: { Cluster: typeof Cluster } = await import(specifier)
 const file = openSync(historyFile, 'a')
 const SIZES = [0, 0, 600, 0, 40_000]
 const SEND_INTERVAL_MS = 25
+const EVENT_INTERVAL_MS = 50
 
+export interface EventLog {
+  /** The number of user events that were accepted. */
+  sent: number
+  /** The numbers of the events of each process. */
+  received: Record<string, number[]>
+  /** The sum of the counts in `events-lost` and `lagged`. */
+  reported: number
+  /** When it began to drain. */
+  endedAt: number
+}
+
+const events: EventLog = { sent: 0, received: {}, reported: 0, endedAt: Number.POSITIVE_INFINITY }
+let sendingEvents: Promise<void> | undefined
+let self: string
 let cluster: Cluster
 let application: Application
 let traffic: NodeJS.Timeout | undefined
@@ -30,14 +46,29 @@ function send(): void {
 
 const functions = {
   /** Returns the address of the member as `ip:port`. */
-  async start(id: string, options: ClusterOptions, seeds: string[]): Promise<string> {
+  async start(id: string, options: ClusterOptions): Promise<string> {
     cluster = await library.Cluster.create(options)
-    const record = (fact: Fact) => {
+    self = id
+    const write = (fact: Fact) => {
       const entry: Entry = { ...fact, process: id, at: Date.now() }
       writeSync(file, `${JSON.stringify(entry)}\n`)
     }
-    application = applicationOn(cluster, id, record)
-    if (seeds.length > 0) await cluster.join(seeds)
+    // `resync` reports all that a process has missed until it has joined, as while it waits for a share.
+    const joined = new Promise<void>((resolve) => {
+      if (cluster.connection !== 'joining') resolve()
+      cluster.on('resync', () => cluster.connection === 'joined' && resolve())
+    })
+    application = applicationOn(cluster, id, (fact) => {
+      if (fact.type === 'subscribed') void joined.then(() => write(fact))
+      else write(fact)
+    })
+    cluster.on('user-event', ({ name, payload }) => {
+      events.received[name] ??= []
+      events.received[name].push(Number(Buffer.from(payload).toString()))
+    })
+    const onLoss = ({ count }: { count: number }) => (events.reported += count)
+    cluster.on('events-lost', onLoss).on('lagged', onLoss)
+    await cluster.waitForJoin()
     traffic = setInterval(send, SEND_INTERVAL_MS)
     const { address, port } = cluster.localMember()
     return `${address}:${port}`
@@ -47,7 +78,33 @@ const functions = {
     await cluster.keys.rotate(key, { grace: 100 })
   },
 
-  stopTraffic: () => clearInterval(traffic),
+  sendEvents(): void {
+    sendingEvents = (async () => {
+      for (; traffic !== undefined; await sleep(EVENT_INTERVAL_MS)) {
+        await cluster.userEvent(self, String(events.sent + 1))
+        events.sent += 1
+      }
+    })()
+  },
+
+  eventLog: () => events,
+
+  async drain(): Promise<EventLog> {
+    functions.stopTraffic()
+    await sendingEvents
+    events.endedAt = Date.now()
+    application.record({ type: 'drain' })
+    // A process that drains is promised no further messages.
+    for (const topic of TOPICS) application.record({ type: 'unsubscribed', topic })
+    await cluster.drain()
+    await cluster.shutdown()
+    return events
+  },
+
+  stopTraffic(): void {
+    clearInterval(traffic)
+    traffic = undefined
+  },
 }
 
 export type RecordingFunctions = typeof functions

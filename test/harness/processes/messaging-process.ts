@@ -4,6 +4,7 @@ import type { ClusterOptions } from 'folkmoot'
 import { Calls, kill, killAtExit } from './child-process.ts'
 import { DEFAULT_LIBRARY } from './member-host.ts'
 import type { MessagingFunctions } from './messaging-program.ts'
+import { inNamespace } from './namespaces.ts'
 
 /** The tags of the members that receive `flood()`. */
 export const FLOODED = { flooded: 'yes' }
@@ -13,10 +14,12 @@ export class MessagingProcess {
   readonly #child: ChildProcess
   readonly #calls: Calls<MessagingFunctions>
 
-  /** `library` is the specifier of the build of Folkmoot to run. */
-  constructor(library: string = DEFAULT_LIBRARY) {
+  /** `library` is the specifier of the build of Folkmoot to run, and `namespace` a network namespace. */
+  constructor(library: string = DEFAULT_LIBRARY, namespace = '') {
+    const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath, '--expose-gc']
     this.#child = fork(new URL('./messaging-program.js', import.meta.url), [library], {
-      execArgv: ['--expose-gc'],
+      execPath,
+      execArgv,
       serialization: 'advanced',
       stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
     })
@@ -32,8 +35,8 @@ export class MessagingProcess {
   }
 
   /** Blocks its main thread. Returns the function that unblocks it. */
-  async block(): Promise<() => void> {
-    await this.call('block')
+  async block(thenPublishes?: string): Promise<() => void> {
+    await this.call('block', thenPublishes)
     return () => void this.#child.stdin?.write('x')
   }
 

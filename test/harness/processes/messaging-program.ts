@@ -41,6 +41,17 @@ const functions = {
     process.kill(process.pid, 'SIGKILL')
   },
 
+  /** Returns whether the request was answered. */
+  request: (name: string, topic: string, bytes: number, timeout: number) =>
+    cluster.request(name, topic, Buffer.alloc(bytes), { timeout }).then(
+      () => true,
+      () => false,
+    ),
+
+  async setKeys(encryptionKeys: string[]): Promise<void> {
+    await cluster.keys.setLocal({ encryptionKeys })
+  },
+
   shutdown: () => cluster.shutdown(),
 
   /** Resolves when a link to that member is open. */
@@ -66,8 +77,11 @@ const functions = {
   heldBytes: () => heldBytes(() => globalThis.gc?.()),
 
   /** Blocks the main thread after this call has returned, until standard input has a byte. */
-  block(): void {
-    setImmediate(() => readSync(0, Buffer.alloc(1)))
+  block(thenPublishes?: string): void {
+    setImmediate(() => {
+      readSync(0, Buffer.alloc(1))
+      if (thenPublishes !== undefined) void cluster.publish(thenPublishes, '')
+    })
   },
 
   /** Returns the number of requests on the topic `work` that it has handled. */

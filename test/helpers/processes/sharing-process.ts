@@ -157,13 +157,13 @@ export function installBuild(
   ...changes: ('version' | 'protocol')[]
 ): Required<Pick<Environment, 'entry'>> {
   const filter = (path: string) => !/\.(map|ts)$/.test(path)
-  for (const part of ['src', 'workers'])
+  for (const part of ['src', 'workers', '_virtual'])
     cpSync(join(checkout, 'dist', part), join(directory, part), { recursive: true, filter })
   writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
   if (!existsSync(join(directory, 'node_modules')))
     symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'))
   const edits = {
-    version: ['src/util/version.js', /(VERSION = '\d+\.\d+\.)/, '$19'],
+    version: ['src/util/version.js', /(VERSION = "\d+\.\d+\.)/, '$19'],
     protocol: ['workers/share/handshake.js', /(PROTOCOL = )/, '$11000 + '],
   } as const
   for (const change of changes) {
