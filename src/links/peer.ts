@@ -205,6 +205,10 @@ export class Peer implements LinkOwner {
     if (isOld && this.#link?.state !== 'connecting') this.disconnect('the member has restarted')
     // A restarted host resets a connection as soon as it is used.
     else this.#link?.ping()
+    this.retryNow()
+  }
+
+  retryNow(): void {
     this.#retryAt = 0
     this.advance()
   }

@@ -80,6 +80,9 @@ export class Processes {
       peer.presence = 'listed'
       peer.advance()
     }
+    // A process that has exited or attached again must not wait for the backoff of its peer.
+    for (const peer of this.listed)
+      if (from.state === 'open' || !ids.includes(peer.processId)) peer.retryNow()
     if (isMissing && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
 

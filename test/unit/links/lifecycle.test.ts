@@ -380,3 +380,27 @@ test('reports a gap to a process that attaches again after it was taken for gone
   await world.run(1_000)
   assert.deepEqual(processes[0].log, ['lost'])
 })
+
+test('learns at once that a process which was not attached for long has returned or exited', async () => {
+  const world = new LinkWorld()
+  const [a, { host }] = [world.add('a'), world.add('b', { share: 'web' })]
+  const [returning, exiting] = [host.attach(), host.attach()]
+  await world.outcome(a.request('b', 'unknown'))
+  const processes = host.processes.map(({ facade, id }) => ({ facade, id, hasLeft: false }))
+  const share = (absent: number[]) =>
+    host.tell({
+      type: 'link-share',
+      processes: processes.map((one) => (absent.includes(one.id) ? { ...one, facade: undefined } : one)),
+    })
+  const states = () => a.links.sender.destination('b').listedPeers.map(({ state }) => state)
+  share([returning.id, exiting.id])
+  await world.run(20_000)
+  assert.deepEqual(states(), ['open', 'unreachable', 'unreachable'])
+  processes.pop()
+  share([returning.id])
+  await world.run(100)
+  assert.deepEqual(states(), ['open', 'unreachable'])
+  share([])
+  await world.run(100)
+  assert.deepEqual(states(), ['open', 'open'])
+})

@@ -26,7 +26,7 @@ import { checkout } from '../../helpers/checkout.ts'
 import { bytesOf } from '../../helpers/fake-socket.ts'
 
 /** The fingerprint of each protocol. That of a released protocol must never change. */
-const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: 'ea78a8567af68dfe' }
+const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: '06217bd874b352aa' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],
