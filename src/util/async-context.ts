@@ -1,5 +1,5 @@
 /** The async context in which the application's handlers and listeners run. */
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
 const RESOURCE_TYPE = 'Folkmoot'
 
@@ -12,7 +12,18 @@ export type RunInContext = <Result>(run: () => Result) => Result
  */
 export function captureContext(): RunInContext {
   const captured = new AsyncResource(RESOURCE_TYPE)
-  // Before Node.js 24, `enterWith()` changes the current resource, so each call gets its own.
+  if (restoresStores()) return (run) => captured.runInAsyncScope(run)
+  // `enterWith()` would change the captured resource, so each call gets its own.
   const newResource = () => new AsyncResource(RESOURCE_TYPE)
   return (run) => captured.runInAsyncScope(newResource).runInAsyncScope(run)
+}
+
+/** Whether `enterWith()` ends with its scope, as it does by default from Node.js 24 on. */
+function restoresStores(): boolean {
+  // This method marks the older implementation, in which a trial would slow down all promises.
+  if ('_propagate' in AsyncLocalStorage.prototype) return false
+  const storage = new AsyncLocalStorage<boolean>()
+  const resource = new AsyncResource(RESOURCE_TYPE)
+  resource.runInAsyncScope(() => storage.enterWith(true))
+  return resource.runInAsyncScope(() => storage.getStore()) === undefined
 }
