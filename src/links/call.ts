@@ -1,8 +1,9 @@
 /** The records of the inbox: each received call, and the sender and topic that it counts toward. */
-import { Received } from '../mail/payload.ts'
+
 import { Fifo } from '../util/fifo.ts'
 import type { IdMap } from '../util/id-map.ts'
 import { decodeHeaders } from './headers.ts'
+import { LinkPayload } from './link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from './protocol.ts'
 import type { Message, MessageHeaders } from './types.ts'
 
@@ -93,8 +94,11 @@ export class Call {
   constructor(frame: Frame, caller: Caller) {
     this.frame = frame
     this.caller = caller
-    this.cost = FRAME_COST_BYTES + frame.payload.length
-    this.size = OVERHEAD_BYTES.call + frame.topic.length + frame.payload.length + (frame.headers?.length ?? 0)
+    const { payload, text = '', textBytes = 0, topic, headers = '' } = frame
+    this.cost = FRAME_COST_BYTES + payload.length + textBytes
+    // A string beyond ASCII may take two bytes for each character.
+    const textSize = text.length === textBytes ? textBytes : Math.max(textBytes, 2 * text.length)
+    this.size = OVERHEAD_BYTES.call + topic.length + payload.length + textSize + headers.length
   }
 
   get isRequest(): boolean {
@@ -121,23 +125,22 @@ export class Call {
   }
 }
 
-export class ReceivedMessage extends Received implements Message {
+export class ReceivedMessage extends LinkPayload implements Message {
   override readonly topic: string
   readonly source: string
   readonly process: number
   readonly headers: MessageHeaders
   readonly isRequest: boolean
-  override readonly payload: Uint8Array
   readonly #call: Call
 
-  constructor(call: Call, payload: Uint8Array) {
+  constructor(call: Call, payload: Uint8Array | string) {
     super()
     this.topic = call.frame.topic
     this.source = call.caller.origin.name
     this.process = call.caller.origin.process
     this.headers = decodeHeaders(call.frame.headers)
     this.isRequest = call.isRequest
-    this.payload = payload
+    this.setPayload(payload)
     this.#call = call
   }
 

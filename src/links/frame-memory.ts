@@ -1,13 +1,14 @@
 /**
  * The memory of queued frames. A buffer for each small frame is slow, but a frame in a shared buffer
  * keeps all of it alive while it waits: 64 KiB with Node's pool. So frames share small slabs, and only
- * while the queues of the process are short. At most about 1,600 waiting frames keep a slab each.
+ * while the queues of the process are short. At most about 4,000 waiting frames keep a slab each.
  */
 import type { LinkContext } from './context.ts'
 
 const SLAB_BYTES = 4_096
 const MAX_SHARING_FRAME_BYTES = SLAB_BYTES / 4
-const MAX_QUEUED_BYTES_FOR_SLABS = 512 * 1024
+/** A little more than an awaiting publisher queues. */
+const MAX_QUEUED_BYTES_FOR_SLABS = 1.25 * 2 ** 20
 
 export type Allocate = (bytes: number) => Buffer
 

@@ -13,6 +13,8 @@ import {
 
 /** A large payload that makes no progress for 30 s loses its memory. */
 const MAX_STALLED_TICKS = 60
+/** Above this, a buffer costs little beside the copy, and a wrong guess that it is text costs more. */
+const MAX_TEXT_BYTES = 4_096
 const UTF8 = new TextDecoder()
 
 export interface FrameSink {
@@ -60,7 +62,7 @@ export class FrameReader {
   }
 
   read(chunk: Uint8Array): void {
-    const bytes = this.#carry === undefined ? chunk : Buffer.concat([this.#carry, chunk])
+    const bytes = this.#carry === undefined ? asBuffer(chunk) : Buffer.concat([this.#carry, chunk])
     this.#carry = undefined
     for (let at = 0; at < bytes.length && !this.#isStopped; ) {
       at = this.#current === undefined ? this.#readFrame(bytes, at) : this.#fill(this.#current, bytes, at)
@@ -81,7 +83,7 @@ export class FrameReader {
   }
 
   /** Returns the offset after the bytes that it has consumed. */
-  #readFrame(bytes: Uint8Array, at: number): number {
+  #readFrame(bytes: Buffer, at: number): number {
     const start = at + HEADER_BYTES + (at + HEADER_BYTES <= bytes.length ? bytes[at + HEADER_BYTES - 1] : 0)
     if (start > bytes.length) {
       this.#carry = new Uint8Array(bytes.subarray(at))
@@ -109,7 +111,11 @@ export class FrameReader {
     } else {
       this.cost += this.#frameCost
       if (type === FRAME.headers) this.#headers = UTF8.decode(bytes.subarray(start, start + length))
-      else this.#sink.onFrame({ type, number, topic, payload: copyOf(bytes, start, length), headers })
+      else {
+        const text = hasUserPayload(type) ? textOf(bytes, start, length) : undefined
+        const payload = text === undefined ? copyOf(bytes, start, length) : EMPTY
+        this.#sink.onFrame({ type, number, topic, payload, text, textBytes: text ? length : 0, headers })
+      }
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
@@ -176,6 +182,24 @@ export class FrameReader {
     }
     return this.#lastTopic
   }
+}
+
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+function hasUserPayload(type: number): boolean {
+  return type === FRAME.request || type === FRAME.response || type === FRAME.message
+}
+
+/**
+ * A string takes a sixth of the time of a buffer, and most text is only read as such. Undefined
+ * unless the bytes begin with a printable character, and can be restored from the string.
+ */
+function textOf(bytes: Buffer, start: number, length: number): string | undefined {
+  if (length === 0 || length > MAX_TEXT_BYTES || bytes[start] < 0x20 || bytes[start] > 0x7e) return undefined
+  const text = bytes.toString(undefined, start, start + length)
+  return text.includes('\ufffd') ? undefined : text
 }
 
 function copyOf(bytes: Uint8Array, start: number, length: number): Uint8Array {

@@ -289,10 +289,10 @@ export class Inbox {
     const last = call.isRequest ? 0 : handlers.length - 1
     // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
     for (let i = 0; i <= last; i++)
-      this.#invoke(handlers[i], call, i === last ? frame.payload : frame.payload.slice())
+      this.#invoke(handlers[i], call, frame.text ?? (i === last ? frame.payload : frame.payload.slice()))
   }
 
-  #invoke(handler: MessageHandler, call: Call, payload: Uint8Array): void {
+  #invoke(handler: MessageHandler, call: Call, payload: Uint8Array | string): void {
     try {
       const message = new ReceivedMessage(call, payload)
       const value = this.#context.inContext(() => handler(message))

@@ -116,8 +116,8 @@ export class OutboundLink extends Link implements Carrier {
     if (this.state !== 'retired') this.#owner.onAuthenticated(this)
   }
 
-  protected handle({ type, number, topic, payload }: Frame): void {
-    if (type === FRAME.response) return this.requests.get(number)?.respond(payload)
+  protected handle({ type, number, topic, payload, text }: Frame): void {
+    if (type === FRAME.response) return this.requests.get(number)?.respond(text ?? payload)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
     const isCurrent = this.state !== 'retired' && this.hasTopics

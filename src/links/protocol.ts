@@ -103,7 +103,11 @@ export interface Frame {
   readonly type: number
   readonly number: number
   readonly topic: string
+  /** Empty if the frame has `text`. */
   readonly payload: Uint8Array
+  /** The payload of a small message, request or response that is text, and its length in UTF-8. */
+  readonly text?: string | undefined
+  readonly textBytes?: number
   /** The JSON of the `headers` frame before it. */
   readonly headers?: string | undefined
 }

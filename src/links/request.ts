@@ -1,22 +1,21 @@
 /** A request of this process, from the call until it is settled. */
 
 import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
-import { Received } from '../mail/payload.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import type { IdMap } from '../util/id-map.ts'
 import type { LinkContext } from './context.ts'
+import { LinkPayload } from './link-payload.ts'
 import { type Delivery, type Outbox, Outgoing } from './outbox.ts'
 import { OVERHEAD_BYTES } from './protocol.ts'
 import type { Reply } from './types.ts'
 
-class ReceivedReply extends Received implements Reply {
+class ReceivedReply extends LinkPayload implements Reply {
   override readonly from: string
-  override readonly payload: Uint8Array
 
-  constructor(from: string, payload: Uint8Array) {
+  constructor(from: string, payload: Uint8Array | string) {
     super()
     this.from = from
-    this.payload = payload
+    this.setPayload(payload)
   }
 }
 
@@ -66,7 +65,7 @@ export class Request extends Outgoing {
     return this.startedAt + this.call.timeout
   }
 
-  respond(payload: Uint8Array): void {
+  respond(payload: Uint8Array | string): void {
     if (!this.#settle(false)) return
     const { counters, environment } = this.#context
     counters.observe('links.request.ms', environment.now() - this.startedAt)

@@ -269,7 +269,8 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
       seen.push(reason)
       reader.stop()
     }
-    const note = (frame: Frame) => seen.push(frame)
+    const note = ({ text, textBytes: _, ...frame }: Frame) =>
+      seen.push(text === undefined ? frame : { ...frame, payload: new TextEncoder().encode(text) })
     const reader: FrameReader = new FrameReader(
       { onFrame: note, onSkipped: note, hasRoomFor: (bytes) => bytes % 2 === 0, onViolation: close },
       memory,

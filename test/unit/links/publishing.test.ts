@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { inspect } from 'node:util'
 import type { Message } from '../../../src/links/types.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { MiB, never, numbers, pair } from './scene.ts'
@@ -119,6 +120,29 @@ test('gives each handler a payload of its own, which it may change or transfer',
   await world.run(100)
   assert.deepEqual([kept.map((message) => message.text()), b.failures], [[...texts, ...texts], []])
   assert.equal(await result(world.add('c').request('b', 'echo', 'new link')), 'new link')
+})
+
+test('keeps the bytes of text and of near-text exact, also in a clone, a spread and a log', async () => {
+  const { world, a, b } = await pair()
+  const payloads = ['{"a":1}', 'caf\u00e9 \u{1f600}', 'a\ufffd', 'a\ufeff\0', '\ufeffa']
+    .map((text) => new Uint8Array(Buffer.from(text)))
+    .concat([
+      Uint8Array.of(0x61, 0xff),
+      Uint8Array.of(0x61, 0xed, 0xa0, 0x80),
+      Uint8Array.of(0x61, 0xc0, 0x80),
+    ])
+  const kept: Message[] = []
+  for (let i = 0; i < 4; i++) b.subscribe('news', (message) => kept.push(message))
+  for (const payload of payloads) void a.publish('news', payload, 'b')
+  await world.run(100)
+  for (const [i, payload] of payloads.entries()) {
+    const [cloned, spread, logged, changed] = kept.slice(4 * i)
+    assert.deepEqual(structuredClone(cloned).payload, payload)
+    assert.deepEqual({ ...spread }.payload, payload)
+    assert.ok(inspect(logged).includes(`payload: Uint8Array(${payload.length})`), inspect(logged))
+    changed.payload.fill(0x78)
+    assert.equal(changed.text(), 'x'.repeat(payload.length))
+  }
 })
 
 test('lets a slow subscriber set the pace, without loss and without delay for other topics', async () => {

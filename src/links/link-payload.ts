@@ -1,0 +1,42 @@
+/** The payload of a message or a reply. */
+import { Received } from '../mail/payload.ts'
+
+const UTF8 = new TextEncoder()
+
+/**
+ * If it has arrived as a string, its bytes are made when `payload` is first read. That is an own
+ * property in either case, since clones and spreads skip the prototype.
+ */
+export class LinkPayload extends Received {
+  static readonly #LAZY_PAYLOAD: PropertyDescriptor & ThisType<LinkPayload> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      if (typeof this.#content === 'string') this.#content = UTF8.encode(this.#content)
+      return this.#content
+    },
+    set(payload: Uint8Array) {
+      this.#content = payload
+    },
+  }
+
+  declare payload: Uint8Array
+  #content: Uint8Array | string | undefined
+
+  override text(): string {
+    return typeof this.#content === 'string' ? this.#content : super.text()
+  }
+
+  /** Node.js would print `[Getter]`. */
+  [Symbol.for('nodejs.util.inspect.custom')](): object {
+    return { ...this }
+  }
+
+  protected setPayload(content: Uint8Array | string): void {
+    if (typeof content !== 'string') this.payload = content
+    else {
+      this.#content = content
+      Object.defineProperty(this, 'payload', LinkPayload.#LAZY_PAYLOAD)
+    }
+  }
+}
