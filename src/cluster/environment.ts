@@ -45,7 +45,8 @@ export interface MainThread extends EventLoop {
     transport: Transport | undefined,
     events: StreamEvents,
   ): Promise<LinkStreams>
-  /** See `LinkEnvironment`. */
+  /** See `LinkEnvironment` for these two. */
+  busyReads(): number
   free?(buffers: readonly Uint8Array[]): void
   /** Starts a timer, and returns a function that cancels it. */
   timer(milliseconds: number, run: () => void): () => void

@@ -47,6 +47,7 @@ export interface LinkRecord {
   /** The serving process sends messages and requests on an `outbound` link, and receives them on an `inbound` one. */
   readonly direction: 'outbound' | 'inbound'
   readonly state: 'connecting' | 'open' | 'closing' | 'retrying'
+  readonly path: 'relayed' | 'direct'
   readonly encrypted: boolean
   /** The number of topics that the receiving end subscribes to. */
   readonly topics: number

@@ -4,16 +4,16 @@ import type { Member } from '../mail/member.ts'
 import { messageOf } from '../util/error-text.ts'
 import { type Greeting, readGreeting, writeOffer } from '../wire/messages/link-opener.ts'
 import type { LinkContext, LinkStreams } from './context.ts'
-import type { Link, Wire } from './link.ts'
+import type { DirectPort } from './direct-port.ts'
+import type { Link } from './link.ts'
 import { EMPTY } from './protocol.ts'
+import { type Wire, wireOf } from './wire.ts'
 
 /**
  * A first `publish()` in a large cluster opens its links in groups. That keeps the event loop
  * responsive, and stays below the connections that a member accepts from one address at once.
  */
 const MAX_CONCURRENT_DIALS = 32
-/** Pieces that are smaller on average are faster to join than to write one by one. */
-const MIN_PIECE_BYTES = 4_096
 
 export interface Dial {
   readonly link: Link
@@ -31,6 +31,7 @@ interface Stream extends Dial {
 }
 
 export class Dialer {
+  readonly directPort: DirectPort
   readonly #context: LinkContext
   readonly #connectToSelf: (link: Link) => void
   readonly #open = new Map<number, Stream>()
@@ -42,8 +43,9 @@ export class Dialer {
   #lastStream = 0
   #keyChanges = 0
 
-  constructor(context: LinkContext, connectToSelf: (link: Link) => void) {
+  constructor(context: LinkContext, directPort: DirectPort, connectToSelf: (link: Link) => void) {
     this.#context = context
+    this.directPort = directPort
     this.#connectToSelf = connectToSelf
   }
 
@@ -114,19 +116,7 @@ export class Dialer {
     if (link.isClosed) return
     if (keyChanges !== this.#keyChanges) return this.#start(dial)
     const id = --this.#lastStream
-    const wire: Wire = {
-      write: (pieces, length) => {
-        const isLarge = length > pieces.length * MIN_PIECE_BYTES
-        if (streams.writev !== undefined)
-          return streams.writev(id, isLarge ? pieces : [Buffer.concat(pieces, length)])
-        streams.write(id, Buffer.concat(pieces, length))
-        return true
-      },
-      destroy: () => {
-        this.#open.delete(id)
-        streams.destroy(id)
-      },
-    }
+    const wire = wireOf(streams, id, () => this.#open.delete(id))
     link.wire = wire
     this.#open.set(id, { ...dial, wire, opener, secret, received: EMPTY })
     streams.dial(id, member.address, member.port)
@@ -144,7 +134,7 @@ export class Dialer {
         if (stream?.received === undefined) stream?.link.read(bytes)
         else if (bytes.length > 0) this.#readGreeting(stream, Buffer.concat([stream.received, bytes]))
       },
-      closed: (id, error) => this.#open.get(id)?.link.close(error || 'the member has closed the connection'),
+      closed: (id, error) => this.#open.get(id)?.link.onEnd(error || 'the member has closed the connection'),
     })
   }
 

@@ -9,6 +9,8 @@ export const FEATURE = {
   headers: 1,
   /** The frames `complete` and `checked`. */
   completeness: 2,
+  /** The dialer takes up an `offer`. */
+  direct: 4,
 } as const
 
 export interface Hello {

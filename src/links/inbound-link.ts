@@ -16,8 +16,14 @@ import type { TopicAnnouncer } from './topic-announcer.ts'
 const CONGESTION_BYTES = { topic: 4 * 2 ** 20, link: 32 * 2 ** 20 } as const
 /** The time for the caller to read the last responses of an expired link: 30 s. */
 const LAST_RESPONSES_TICKS = 60
+/** Reads are counted for 2 s. */
+const BUSY_TICKS = 4
+/** Another process may hold a fixed port for a few seconds. */
+const MAX_LISTEN_ATTEMPTS = 8
 
 export interface InboundEvents {
+  /** Resolves with whether a direct connection was offered. */
+  onBusy(link: InboundLink): Promise<boolean>
   onAuthenticated(link: InboundLink): void
   /** The peer asks for the topics of this process. */
   onWatch(link: InboundLink): void
@@ -47,6 +53,10 @@ export class InboundLink extends Link implements Caller {
   readonly #inbox: Inbox
   readonly #events: InboundEvents
   readonly #throttles = new Throttles()
+  readonly #busyReads: number
+  #reads = 0
+  #readTicks = 0
+  #offersLeft = MAX_LISTEN_ATTEMPTS
 
   /** `serial` is higher for each link that is accepted. */
   constructor(
@@ -63,6 +73,7 @@ export class InboundLink extends Link implements Caller {
     this.#serial = serial
     this.#inbox = inbox
     this.#events = events
+    this.#busyReads = context.environment.busyReads()
     this.sendHello(topics)
   }
 
@@ -130,8 +141,14 @@ export class InboundLink extends Link implements Caller {
     this.flushSoon()
   }
 
+  override read(chunk: Uint8Array): void {
+    super.read(chunk)
+    if (this.state === 'open' && ++this.#reads === this.#busyReads) void this.#offerDirectConnection()
+  }
+
   override tick(): void {
     super.tick()
+    if (++this.#readTicks % BUSY_TICKS === 0) this.#reads = 0
     this.showProgress()
     if (!this.isExpired || this.requests.size > 0) return
     this.sync()
@@ -198,6 +215,14 @@ export class InboundLink extends Link implements Caller {
     if (this.#serial < this.origin.newestLink) this.close('the link was replaced')
     else this.origin.newestLink = this.#serial
     return !this.isClosed
+  }
+
+  async #offerDirectConnection(): Promise<void> {
+    const left = this.#offersLeft
+    if (left === 0 || this.isClosed || !this.context.environment.hasDirectPort || !this.supports('direct'))
+      return
+    this.#offersLeft = 0
+    if (!(await this.#events.onBusy(this))) this.#offersLeft = left - 1
   }
 
   /** The sender has said whether messages are missing. */

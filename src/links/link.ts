@@ -6,6 +6,7 @@
  */
 import { Fifo } from '../util/fifo.ts'
 import type { LinkContext } from './context.ts'
+import { DirectConnection } from './direct-connection.ts'
 import { FrameReader, type FrameSink } from './frame-reader.ts'
 import { FEATURE, type Hello, NO_HELLO, OWN_FEATURES, readHello, writeHello } from './hello.ts'
 import type { Role } from './noise.ts'
@@ -23,18 +24,12 @@ import {
 } from './protocol.ts'
 import { SendWindow } from './send-window.ts'
 import { Session, type SessionTerms } from './session.ts'
+import type { Wire } from './wire.ts'
 
 /** The peer works on one write while the next one is encrypted. */
 const BATCH_BYTES = 256 * 1024
 /** The control frames that a peer may leave unread while the process has reached its limit. */
 const MAX_CONTROL_BYTES_WHEN_SHORT = 8 * 2 ** 20
-
-/** The byte stream under a link. */
-export interface Wire {
-  /** Returns true if neither these pieces nor earlier ones are still in use. */
-  write(pieces: readonly Uint8Array[], length: number): boolean
-  destroy(): void
-}
 
 export abstract class Link implements FrameSink {
   isClosed = false
@@ -52,6 +47,7 @@ export abstract class Link implements FrameSink {
   /** Bytes have arrived that complete no frame, and the peer has had no sign of them. */
   #hasPartialFrame = false
   #session: Session | undefined
+  #direct: DirectConnection | undefined
   /** Control frames go before the frames of topics. */
   readonly #control = new Fifo<Outgoing>()
   #controlBytes = 0
@@ -92,6 +88,10 @@ export abstract class Link implements FrameSink {
     return this.#session !== undefined
   }
 
+  get path(): 'relayed' | 'direct' {
+    return this.#direct?.isReading ? 'direct' : 'relayed'
+  }
+
   /** Whether the peer has read all frames of topics that were sent. */
   get isDelivered(): boolean {
     return this.window.confirmed >= this.#dataThrough
@@ -116,7 +116,33 @@ export abstract class Link implements FrameSink {
     })
   }
 
+  /** Bytes have arrived on the first connection. */
   read(chunk: Uint8Array): void {
+    if (this.#direct?.isReading) return this.onViolation('the peer writes to a connection that it has left')
+    this.consume(chunk)
+    this.#direct?.catchUp()
+  }
+
+  /** The first connection has ended. */
+  onEnd(reason: string): void {
+    if (this.#direct === undefined) this.close(reason)
+    else this.#direct.onFirstEnd(reason)
+  }
+
+  addConnection(wire: Wire): DirectConnection {
+    this.#direct = new DirectConnection(this, wire, this.context.memory)
+    return this.#direct
+  }
+
+  /** Continues to write on the direct connection. */
+  move(): void {
+    const direct = this.#direct
+    if (direct === undefined || direct.isWriting) return
+    this.writeNow(FRAME.moved)
+    direct.isWriting = true
+  }
+
+  consume(chunk: Uint8Array): void {
     if (this.isClosed) return
     this.receivedBytes += chunk.length
     this.#hasPartialFrame = true
@@ -128,6 +154,7 @@ export abstract class Link implements FrameSink {
 
   tick(): void {
     this.#reader.tick()
+    this.#direct?.tick()
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -149,6 +176,7 @@ export abstract class Link implements FrameSink {
       if (this.isClosed) return
     }
     if (frame.type === FRAME.sync) return this.sendCredit()
+    if (frame.type === FRAME.moved) return this.#onMoved()
     if (frame.type !== FRAME.credit) return this.handle(frame)
     const { window } = this
     if (frame.number > window.sent - window.confirmed)
@@ -160,10 +188,10 @@ export abstract class Link implements FrameSink {
   }
 
   /** The reply to `sync` measures the round trip. A dialer of 0.4 sends nothing else until it has the topics. */
-  protected sendHello(topics = 0): void {
+  protected sendHello(topics = 0, features = OWN_FEATURES): void {
     const { now, joinedAt, processId } = this.context.environment
     const hello = {
-      features: OWN_FEATURES,
+      features,
       process: processId,
       joinedForMs: now() - joinedAt(),
       windowBytes: MAX_WINDOW_BYTES,
@@ -232,6 +260,7 @@ export abstract class Link implements FrameSink {
     this.#reader.stop()
     this.#control.clear()
     this.#countControl(-this.#controlBytes)
+    this.#direct?.close()
     this.wire?.destroy()
     this.onClosed(reason)
   }
@@ -282,7 +311,13 @@ export abstract class Link implements FrameSink {
     for (const { length } of pieces) bytes += length
     this.sentBytes += bytes
     this.context.counters.add('links.sent.bytes', bytes)
-    return this.wire?.write(pieces, bytes) ?? false
+    return (this.#direct?.isWriting ? this.#direct.wire : this.wire)?.write(pieces, bytes) ?? false
+  }
+
+  #onMoved(): void {
+    if (this.#direct === undefined) return this.onViolation('the peer has moved without a connection')
+    this.#direct.isReading = true
+    this.move()
   }
 
   #readRecords(session: Session, chunk: Uint8Array): void {

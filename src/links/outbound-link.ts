@@ -11,6 +11,7 @@ import { IdMap } from '../util/id-map.ts'
 import { printable } from '../util/printable.ts'
 import { readProcesses } from '../wire/messages/link-opener.ts'
 import type { LinkContext } from './context.ts'
+import { FEATURE, OWN_FEATURES } from './hello.ts'
 import { Link } from './link.ts'
 import type { Batch, Outbox, Outgoing } from './outbox.ts'
 import { FRAME, type Frame, MAX_ERROR_LENGTH, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
@@ -40,6 +41,7 @@ export interface LinkOwner {
   /** A subscription became ready before this process knew of it: one of `topics`, or any. */
   onOverdue(topics: ReadonlySet<string> | undefined): void
   onProcesses(ids: readonly number[]): void
+  onOffer(link: OutboundLink, port: number, token: Uint8Array): void
   /** The next link may start, since the receiver has read everything that this one has sent. */
   onRetired(): void
   onClosed(reason: string): void
@@ -62,12 +64,14 @@ export class OutboundLink extends Link implements Carrier {
   #batch: Batch | undefined
   /** The previous link has ended without a goodbye. */
   #mustAccount: boolean
+  #takesOffer: boolean
 
-  constructor(context: LinkContext, owner: LinkOwner) {
+  constructor(context: LinkContext, owner: LinkOwner, takesOffer: boolean) {
     super(context)
     this.#owner = owner
     this.#mustAccount = owner.owesGoodbye
-    this.sendHello()
+    this.#takesOffer = takesOffer
+    this.sendHello(0, OWN_FEATURES | (takesOffer ? FEATURE.direct : 0))
   }
 
   get topicCount(): number {
@@ -148,6 +152,10 @@ export class OutboundLink extends Link implements Carrier {
         return this.flushSoon()
       case FRAME.saturated:
         for (const request of removeRequests(outbox, topic)) request.fail('full')
+        return
+      case FRAME.offer:
+        if (this.#takesOffer) this.#owner.onOffer(this, number, payload)
+        this.#takesOffer = false
         return
       case FRAME.retire:
         return this.retire()

@@ -27,6 +27,8 @@ const MAX_GRACE_RETRY_MS = 200
 const MAX_RETRY_MS = 5_000
 /** After a receiver has asked for a new link, failed dials do not fail requests for this long. */
 const RECONNECT_GRACE_MS = 2_000
+/** After a direct connection could not be opened, new links ask for none for 10 minutes. */
+const DIRECT_RETRY_MS = 600_000
 /** A frame for a process that was forgotten costs a new link. */
 const MAX_FORMER_PROCESSES = 16
 
@@ -84,6 +86,7 @@ export class Peer implements LinkOwner {
   /** IDs that a link has shown not to be the member's process. */
   #formerProcesses: Set<number> | undefined
   #dialledAt = 0
+  #directRetryAt = 0
   #retryAt = 0
   #retries = 0
 
@@ -270,6 +273,15 @@ export class Peer implements LinkOwner {
     this.retire()
   }
 
+  onOffer(link: OutboundLink, port: number, token: Uint8Array): void {
+    const { member } = this.#group
+    const onFailed = (): void => {
+      this.#directRetryAt = this.#context.environment.now() + DIRECT_RETRY_MS
+    }
+    if (member !== undefined)
+      this.#dialer.directPort.dial(link, member.address, port, token, onFailed).catch(onFailed)
+  }
+
   onRetired(): void {
     if (this.#link !== undefined) this.#retired.push(this.#link)
     this.#startGrace()
@@ -305,6 +317,7 @@ export class Peer implements LinkOwner {
       direction: 'outbound',
       process: this.processId,
       state,
+      path: link?.path ?? 'relayed',
       encrypted: link?.isEncrypted ?? false,
       topics: link?.topicCount ?? 0,
       queuedBytes: link === this.#link ? this.outbox.bytes : 0,
@@ -356,11 +369,13 @@ export class Peer implements LinkOwner {
   }
 
   #dial(member: Member): void {
-    const link = new OutboundLink(this.#context, this)
+    const { hasDirectPort, now } = this.#context.environment
+    const takesOffer = hasDirectPort && !this.#group.isLocal && now() >= this.#directRetryAt
+    const link = new OutboundLink(this.#context, this, takesOffer)
     const state = this.#state
     this.#link = link
     this.#greeted = []
-    this.#dialledAt = this.#context.environment.now()
+    this.#dialledAt = now()
     const isGraceOver = state.name === 'reconnecting' && this.#dialledAt >= state.graceEndsAt
     if (state.name === 'idle' || (isGraceOver && this.#retries === 0)) this.#state = { name: 'connecting' }
     if (this.#needsTopics || this.#group.isWatched || !this.skipped.isEmpty) link.watchTopics()

@@ -25,6 +25,8 @@ export const FRAME = {
   sync: 3,
   /** The first frame: see `hello.ts`. From the acceptor, `number` is the count of its topics. */
   hello: 4,
+  /** The last frame on the first connection. The stream continues on the direct one. */
+  moved: 5,
 
   // From the process that has dialled
   message: 10,
@@ -64,6 +66,8 @@ export const FRAME = {
   processes: 30,
   /** All changes of the topics before the `watch` frame with this `number` have been sent. */
   checked: 31,
+  /** The main thread accepts a direct connection at port `number`. The payload is its token. */
+  offer: 32,
 } as const
 
 const MiB = 2 ** 20
@@ -85,6 +89,8 @@ export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640
 export const WINDOW_BYTES = MiB
 /** What `hello` announces. A window grows to this on paths with a long round trip. */
 export const MAX_WINDOW_BYTES = 4 * MiB
+/** A window does not count topics, so with the longest topics and empty payloads it has 4.2 times its size. */
+export const MAX_UNREAD_LINK_BYTES = 18 * MiB
 /** Queued for one topic of one peer, for one peer, and in the whole process. */
 export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
 /** Received from one process and from all, and not handled yet. */

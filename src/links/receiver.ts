@@ -3,12 +3,14 @@ import type { FromRelay } from '../mail/mail.ts'
 import { writeProcesses } from '../wire/messages/link-opener.ts'
 import { Origin } from './call.ts'
 import type { LinkContext } from './context.ts'
+import type { DirectPort } from './direct-port.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox } from './inbox.ts'
-import type { Link, Wire } from './link.ts'
+import type { Link } from './link.ts'
 import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
+import type { Wire } from './wire.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const
@@ -22,6 +24,7 @@ export class Receiver implements InboundEvents {
   readonly links = new Set<InboundLink>()
   readonly #context: LinkContext
   readonly #subscriptions: Subscriptions
+  readonly #directPort: DirectPort
   /** The links that gossip relays, by stream. */
   readonly #relayed = new Map<number, InboundLink>()
   readonly #handshakes = new Set<InboundLink>()
@@ -29,7 +32,8 @@ export class Receiver implements InboundEvents {
   #lastSerial = 0
   #isRefusing = false
 
-  constructor(context: LinkContext) {
+  constructor(context: LinkContext, directPort: DirectPort) {
+    this.#directPort = directPort
     this.#context = context
     this.#subscriptions = new Subscriptions(context)
     this.inbox = new Inbox(context, this.#subscriptions)
@@ -53,7 +57,7 @@ export class Receiver implements InboundEvents {
 
   receive(mail: Exclude<FromRelay, { type: 'link-keys' }>): void {
     if (mail.type === 'link-data') this.#relayed.get(mail.stream)?.read(mail.bytes)
-    else if (mail.type === 'link-closed') this.#relayed.get(mail.stream)?.close('the link was closed')
+    else if (mail.type === 'link-closed') this.#relayed.get(mail.stream)?.onEnd('the link was closed')
     else if (mail.type === 'link-accepted') this.#acceptRelayed(mail)
     else if (mail.type === 'link-retire') this.#relayed.get(mail.stream)?.retire()
     else if (mail.type === 'link-expired') this.#expire(this.#relayed.get(mail.stream))
@@ -135,6 +139,7 @@ export class Receiver implements InboundEvents {
       direction: 'inbound',
       process: 0,
       state: link.state,
+      path: link.path,
       encrypted: link.isEncrypted,
       topics: this.#subscriptions.size,
       queuedBytes: link.responses.bytes,
@@ -147,6 +152,10 @@ export class Receiver implements InboundEvents {
 
   onAuthenticated(link: InboundLink): void {
     this.#handshakes.delete(link)
+  }
+
+  onBusy(link: InboundLink): Promise<boolean> {
+    return this.#directPort.offer(link)
   }
 
   onWatch(link: InboundLink): void {

@@ -84,6 +84,8 @@ export interface LinkInfo {
   /** On an outbound link to a shared member: the ID of the receiving process. Otherwise 0. */
   readonly process: number
   readonly state: 'connecting' | 'open' | 'closing' | 'retrying'
+  /** A busy link moves from the receiver's gossip thread to a `direct` connection with its main thread. */
+  readonly path: 'relayed' | 'direct'
   readonly encrypted: boolean
   /** The number of topics that the receiving end subscribes to. */
   readonly topics: number

@@ -64,6 +64,8 @@ export interface Logger {
  */
 export interface Settings extends Numbers, FramingSettings, AdmissionSettings, FileSettings {
   nodeName: string
+  /** 0: the system picks. */
+  directPort: number | false
   /** Identifies this `Cluster` for its lifetime. A random 32-bit number, never 0. */
   processId: number
   /** IP to bind, or the name of an interface or a host. The actors get an IP. */
@@ -135,6 +137,12 @@ export interface ClusterOptions
    * @default the host name
    */
   nodeName?: string | undefined
+  /**
+   * The TCP port at which busy links get a second connection, which skips the gossip thread. With 0
+   * the system picks one. Links also work if it cannot be reached. `false` turns this off.
+   * @default 0
+   */
+  directPort?: number | false | undefined
   /**
    * The IP address, interface or host name to listen on for UDP and TCP, with an optional port:
    * `10.0.0.1:7946`, `[::]:7946` or `eth0`. Port 0 picks a free port.
@@ -298,6 +306,11 @@ export function checkOptions(options: ClusterOptions, hostName: string, processI
   }
 }
 
+function checkDirectPort(port: unknown): number | false {
+  if (port === false || (typeof port === 'number' && (port & 0xffff) === port)) return port
+  throw new InvalidOption('directPort', port, 'a port from 0 to 65535, or false')
+}
+
 /**
  * The table of all options that are not numbers: checks each one and completes it. An option that
  * is missing here does not compile.
@@ -312,6 +325,7 @@ function checkEach(options: ClusterOptions, hostName: string) {
     nodeName,
     bind: ownAddress('bind', options.bind ?? ownTransport(options)?.address ?? '0.0.0.0'),
     advertise: options.advertise === undefined ? { ip: '' } : ownAddress('advertise', options.advertise),
+    directPort: checkDirectPort(options.directPort ?? 0),
     profile: oneOf<Profile>('profile', options.profile ?? 'lan', ['lan', 'wan', 'local']),
     fixedTags,
     tags,

@@ -192,6 +192,7 @@ describe('the page', { skip: withoutBrowser }, () => {
       topics: 1,
       sentBytes: 1_250_000,
       receivedBytes: 90,
+      path: 'relayed' as const,
     }
     sim.linked = [
       { ...link, direction: 'inbound', state: 'open', queuedBytes: 0, pending: 2, error: undefined },

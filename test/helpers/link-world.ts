@@ -11,6 +11,7 @@ import type { Reply } from '../../src/mail/actor.ts'
 import type { LinkOpener } from '../../src/mail/commands.ts'
 import type { FromRelay, ToGossip } from '../../src/mail/mail.ts'
 import type { Member, MemberStatus } from '../../src/mail/member.ts'
+import type { StreamEvents } from '../../src/mail/transport.ts'
 import { type ClusterOptions, checkOptions } from '../../src/options/options.ts'
 import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'
@@ -32,6 +33,8 @@ export class End {
   isBackedUp = false
   /** A firewall has forgotten the connection: nothing that this end sends arrives, not even its close. */
   isDropped = false
+  /** Added to the delay of what this end sends. */
+  extraDelay = 0
   readonly #world: LinkWorld
   #lastAt = 0
 
@@ -70,7 +73,7 @@ export class End {
 
   #send(arrive: () => void, bytes: number): void {
     const { schedule, delay, bytesPerMs } = this.#world
-    this.#lastAt = Math.max(this.#lastAt, schedule.now + delay) + bytes / bytesPerMs
+    this.#lastAt = Math.max(this.#lastAt, schedule.now + delay + this.extraDelay) + bytes / bytesPerMs
     schedule.at(this.#lastAt, () => this.isDropped || this.other.isClosed || arrive())
   }
 }
@@ -84,6 +87,11 @@ export class LinkWorld {
   delay = 1
   bytesPerMs = Number.POSITIVE_INFINITY
   chunkBytes = 65_536
+  /** With a finite number, links move to a direct connection. */
+  busyReads = (): number => Number.POSITIVE_INFINITY
+  /** The open direct ports. */
+  readonly listeners = new Map<number, (end: End) => void>()
+  lastPort = 10_000
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
   #members: readonly Member[] = []
 
@@ -131,14 +139,16 @@ export class LinkWorld {
   }
 
   /** Connects to a member. Returns undefined if nothing listens. */
-  connect(host: Host | undefined, receiver: Receiver, ip = '127.0.0.1'): End | undefined {
-    if (host?.gossip === undefined) return undefined
+  connect(to: Host | number | undefined, receiver: Receiver, ip = '127.0.0.1'): End | undefined {
+    const accept =
+      typeof to === 'number' ? this.listeners.get(to) : to?.gossip && ((end: End) => to.accept(end, ip))
+    if (accept === undefined) return undefined
     const [near, far] = [new End(this), new End(this)]
     near.other = far
     far.other = near
     near.receiver = receiver
     this.connections.push(near)
-    host.accept(far, ip)
+    accept(far)
     return near
   }
 
@@ -299,7 +309,8 @@ export class LinkProcess {
   hasLeft = false
   /** Added to the clock, to stand for the time that synchronous handlers take. */
   busyMs = 0
-  readonly #ends = new Map<number, End>()
+  /** Its connections and listeners. */
+  readonly #sockets = new Set<{ destroy(): void }>()
 
   constructor(host: Host, facade: number) {
     const { world } = host
@@ -312,6 +323,8 @@ export class LinkProcess {
       nodeName: host.name,
       processId: this.id,
       isShared: host.options.share !== undefined,
+      hasDirectPort: host.options.directPort !== false,
+      busyReads: () => world.busyReads(),
       joinedAt: () => 0,
       now: () => schedule.now + this.busyMs,
       defer: (run) => this.soon(run),
@@ -323,20 +336,7 @@ export class LinkProcess {
         }
       },
       randomKey: () => Uint8Array.from({ length: 32 }, () => random.below(256)),
-      streams: async (events): Promise<LinkStreams> => ({
-        dial: (stream, _ip, port) => {
-          const end = world.connect([...world.hosts.values()][port], {
-            data: (bytes) => this.thread.run(() => events.data(stream, bytes)),
-            closed: (error) => this.thread.run(() => events.closed(stream, error)),
-          })
-          if (end !== undefined) this.#ends.set(stream, end)
-          this.soon(() => (end ? events.connected(stream) : events.closed(stream, 'ECONNREFUSED')))
-        },
-        write: (stream, bytes) => this.#ends.get(stream)?.write(bytes),
-        writev: (stream, pieces) => this.#ends.get(stream)?.writev(pieces) ?? false,
-        destroy: (stream) => this.#ends.get(stream)?.destroy(),
-        close: async () => undefined,
-      }),
+      streams: async (events) => this.#streams(events),
       // Freed bytes are overwritten, so that a later use shows.
       free: (buffers) => {
         for (const buffer of buffers) if (buffer.length >= 16_384) buffer.fill(0xdd)
@@ -391,7 +391,7 @@ export class LinkProcess {
   kill(): void {
     const { host } = this
     this.thread.end()
-    for (const end of this.#ends.values()) end.destroy()
+    for (const socket of this.#sockets) socket.destroy()
     host.processes = host.processes.filter((one) => one !== this)
     if (host.processes.length === 0) host.stop()
     else host.share()
@@ -399,6 +399,44 @@ export class LinkProcess {
 
   receive(mail: FromRelay): void {
     this.soon(() => this.links.receive(mail))
+  }
+
+  #streams(events: StreamEvents): LinkStreams {
+    const { world } = this.host
+    const ends = new Map<number, End>()
+    const receiverOf = (stream: number): Receiver => ({
+      data: (bytes) => this.thread.run(() => events.data(stream, bytes)),
+      closed: (error) => this.thread.run(() => events.closed(stream, error)),
+    })
+    let lastAccepted = 0
+    this.#sockets.add({
+      destroy: () => {
+        for (const end of ends.values()) end.destroy()
+      },
+    })
+    return {
+      dial: (stream, _ip, port) => {
+        const end = world.connect([...world.hosts.values()][port] ?? port, receiverOf(stream))
+        if (end !== undefined) ends.set(stream, end)
+        this.soon(() => (end ? events.connected(stream) : events.closed(stream, 'ECONNREFUSED')))
+      },
+      listen: async () => {
+        const port = ++world.lastPort
+        const close = () => void world.listeners.delete(port)
+        this.#sockets.add({ destroy: close })
+        world.listeners.set(port, (end) => {
+          const stream = ++lastAccepted
+          ends.set(stream, end)
+          end.receiver = receiverOf(stream)
+          this.thread.run(() => events.accepted(stream, '127.0.0.1', 1))
+        })
+        return { port, close }
+      },
+      write: (stream, bytes) => ends.get(stream)?.write(bytes),
+      writev: (stream, pieces) => ends.get(stream)?.writev(pieces) ?? false,
+      destroy: (stream) => ends.get(stream)?.destroy(),
+      close: async () => undefined,
+    }
   }
 
   /** Runs a task in a later turn. */

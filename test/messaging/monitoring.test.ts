@@ -27,7 +27,14 @@ test('lists the links of the serving process, and those to one member', async (t
   two.subscribe('sink', () => undefined)
   await one.request('two', 'sink', Buffer.alloc(10_000), PATIENT)
   const [{ sentBytes, receivedBytes, ...link }, ...others] = await linksAt('links')
-  const expected = { member: 'two', direction: 'outbound', state: 'open', encrypted: false, topics: 1 }
+  const expected = {
+    member: 'two',
+    direction: 'outbound',
+    state: 'open',
+    path: 'relayed',
+    encrypted: false,
+    topics: 1,
+  }
   assert.deepEqual([link, others], [{ ...expected, queuedBytes: 0, pending: 0, error: null }, []])
   assert.ok(sentBytes > 10_000 && receivedBytes > 0)
   assert.equal((await eventually('the member is listed', () => linksAt('members/two'))).length, 1)
@@ -45,7 +52,11 @@ test('doctor reports healthy links, a backlog, and a link that cannot be opened'
   }
   assert.deepEqual(await findings(sender), [])
   await sim.settled(sender.cluster.request(blocked.name, 'news'))
-  assert.deepEqual(await findings(sender), ['ok links: 1 outbound and 0 inbound, none with a backlog'])
+  await sim.advance('1s')
+  const direct = sender.cluster.links()[0].path === 'direct' ? 1 : 0
+  assert.deepEqual(await findings(sender), [
+    `ok links: 1 outbound and 0 inbound, ${direct} on a direct connection, none with a backlog`,
+  ])
 
   blocked.block()
   sim.reject({ from: sender, to: walled })

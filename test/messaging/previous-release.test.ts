@@ -36,6 +36,11 @@ for (const [name, options] of Object.entries(ENCRYPTIONS)) {
     await old.call('flood', 100, MESSAGES)
     await eventually('this version has all messages', () => counts.received === MESSAGES)
     assert.deepEqual([counts.lost, (await old.call('counts')).lost], [0, 0])
+    for (let i = 0; i < 200; i++) await Promise.all([own.request('old', 'echo'), old.call('connect', 'new')])
+    assert.deepEqual(
+      own.links().map(({ path }) => path),
+      ['relayed', 'relayed'],
+    )
     assert.equal((await own.stats()).links['links.violations'] ?? 0, 0)
   })
 }

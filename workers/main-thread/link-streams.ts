@@ -1,7 +1,7 @@
-/** The sockets of the links that the main thread dials, or the streams of a custom transport. */
+/** The sockets of the links that the main thread dials or accepts, or the streams of a custom transport. */
 import { isIP } from 'node:net'
 import type { LinkStreams } from '../../src/links/context.ts'
-import type { StreamEvents, Transport } from '../../src/mail/transport.ts'
+import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
 import { parseIp } from '../../src/wire/address.ts'
@@ -11,7 +11,11 @@ import { loadTransport } from '../network/custom-transport.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
 import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
+import { listenDirectly } from './direct-listener.ts'
 import { free } from './free.ts'
+
+/** Below about 30 reads a second, a second socket would save too little. */
+export const BUSY_LINK_READS = 64
 
 export async function linkStreams(
   settings: Settings,
@@ -19,7 +23,7 @@ export async function linkStreams(
   events: StreamEvents,
 ): Promise<LinkStreams> {
   const transport = given ?? (await loadTransport(settings.transport))
-  if (transport !== undefined) return guardTransport(transport, () => undefined).streams(events)
+  if (transport !== undefined) return dialOnly(guardTransport(transport, () => undefined).streams(events))
   const connections = new TcpConnections({
     ...events,
     data: (stream, bytes) => {
@@ -29,7 +33,13 @@ export async function linkStreams(
   })
   connections.zones.bind(settings.bindIp)
   const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
+  let lastAccepted = 0
   return {
+    listen: () =>
+      listenDirectly(settings, (socket) => {
+        connections.adopt(++lastAccepted, socket)
+        events.accepted(lastAccepted, socket.remoteAddress ?? '', socket.remotePort ?? 0)
+      }),
     dial: (stream, ip, port) => {
       const localAddress = sourceAddress(settings, ip)
       connections.dial(stream, ip, port, { ...options, ...(localAddress !== undefined && { localAddress }) })
@@ -38,6 +48,15 @@ export async function linkStreams(
     writev: (stream, pieces) => connections.writev(stream, pieces),
     destroy: (stream) => connections.destroy(stream),
     close: () => connections.close(),
+  }
+}
+
+function dialOnly(streams: Streams): LinkStreams {
+  return {
+    dial: (stream, ip, port) => streams.dial(stream, ip, port),
+    write: (stream, bytes) => streams.write(stream, bytes),
+    destroy: (stream) => streams.destroy(stream),
+    close: () => streams.close(),
   }
 }
 

@@ -18,7 +18,7 @@ import { SharedActors } from '../share/shared-actors.ts'
 import { LocalDiscovery } from './discovery.ts'
 import { free } from './free.ts'
 import { startHandlerThreads } from './handler-pool.ts'
-import { linkStreams } from './link-streams.ts'
+import { BUSY_LINK_READS, linkStreams } from './link-streams.ts'
 import { watchingStalls } from './stall-watch.ts'
 import { startActors } from './start.ts'
 
@@ -47,6 +47,7 @@ export const mainThread: MainThread = {
   date,
   defer,
   linkStreams,
+  busyReads: () => BUSY_LINK_READS,
   free,
   timer: (milliseconds, run) => {
     const timer = setTimeout(run, milliseconds)

@@ -8,6 +8,7 @@ export function linkText(link: LinkRecord): string {
   const { direction, state, encrypted, topics, queuedBytes, pending, sentBytes, receivedBytes } = link
   const parts = [`${direction}, ${state}`]
   if (state === 'open' || state === 'closing') {
+    if (link.path === 'direct') parts.push('direct')
     parts.push(encrypted ? 'encrypted' : 'unencrypted', countText(topics, 'topic'))
     parts.push(`${bytesText(sentBytes)} sent`, `${bytesText(receivedBytes)} received`)
   }
