@@ -34,8 +34,8 @@ export class Destination implements PeerGroup {
     this.#context = context
     this.name = name
     this.isLocal = name === context.environment.nodeName && !context.environment.isShared
-    this.#processes = new Processes((processId) => {
-      const peer = new Peer(context, dialer, this, processId)
+    this.#processes = new Processes((receiverId) => {
+      const peer = new Peer(context, dialer, this, receiverId)
       if (this.#hasFreshMessage && this.#processes.staged === undefined) peer.skipped.addUnknown()
       return peer
     })

@@ -28,9 +28,9 @@ export const NO_HELLO: Hello = { features: 0, process: 0, joinedForMs: 0, window
 const HELLO_BYTES = 16
 const MAX_UINT32 = 2 ** 32 - 1
 
-export function writeHello({ features, process, joinedForMs, windowBytes }: Hello): Uint8Array {
+export function writeHello({ features, process: processId, joinedForMs, windowBytes }: Hello): Uint8Array {
   const bytes = Buffer.alloc(HELLO_BYTES)
-  for (const [index, value] of [features, process, joinedForMs, windowBytes].entries())
+  for (const [index, value] of [features, processId, joinedForMs, windowBytes].entries())
     bytes.writeUInt32BE(Math.min(MAX_UINT32, Math.max(0, Math.ceil(value))), 4 * index)
   return bytes
 }
@@ -38,6 +38,6 @@ export function writeHello({ features, process, joinedForMs, windowBytes }: Hell
 export function readHello({ buffer, byteOffset, length }: Uint8Array): Hello {
   if (length < HELLO_BYTES) return NO_HELLO
   const view = new DataView(buffer, byteOffset, length)
-  const [features, process, joinedForMs, windowBytes] = [0, 4, 8, 12].map((at) => view.getUint32(at))
-  return { features, process, joinedForMs, windowBytes }
+  const [features, processId, joinedForMs, windowBytes] = [0, 4, 8, 12].map((at) => view.getUint32(at))
+  return { features, process: processId, joinedForMs, windowBytes }
 }

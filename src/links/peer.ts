@@ -59,8 +59,8 @@ export interface PeerGroup {
 }
 
 export class Peer implements LinkOwner {
-  /** The ID by which it is dialled. */
-  readonly processId: number
+  /** What an opener asks for: the ID of a process of a share, or else `SOLE_PROCESS`. */
+  readonly receiverId: number
   readonly outbox: Outbox
   readonly skipped = new SkippedTopics()
   hasGap = false
@@ -70,7 +70,7 @@ export class Peer implements LinkOwner {
   /** As the last open link has reported them. */
   topics: ReadonlySet<string> | undefined
   /** The ID of the process that the last open link has reached. 0 for a process of 0.4 without `share`. */
-  process: number
+  processId: number
   readonly #context: LinkContext
   readonly #group: PeerGroup
   readonly #dialer: Dialer
@@ -90,18 +90,18 @@ export class Peer implements LinkOwner {
   #retryAt = 0
   #retries = 0
 
-  constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, processId: number) {
+  constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, receiverId: number) {
     this.#context = context
     this.#dialer = dialer
     this.#group = group
-    this.processId = this.process = processId
-    this.#needsTopics = processId !== SOLE_PROCESS
+    this.receiverId = this.processId = receiverId
+    this.#needsTopics = receiverId !== SOLE_PROCESS
     this.outbox = new Outbox(context.memory)
     this.#silence = new SilenceCheck(context, {
       dial: (link) => {
         const { member } = group
         if (member !== undefined)
-          dialer.dial({ link, member, process: processId, onGreeting: () => undefined })
+          dialer.dial({ link, member, process: receiverId, onGreeting: () => undefined })
       },
       finished: (link) => dialer.finished(link),
     })
@@ -202,9 +202,9 @@ export class Peer implements LinkOwner {
     this.#retryAt = this.#retries = 0
   }
 
-  /** `process` is the member's new process, if that is known. */
-  onRestart(process: number | undefined): void {
-    const isOld = this.processId === SOLE_PROCESS && process !== undefined && this.process !== process
+  /** `processId` is the member's new process, if that is known. */
+  onRestart(processId: number | undefined): void {
+    const isOld = this.receiverId === SOLE_PROCESS && processId !== undefined && this.processId !== processId
     if (isOld && this.#link?.state !== 'connecting') this.disconnect('the member has restarted')
     // A restarted host resets a connection as soon as it is used.
     else this.#link?.ping()
@@ -247,7 +247,7 @@ export class Peer implements LinkOwner {
   onOpen(link: OutboundLink): void {
     this.#state = { name: 'open' }
     this.#retries = 0
-    if (this.processId === SOLE_PROCESS) this.#onProcess(link)
+    if (this.receiverId === SOLE_PROCESS) this.#onProcess(link)
     this.#dialer.finished(link)
     this.#group.onOutcome()
   }
@@ -315,7 +315,7 @@ export class Peer implements LinkOwner {
     const info = (link: OutboundLink | undefined, state: LinkInfo['state']): LinkInfo => ({
       member: this.#group.name,
       direction: 'outbound',
-      process: this.processId,
+      process: this.receiverId,
       state,
       path: link?.path ?? 'relayed',
       encrypted: link?.isEncrypted ?? false,
@@ -338,27 +338,27 @@ export class Peer implements LinkOwner {
   /** A sender to a shared member stays linked to learn of its processes. */
   #needsLink(): boolean {
     if (this.outbox.bytes > 0 || this.hasGap || this.owesGoodbye || !this.skipped.isEmpty) return true
-    return this.#group.isWatched || this.processId !== SOLE_PROCESS
+    return this.#group.isWatched || this.receiverId !== SOLE_PROCESS
   }
 
   /** Whether a frame for a process may be queued. Only a new link can show that the member has restarted. */
-  #mayBe(process: number): boolean {
-    if (this.processId !== SOLE_PROCESS) return this.presence !== 'gone'
-    if (this.#formerProcesses?.has(process)) return false
-    if (this.#link?.state === 'open' && process !== this.process) this.#link.retire()
+  #mayBe(processId: number): boolean {
+    if (this.receiverId !== SOLE_PROCESS) return this.presence !== 'gone'
+    if (this.#formerProcesses?.has(processId)) return false
+    if (this.#link?.state === 'open' && processId !== this.processId) this.#link.retire()
     return true
   }
 
-  #onProcess({ hello: { process }, hasTopics }: OutboundLink): void {
-    const others = this.outbox.remove((item) => item.process !== ANY_PROCESS && item.process !== process)
+  #onProcess({ hello: { process: processId }, hasTopics }: OutboundLink): void {
+    const others = this.outbox.remove((item) => item.process !== ANY_PROCESS && item.process !== processId)
     for (const item of others) {
       this.#formerProcesses ??= new BoundedSet(MAX_FORMER_PROCESSES)
       this.#formerProcesses.add(item.process)
       if (item instanceof Request) item.fail('not-alive')
     }
-    this.#formerProcesses?.delete(process)
-    if (process !== this.process && !hasTopics) this.topics = undefined
-    this.process = process
+    this.#formerProcesses?.delete(processId)
+    if (processId !== this.processId && !hasTopics) this.topics = undefined
+    this.processId = processId
   }
 
   #skips({ topic }: Outgoing): boolean {
@@ -383,7 +383,7 @@ export class Peer implements LinkOwner {
     this.#dialer.dial({
       link,
       member,
-      process: this.processId,
+      process: this.receiverId,
       onGreeting: ({ isAccepted, processes }, isEncrypted) => {
         if (!isAccepted && this.state === 'connecting') this.#startGrace()
         // No handshake follows a refusal, so its list is only a hint: see `Processes.onListed()`.

@@ -17,11 +17,11 @@ const MAX_GONE_PEERS = 64
 export class Processes {
   peers: Peer[]
   staged: Peer | undefined
-  readonly #newPeer: (processId: number) => Peer
+  readonly #newPeer: (receiverId: number) => Peer
   #stagingTicks = 0
   #turn = 0
 
-  constructor(newPeer: (processId: number) => Peer) {
+  constructor(newPeer: (receiverId: number) => Peer) {
     this.#newPeer = newPeer
     this.peers = [newPeer(SOLE_PROCESS)]
   }
@@ -62,13 +62,13 @@ export class Processes {
       this.staged.presence = 'listed'
       this.staged = undefined
     }
-    const isMissing = !ids.includes(from.processId)
+    const isMissing = !ids.includes(from.receiverId)
     if (isMissing) from.presence = 'unlisted'
-    if (isMissing && from.processId === SOLE_PROCESS) {
+    if (isMissing && from.receiverId === SOLE_PROCESS) {
       this.staged = from
       this.#stagingTicks = 0
     }
-    const known = new Map(this.peers.map((peer) => [peer.processId, peer]))
+    const known = new Map(this.peers.map((peer) => [peer.receiverId, peer]))
     for (const id of ids) {
       let peer = known.get(id)
       if (peer === undefined) {
@@ -82,7 +82,7 @@ export class Processes {
     }
     // A process that has exited or attached again must not wait for the backoff of its peer.
     for (const peer of this.listed)
-      if (from.state === 'open' || !ids.includes(peer.processId)) peer.retryNow()
+      if (from.state === 'open' || !ids.includes(peer.receiverId)) peer.retryNow()
     if (isMissing && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
 
@@ -131,12 +131,12 @@ export class Processes {
   }
 
   /** A process of a share can send before it is listed here, so an unknown one is dialled. */
-  #addressedBy({ process }: Outgoing): Peer[] {
+  #addressedBy({ process: id }: Outgoing): Peer[] {
     const known =
-      this.peers.find(({ processId }) => processId === process) ??
-      this.peers.find(({ processId, presence }) => processId === SOLE_PROCESS && presence === 'listed')
+      this.peers.find(({ receiverId }) => receiverId === id) ??
+      this.peers.find(({ receiverId, presence }) => receiverId === SOLE_PROCESS && presence === 'listed')
     if (known !== undefined) return [known]
-    const peer = this.#add(process)
+    const peer = this.#add(id)
     if (peer === undefined) return []
     peer.presence = 'unlisted'
     return [peer]
@@ -144,7 +144,7 @@ export class Processes {
 
   /** The frames for a process that the share lacks end here, unless the member is no longer shared. */
   #readdress(from: Peer, sole: Peer | undefined): void {
-    for (const item of from.outbox.remove(({ process }) => process !== ANY_PROCESS)) {
+    for (const item of from.outbox.remove(({ process: id }) => id !== ANY_PROCESS)) {
       if (!(item instanceof Request)) sole?.publish(item)
       else if (sole === undefined) item.fail('not-alive')
       else sole.request(item)
@@ -163,7 +163,7 @@ export class Processes {
     for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
     if (request.call.key === undefined) return candidates[this.#turn++ % candidates.length]
     const key = Buffer.from(request.call.key)
-    const scores = candidates.map(({ processId }) => hashOf(processId, key, 0, key.length))
+    const scores = candidates.map(({ receiverId }) => hashOf(receiverId, key, 0, key.length))
     return candidates[scores.indexOf(Math.max(...scores))]
   }
 }

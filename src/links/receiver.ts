@@ -96,16 +96,16 @@ export class Receiver implements InboundEvents {
         this.#reportDoubt(origin)
   }
 
-  /** `process` is the member's new process, if that is known. */
-  onRestart(name: string, process: number | undefined): void {
-    const isOld = (origin: Origin) => origin.name === name && origin.id !== process
+  /** `processId` is the member's new process, if that is known. */
+  onRestart(name: string, processId: number | undefined): void {
+    const isOld = (origin: Origin) => origin.name === name && origin.id !== processId
     for (const link of this.#relayed.values()) {
       if (!isOld(link.origin)) continue
       // A restarted host resets a connection as soon as it is used.
-      if (process === undefined) link.ping()
+      if (processId === undefined) link.ping()
       else link.close('the caller has restarted')
     }
-    if (process !== undefined)
+    if (processId !== undefined)
       for (const origin of this.#origins.values()) if (isOld(origin)) this.#reportDoubt(origin)
   }
 

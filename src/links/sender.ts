@@ -82,9 +82,9 @@ export class Sender {
     checkTopic('publish', topic)
     const frame = encodeChecked('publish', allocatorFor(memory), FRAME.message, 0, topic, payload)
     const isBroadcast = typeof to !== 'string'
-    const process = checkProcess('publish', details?.process)
+    const processId = checkProcess('publish', details?.process)
     const headers = encodeHeaders('publish', details?.headers)
-    const message = new Outgoing(frame, topic, { isBroadcast, process, headers })
+    const message = new Outgoing(frame, topic, { isBroadcast, process: processId, headers })
     if (isBroadcast) this.#recent.add(topic, environment.now(), to, details?.selects)
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
@@ -110,7 +110,7 @@ export class Sender {
       const name = typeof to === 'object' ? to?.name : to
       if (to !== undefined && typeof name !== 'string')
         throw new InvalidArgument('request: the first argument must be a member or a name')
-      const process = checkProcess('request', typeof to === 'object' ? to.process : undefined)
+      const processId = checkProcess('request', typeof to === 'object' ? to.process : undefined)
       const headers = encodeHeaders('request', options?.headers)
       this.#lastId = nextId(this.#lastId)
       const allocate = allocatorFor(this.#context.memory)
@@ -124,7 +124,7 @@ export class Sender {
       const call = {
         member: name,
         topic,
-        process,
+        process: processId,
         headers,
         key: options?.key,
         signal: options?.signal,
@@ -162,9 +162,9 @@ export class Sender {
     }
   }
 
-  /** `process` is the member's new process, if that is known. */
-  onRestart(name: string, process: number | undefined): void {
-    for (const peer of this.#destinations.get(name)?.peers ?? []) peer.onRestart(process)
+  /** `processId` is the member's new process, if that is known. */
+  onRestart(name: string, processId: number | undefined): void {
+    for (const peer of this.#destinations.get(name)?.peers ?? []) peer.onRestart(processId)
   }
 
   wake(now: number): void {
@@ -219,8 +219,9 @@ export class Sender {
   }
 }
 
-function checkProcess(call: string, process: unknown): number | undefined {
-  if (process === undefined || (typeof process === 'number' && process >>> 0 === process)) return process
+function checkProcess(call: string, processId: unknown): number | undefined {
+  if (processId === undefined || (typeof processId === 'number' && processId >>> 0 === processId))
+    return processId
   throw new InvalidArgument(`${call}: process must be the ID of a process, as in message.process`)
 }
 
