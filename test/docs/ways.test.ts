@@ -49,14 +49,14 @@ function sourceOf(file: string): string {
 
 function defines(source: string, name: string): boolean {
   return new RegExp(
-    `^\\s*(export |async |override |static |readonly |function )*${name}(<.*>)?( = )?\\(`,
+    `^\\s*(export |protected |async |override |static |readonly |function )*${name}(<.*>)?( = )?\\(`,
     'm',
   ).test(source)
 }
 
 const ways = waysIn(textOf('docs/development.md'))
 
-test('draws five code paths', () => assert.equal(ways.size, 5))
+test('draws six code paths', () => assert.equal(ways.size, 6))
 
 for (const [title, steps] of ways) {
   test(`draws the code as it is: ${title}`, () => {
