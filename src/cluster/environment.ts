@@ -61,6 +61,7 @@ export interface MainThread extends EventLoop {
   isTraced(type?: keyof ClusterEvents): boolean
   /** Publishes to the diagnostics channel of an event type. Never throws. */
   trace(type: keyof ClusterEvents, message: { cluster: unknown; event: unknown }): void
+  readonly tracing: Readonly<Record<'request' | 'publish' | 'handler', TracingChannel>>
   /** Throws an error of the application outside of any call, as an uncaught exception. */
   raise(error: unknown): void
   /**
@@ -71,6 +72,13 @@ export interface MainThread extends EventLoop {
   showWarning(message: string): void
   /** Finds members by multicast DNS. Nothing is opened before the first query. */
   discover(settings: DiscoverySettings, context: DiscoveryContext): Discovery
+}
+
+/** A `TracingChannel` of `node:diagnostics_channel`. */
+export interface TracingChannel
+  extends Readonly<Record<'end' | 'asyncStart' | 'asyncEnd' | 'error', { publish(trace: object): void }>> {
+  readonly hasSubscribers: boolean
+  readonly start: { runStores<Result>(trace: object, run: () => Result): Result }
 }
 
 export interface DiscoveryContext {

@@ -294,6 +294,9 @@ export interface HandledMessage {
   readonly topic: string
   /** The name of the member that sent it. */
   readonly source: string
+  /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */
+  readonly process: number
+  readonly headers: MessageHeaders
   /** Whether the sender waits for the return value of the handler. */
   readonly isRequest: boolean
   readonly payload: Uint8Array

@@ -1,10 +1,9 @@
 /** The headers of a message. They travel as JSON, in a frame of their own before the message. */
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
+import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
 import { encodeFrame, FRAME } from './protocol.ts'
 import type { MessageHeaders } from './types.ts'
-
-export const MAX_HEADERS_BYTES = 8 * 1024
 
 const NO_HEADERS: MessageHeaders = Object.freeze(Object.create(null))
 

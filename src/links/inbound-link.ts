@@ -8,7 +8,7 @@ import { NO_HELLO } from './hello.ts'
 import type { Inbox } from './inbox.ts'
 import { Link } from './link.ts'
 import { type Batch, Outbox, Outgoing } from './outbox.ts'
-import { encodeChecked, FRAME, type Frame, MAX_ERROR_LENGTH } from './protocol.ts'
+import { encodeChecked, FRAME, type Frame, MAX_ERROR_LENGTH, NULL_RESPONSE } from './protocol.ts'
 import { Throttles } from './throttles.ts'
 import type { TopicAnnouncer } from './topic-announcer.ts'
 
@@ -110,7 +110,8 @@ export class InboundLink extends Link implements Caller {
     if (call.isAborted || this.isClosed) return
     const { number, topic } = call.frame
     const allocate = allocatorFor(this.context.memory)
-    const frame = encodeChecked('response', allocate, FRAME.response, number, '', value ?? undefined)
+    const mark = value === null ? NULL_RESPONSE : ''
+    const frame = encodeChecked('response', allocate, FRAME.response, number, mark, value ?? undefined)
     if (this.responses.isFull) return this.send(FRAME.failure, number, 'dropped')
     this.responses.push(new Outgoing(frame, topic))
     this.flushSoon()

@@ -5,9 +5,11 @@
  * turns by sender, and then by topic. If the handlers make no progress, the requests in the backlog
  * fail with `full`, so handlers that call each other cannot deadlock.
  */
+
 import { HandlerCut } from '../errors/errors.ts'
 import { Fifo } from '../util/fifo.ts'
 import { IdMap, nextId } from '../util/id-map.ts'
+import { isThenable } from '../util/thenable.ts'
 import { Call, type Caller, Lane, type Origin, ReceivedMessage } from './call.ts'
 import type { LinkContext } from './context.ts'
 import {
@@ -355,8 +357,4 @@ export class Inbox {
 
 function isSaturated({ runningHandlers }: Origin): boolean {
   return runningHandlers >= MAX_RUNNING_HANDLERS.sender
-}
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function'
 }

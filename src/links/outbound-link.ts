@@ -14,7 +14,14 @@ import type { LinkContext } from './context.ts'
 import { FEATURE, OWN_FEATURES } from './hello.ts'
 import { Link } from './link.ts'
 import type { Batch, Outbox, Outgoing } from './outbox.ts'
-import { FRAME, type Frame, MAX_ERROR_LENGTH, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
+import {
+  FRAME,
+  type Frame,
+  MAX_ERROR_LENGTH,
+  MAX_PEER_TOPICS,
+  MAX_TOPICS,
+  NULL_RESPONSE,
+} from './protocol.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
 import type { SkippedTopics } from './skipped-topics.ts'
 
@@ -121,7 +128,8 @@ export class OutboundLink extends Link implements Carrier {
   }
 
   protected handle({ type, number, topic, payload, text }: Frame): void {
-    if (type === FRAME.response) return this.requests.get(number)?.respond(text ?? payload)
+    if (type === FRAME.response)
+      return this.requests.get(number)?.respond(text ?? payload, topic === NULL_RESPONSE)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
     const isCurrent = this.state !== 'retired' && this.hasTopics

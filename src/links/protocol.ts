@@ -118,6 +118,9 @@ export interface Frame {
   readonly headers?: string | undefined
 }
 
+/** The topic of a response whose handler returned null. Its payload is empty, which callers of 0.4 rely on. */
+export const NULL_RESPONSE = 'null'
+
 export const EMPTY = new Uint8Array(0)
 
 /** False for agents of Serf and Folkmoot, for Consul, and for Folkmoot 0.3 and older. */

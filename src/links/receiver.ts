@@ -9,7 +9,7 @@ import { Inbox } from './inbox.ts'
 import type { Link } from './link.ts'
 import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Subscriptions } from './subscriptions.ts'
-import type { LinkInfo, MessageHandler, Subscription } from './types.ts'
+import type { LinkInfo, MessageHandler, SubscribeOptions, Subscription } from './types.ts'
 import type { Wire } from './wire.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
@@ -51,8 +51,8 @@ export class Receiver implements InboundEvents {
     return this.#subscriptions.has(topic)
   }
 
-  subscribe(topic: string, handler: MessageHandler): Subscription {
-    return this.#subscriptions.add(topic, handler)
+  subscribe(topic: string, handler: MessageHandler, options?: SubscribeOptions): Subscription {
+    return this.#subscriptions.add(topic, handler, options)
   }
 
   receive(mail: Exclude<FromRelay, { type: 'link-keys' }>): void {

@@ -19,6 +19,12 @@ class ReceivedReply extends LinkPayload implements Reply {
   }
 }
 
+class NullReply extends ReceivedReply {
+  override json<Value = unknown>(): Value {
+    return JSON.parse('null')
+  }
+}
+
 /** The link on which a request was sent. */
 export interface Carrier {
   /** `isAbandoned`: the request was settled without a word from its receiver. */
@@ -31,7 +37,7 @@ export interface RequestCall extends Delivery {
   readonly key: string | undefined
   readonly timeout: number
   readonly signal: AbortSignal | undefined
-  resolve(reply: Reply): void
+  resolve(reply: Reply | Promise<never>): void
   reject(error: unknown): void
 }
 
@@ -43,6 +49,8 @@ export class Request extends Outgoing {
   carrier: Carrier | undefined
   /** The queue that it was last added to. */
   outbox: Outbox | undefined
+  /** Whether `request()` has returned, so that its caller is no longer on the stack. */
+  hasReturned = false
   readonly #context: LinkContext
   readonly #pending: IdMap<Request>
   readonly #ignoreSignal: (() => void) | undefined
@@ -65,11 +73,11 @@ export class Request extends Outgoing {
     return this.startedAt + this.call.timeout
   }
 
-  respond(payload: Uint8Array | string): void {
+  respond(payload: Uint8Array | string, isNull: boolean): void {
     if (!this.#settle(false)) return
     const { counters, environment } = this.#context
     counters.observe('links.request.ms', environment.now() - this.startedAt)
-    this.call.resolve(new ReceivedReply(this.call.member, payload))
+    this.call.resolve(new (isNull ? NullReply : ReceivedReply)(this.call.member, payload))
   }
 
   /** Fails the request for a reason that this process has detected. */
@@ -88,7 +96,9 @@ export class Request extends Outgoing {
 
   #reject(reason: RequestFailure, mayHaveRun: boolean, detail?: string | RemoteError): void {
     this.#context.counters.add(`links.requests.failed{reason=${reason}}`)
-    this.call.reject(new RequestFailed(this.call, reason, mayHaveRun, detail))
+    const error = new RequestFailed(this.call, reason, mayHaveRun, detail)
+    if (this.hasReturned) this.call.resolve(throwAtCaller(error))
+    else this.call.reject(error)
   }
 
   #settle(isAbandoned: boolean): boolean {
@@ -100,6 +110,17 @@ export class Request extends Outgoing {
     this.carrier?.onSettled(this.id, isAbandoned)
     return true
   }
+}
+
+/**
+ * Gives an error the stack of the functions that await the result, at no cost to requests that succeed.
+ * V8 finds them once the promise of the request follows this one, which takes a microtask.
+ */
+async function throwAtCaller(error: Error): Promise<never> {
+  await undefined
+  await undefined
+  Error.captureStackTrace(error, throwAtCaller)
+  throw error
 }
 
 /** Removes and returns the requests in a queue, or those of one topic. */

@@ -137,6 +137,7 @@ export class Sender {
       if (member !== undefined && member.status !== 'alive') request.fail('not-alive')
       else if (member !== undefined && !supportsLinks(member)) request.fail('no-links')
       else this.destination(name).request(request)
+      request.hasReturned = true
     })
   }
 

@@ -1,19 +1,22 @@
 /** The handlers of this process, and what the publishers know of them. */
+
 import { InvalidArgument } from '../errors/errors.ts'
+import { assertKnownOptions, assertSignal } from '../options/checks.ts'
+import { onAbort } from '../util/abort-signals.ts'
 import { BoundedSet } from '../util/bounded-map.ts'
 import type { LinkContext } from './context.ts'
 import type { InboundLink } from './inbound-link.ts'
 import type { HandlerTable } from './inbox.ts'
 import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
 import { TopicAnnouncer } from './topic-announcer.ts'
-import type { MessageHandler, Subscription } from './types.ts'
+import type { MessageHandler, SubscribeOptions, Subscription } from './types.ts'
 
 const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096
 
 interface Topic {
   /** An object for each subscription, since one function can subscribe twice. */
-  readonly entries: Set<{ readonly handler: MessageHandler }>
+  readonly entries: Set<{ readonly handler: MessageHandler; readonly ignoreSignal: (() => void) | undefined }>
   /** Made when a message needs it, so that a change does not copy all handlers. */
   handlers: readonly MessageHandler[] | undefined
 }
@@ -51,26 +54,31 @@ export class Subscriptions implements HandlerTable {
     return topic?.handlers
   }
 
-  add(name: string, handler: MessageHandler): Subscription {
+  add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
     checkTopic('subscribe', name)
     if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
+    assertKnownOptions('subscribe', options, ['signal'])
+    const { signal } = options
+    assertSignal('subscribe', signal)
+    if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
     const topic = this.#topics.get(name) ?? { entries: new Set(), handlers: undefined }
     if (topic.entries.size === 0 && this.#topics.size >= MAX_TOPICS)
       throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
     const ready = this.#confirmSoon()
-    const entry = { handler }
+    const entry = { handler, ignoreSignal: signal && onAbort(signal, () => close()) }
     topic.entries.add(entry)
     topic.handlers = undefined
     this.#topics.set(name, topic)
     if (topic.entries.size === 1) this.#announce(name, true)
     const close = (): void => {
       if (!topic.entries.delete(entry)) return
+      entry.ignoreSignal?.()
       topic.handlers = undefined
       if (topic.entries.size > 0) return
       this.#topics.delete(name)
       this.#announce(name, false)
     }
-    return { ready, close }
+    return subscriptionOf(ready, close)
   }
 
   /** These senders will dial this new process of a share. `isFirst`: no link has been accepted yet. */
@@ -111,6 +119,7 @@ export class Subscriptions implements HandlerTable {
 
   close(): void {
     this.stopWaiting()
+    for (const { entries } of this.#topics.values()) for (const entry of entries) entry.ignoreSignal?.()
     for (const resolve of this.#readies.values()) resolve()
   }
 
@@ -177,6 +186,10 @@ export class Subscriptions implements HandlerTable {
     for (const link of this.#watchers.keys()) if (!hasConfirmed(link, version)) return false
     return this.#expected.size === 0
   }
+}
+
+function subscriptionOf(ready: Promise<void>, close: () => void): Subscription {
+  return { ready, close, [Symbol.dispose]: close }
 }
 
 function hasConfirmed({ confirmedVersion = -1 }: InboundLink, version: number): boolean {

@@ -42,7 +42,7 @@ export interface Message extends Payload {
 }
 
 /**
- * The return value is the response to a request: a string, a Uint8Array or nothing, or a promise of
+ * The return value is the response to a request: a `Sendable` or nothing, or a promise of
  * these. For a published message, a returned promise only counts for backpressure and `drain()`.
  */
 export type MessageHandler = (message: Message) => unknown
@@ -55,12 +55,19 @@ export interface Subscription {
   readonly ready: Promise<void>
   /** Removes the handler. Running calls continue. */
   close(): void
+  /** Calls `close()` at the end of a `using` block. */
+  [Symbol.dispose](): void
+}
+
+export interface SubscribeOptions {
+  /** Closes the subscription when it aborts, or at once if it already has. */
+  signal?: AbortSignal | undefined
 }
 
 export interface RequestOptions {
   /** In milliseconds. Default 5,000. */
-  timeout?: number
-  signal?: AbortSignal
+  timeout?: number | undefined
+  signal?: AbortSignal | undefined
   /**
    * For a member with the option `share`: requests with the same key go to the same process.
    * Default: round-robin.
@@ -70,7 +77,7 @@ export interface RequestOptions {
   headers?: MessageHeaders | undefined
 }
 
-/** The response to a request. */
+/** The response to a request. If the handler returned null, the payload is empty and `json()` returns null. */
 export interface Reply extends Payload {
   /** The name of the member that responded. */
   readonly from: string

@@ -9,6 +9,8 @@ import { messageOf } from '../util/error-text.ts'
  */
 export type Sendable = string | Uint8Array | number | boolean | null | object
 
+/** The headers of a message, as JSON. */
+export const MAX_HEADERS_BYTES = 8 * 1024
 /** Deeper values, which include all cycles, take the slow path. */
 const MAX_FAST_DEPTH = 32
 const MAX_PATH_LENGTH = 200

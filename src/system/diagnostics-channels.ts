@@ -1,8 +1,9 @@
 /**
  * Diagnostics channels: `folkmoot:TYPE` for each type of event, with `{ cluster, event }`. Without
- * subscribers no event is decoded for them.
+ * subscribers no event is decoded for them. Requests, messages and handlers have tracing channels.
  */
-import { channel } from 'node:diagnostics_channel'
+import { type Channel, channel } from 'node:diagnostics_channel'
+import type { MainThread, TracingChannel } from '../cluster/environment.ts'
 import type { ClusterEvents } from '../cluster/event-types.ts'
 
 /** All events of a cluster. `invalid` belongs to `typed()`, which has no channel. */
@@ -52,4 +53,38 @@ export function isTraced(type?: keyof ClusterEvents): boolean {
 
 export function trace(type: keyof ClusterEvents, message: { cluster: unknown; event: unknown }): void {
   CHANNELS.get(type)?.publish(message)
+}
+
+class Tracing implements TracingChannel {
+  readonly start: Channel
+  readonly end: Channel
+  readonly asyncStart: Channel
+  readonly asyncEnd: Channel
+  readonly error: Channel
+
+  /** The five channels of `tracingChannel(name)`, whose `hasSubscribers` some runtimes lack. */
+  constructor(name: string) {
+    this.start = channel(`tracing:${name}:start`)
+    this.end = channel(`tracing:${name}:end`)
+    this.asyncStart = channel(`tracing:${name}:asyncStart`)
+    this.asyncEnd = channel(`tracing:${name}:asyncEnd`)
+    this.error = channel(`tracing:${name}:error`)
+  }
+
+  get hasSubscribers(): boolean {
+    const { start, end, asyncStart, asyncEnd, error } = this
+    return (
+      start.hasSubscribers ||
+      end.hasSubscribers ||
+      asyncStart.hasSubscribers ||
+      asyncEnd.hasSubscribers ||
+      error.hasSubscribers
+    )
+  }
+}
+
+export const tracing: MainThread['tracing'] = {
+  request: new Tracing('folkmoot:request'),
+  publish: new Tracing('folkmoot:publish'),
+  handler: new Tracing('folkmoot:handler'),
 }

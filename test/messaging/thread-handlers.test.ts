@@ -25,6 +25,8 @@ test('responds to a request from a thread, until the handler is stopped', async 
     type: 'message',
     topic: 'who',
     source: 'one',
+    process: one.processId,
+    headers: {},
     isRequest: true,
     text: 'hello',
     bufferBytes: 5,

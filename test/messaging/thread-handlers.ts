@@ -2,11 +2,24 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread } from 'node:worker_threads'
-import type { HandledMessage } from 'folkmoot'
+import type { HandledEvent, HandledMessage } from 'folkmoot'
 
 export function describe({ payload, ...fields }: HandledMessage): string {
   const text = Buffer.from(payload).toString()
   return JSON.stringify({ ...fields, text, bufferBytes: payload.buffer.byteLength, isMainThread })
+}
+
+/** Returns the value that the payload has as JSON. */
+export function parse({ payload }: HandledEvent | HandledMessage): unknown {
+  return JSON.parse(Buffer.from(payload).toString())
+}
+
+export function headersOf({ headers }: HandledMessage): object {
+  return { headers, at: new Date(0) }
+}
+
+export function map(): object {
+  return { byName: new Map() }
 }
 
 export function fail(): never {

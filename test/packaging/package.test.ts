@@ -34,6 +34,7 @@ const skip = await withoutRegistry()
  */
 const MAX_PACKAGE_BYTES = 10_000_000
 const MOST_DEPENDENCIES = 3
+const PEERS = { 'socket.io': 'socket.io-adapter', opentelemetry: '@opentelemetry/api' }
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')
 
@@ -328,7 +329,7 @@ test('has declarations that import only themselves and Node', { skip }, async ()
     assert.deepEqual(
       named.filter((specifier) => !/^(node:|\.\.?\/)/.test(specifier)),
       // Only users of this entry point have its peer dependency.
-      name.startsWith('lib/socket.io.') ? ['socket.io-adapter'] : [],
+      Object.entries(PEERS).flatMap(([entry, peer]) => (name.startsWith(`lib/${entry}.`) ? [peer] : [])),
       name,
     )
   }

@@ -270,7 +270,7 @@ export async function folderWithSocketIo(
   const folder = folderIn(t, installed, files)
   const modules = join(folder, 'node_modules')
   cpSync(join(installed, 'node_modules', 'folkmoot'), join(modules, 'folkmoot'), { recursive: true })
-  for (const name of ['socket.io', 'socket.io-adapter'])
+  for (const name of ['socket.io', 'socket.io-adapter', '@opentelemetry'])
     symlinkSync(join(root, 'node_modules', name), join(modules, name))
   return folder
 }

@@ -32,7 +32,10 @@ type AllOptions =
   | folkmoot.JoinOptions
   | folkmoot.MemberFilter
   | folkmoot.NearestOptions
+  | folkmoot.PublishOptions
   | folkmoot.QueryOptions
+  | folkmoot.RequestOptions
+  | folkmoot.SubscribeOptions
   | folkmoot.RejoinOptions
   | folkmoot.RotationOptions
   | folkmoot.SignalOptions

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { MainThread } from '../../src/cluster/environment.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { isTraced, trace } from '../../src/system/diagnostics-channels.ts'
+import { isTraced, trace, tracing } from '../../src/system/diagnostics-channels.ts'
 import { defer, showWarning, warn } from '../../src/system/event-loop.ts'
 import {
   clearTimeout,
@@ -57,6 +57,7 @@ export const mainThread: MainThread = {
   randomKey: () => Uint8Array.from(randomBytes(KEY_BYTES)),
   isTraced,
   trace,
+  tracing,
   raise: (error) => {
     queueMicrotask(() => {
       throw error

@@ -26,7 +26,7 @@ export function simulatedHandlers(module: string, name: string, parts: HandlerPa
       loading ??= parts.hold(import(url))
       const handler = (await loading)[name]
       if (typeof handler !== 'function') throw new TypeError(`${module} has no function ${name}`)
-      return within(parts, timeout, () => handler(structuredClone(event)))
+      return structuredClone(await within(parts, timeout, () => handler(structuredClone(event))))
     },
     close: async () => undefined,
   }

@@ -133,3 +133,60 @@ test('reports each change of a result, also after long silence, and nothing else
   }
   assert.deepEqual(await after(restart), [true, 'n1', 'n3'])
 })
+
+test('copies the headers at the call, and passes empty values with an empty payload', async (t) => {
+  const { sim, a, b } = await scene(t)
+  b.subscribe('t', ({ headers }) => headers)
+  const headers = { id: '', Id: ' padded ' }
+  const requests = ['', '1'].map((id) =>
+    a.request('n2', 't', undefined, { headers: Object.assign(headers, { id }) }),
+  )
+  assert.deepEqual(
+    (await sim.settled(Promise.all(requests))).map((reply) => reply.json()),
+    ['', '1'].map((id) => ({ id, Id: ' padded ' })),
+  )
+})
+
+test('lists only the new process of a member that restarts at once, or after a leave', async (t) => {
+  const { sim, a } = await scene(t)
+  const node = sim.nodes[1]
+  const serve = () => node.cluster.subscribe('t', () => node.cluster.processId)
+  let known = await sim.settled(a.subscribers('t'))
+  a.on('subscribers-changed', async () => {
+    known = await a.subscribers('t')
+  })
+  const leave = () => sim.settled(node.cluster.drain()).then(() => node.kill())
+  serve()
+  for (const stop of [() => node.kill(), leave, () => node.kill()]) {
+    await stop()
+    await node.restart()
+    serve()
+    await sim.until(() => known.length === 1 && known[0].process === node.cluster.processId, '10s')
+    assert.equal((await sim.settled(a.request(known[0], 't'))).json(), node.cluster.processId)
+  }
+})
+
+test('lists a subscriber again after a partition, with the topics that it has changed meanwhile', async (t) => {
+  const { sim, a, b, names } = await scene(t)
+  const before = b.subscribe('before', () => undefined)
+  assert.deepEqual(await names('before'), ['n2'])
+  for (const length of ['3s', '11m'] as const) {
+    sim.partition([sim.nodes[1]], [sim.nodes[0], sim.nodes[2]])
+    before.close()
+    b.subscribe(length, () => undefined)
+    await sim.advance(length)
+    sim.heal()
+    await sim.until(() => a.members({ status: 'alive' }).length === 3, '5m')
+    await sim.advance('15s')
+    assert.deepEqual([await names('before'), await names(length)], [[], ['n2']])
+  }
+})
+
+test('lists a subscriber of thousands of topics after the links have been idle', async (t) => {
+  const { sim, b, names } = await scene(t)
+  for (let i = 0; i < 3_000; i++) b.subscribe(`device ${i}`, () => undefined)
+  assert.deepEqual(await names('device 2999'), ['n2'])
+  await sim.advance('11m')
+  b.subscribe('late', () => undefined)
+  assert.deepEqual([await names('device 0'), await names('late')], [['n2'], ['n2']])
+})

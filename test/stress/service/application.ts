@@ -24,6 +24,7 @@ import {
 } from './contract.ts'
 import { decodePost, encodePost, Stream } from './rooms.ts'
 import { Tally } from './tally.ts'
+import { startTracing } from './tracing.ts'
 
 /** Where the errors of handlers go: to a `handler-failed` listener, a logger, or process warnings. */
 export type Reporting = 'listener' | 'logger' | 'warnings'
@@ -188,6 +189,7 @@ function sendOne({ to, kind }: Burst, payload: Buffer, index: number): Promise<u
 }
 
 const CONTROLS = {
+  takeSpans: await startTracing(library, cluster, app, tally),
   async start() {
     return { url: await app.listen({ host: ip, port: 0 }), address: `${ip}:${cluster.localMember().port}` }
   },

@@ -13,6 +13,8 @@ export const RULES = {
   once: 'a request runs at most once, and not at all unless mayHaveRun',
   handlerContext: 'handlers and listeners have a clean context',
   callerContext: 'a caller keeps its context',
+  spanParent: "each handler's span has its caller's span as parent",
+  relay: 'a trace leads through three processes, and through a request to the own member',
   payload: 'a payload arrives unchanged and belongs to its handler',
   order: 'messages arrive in order, at most once',
   loss: 'no loss is silent',

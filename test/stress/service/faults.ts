@@ -1,9 +1,11 @@
 /** The faults of the scenario `service`. Each round plays all of `FAULTS`, with customers visiting. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../../helpers/eventually.ts'
 import type { Burst } from './contract.ts'
 import type { Customers } from './customers.ts'
 import type { Instance } from './instance.ts'
+import { relay } from './relay.ts'
 import type { Tally } from './tally.ts'
 
 export const MIB = 2 ** 20
@@ -96,6 +98,7 @@ const garbage: Fault = async ({ sender, instances }) => {
 }
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
+  relay,
   garbage,
   pause,
   'small messages for a blocked process': backlog({ kind: 'archive', count: 16_000, bytes: 256 }),

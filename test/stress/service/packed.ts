@@ -17,7 +17,7 @@ export function installPacked(checkout: string, folder: string): string {
   const tarball = execFileSync('npm', ['pack', ...flags], { cwd: staged, encoding: 'utf8' }).trim()
   mkdirSync(installed, { recursive: true })
   execFileSync('tar', ['-xzf', join(staged, tarball), '-C', installed, '--strip-components=1'])
-  for (const dependency of Object.keys(manifest.dependencies))
+  for (const dependency of [...Object.keys(manifest.dependencies), '@opentelemetry'])
     symlinkSync(join(checkout, 'node_modules', dependency), join(folder, 'node_modules', dependency))
   return pathToFileURL(createRequire(join(folder, 'application.js')).resolve('folkmoot')).href
 }
