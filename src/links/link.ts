@@ -229,9 +229,8 @@ export abstract class Link implements FrameSink {
     this.send(FRAME.sync)
   }
 
-  /** Asks for a reply although all was confirmed. Until it comes, the link counts as not delivered. */
+  /** Asks for a reply to the frames that are queued now. Until it comes, the link counts as not delivered. */
   ping(): void {
-    if (!this.isDelivered) return
     this.#dataThrough = this.window.sent + 1
     this.sync()
   }

@@ -254,13 +254,16 @@ export class Peer implements LinkOwner {
 
   onTopics(topics: ReadonlySet<string>): void {
     this.topics = topics
-    if (!this.skipped.isEmpty) this.onOverdue(topics)
+    this.onOverdue(topics)
     this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
     if (this.#link?.state === 'open') this.#group.onOutcome()
   }
 
   onOverdue(topics: ReadonlySet<string> | undefined): void {
-    this.hasGap ||= topics === undefined ? !this.skipped.isEmpty : this.skipped.includesAny(topics)
+    if (topics === undefined ? this.skipped.isEmpty : !this.skipped.includesAny(topics)) return
+    // One report covers all that was skipped until now.
+    this.skipped.clear()
+    this.hasGap = true
     this.advance()
   }
 

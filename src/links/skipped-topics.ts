@@ -34,6 +34,10 @@ export class SkippedTopics {
     return false
   }
 
+  clear(): void {
+    this.#checkOf.clear()
+  }
+
   /** Returns the number of the check. */
   startCheck(): number {
     return this.#nextCheck++

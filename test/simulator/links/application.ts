@@ -123,7 +123,12 @@ export class Application {
   ): Promise<void> {
     const sent = this.#next(topic, bytes)
     const members = this.#cluster.members(filter).filter(({ status }) => status === 'alive')
-    this.record({ type: 'publish', ...sent, members: members.map(({ name }) => name) })
+    this.record({
+      type: 'publish',
+      ...sent,
+      isBroadcast: filter?.name === undefined,
+      members: members.map(({ name }) => name),
+    })
     const payload = payloadOf([sent.id, sent.bytes, handlerMs, 0])
     const published = this.#cluster.publish(topic, payload, filter)
     payload.fill(0)

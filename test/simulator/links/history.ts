@@ -20,7 +20,7 @@ export type Fact =
   | { type: 'stall' | 'resume' }
   | { type: 'subscribed' | 'unsubscribed'; topic: string }
   /** `members`: those that match the filter and have not left. */
-  | ({ type: 'publish'; members: readonly string[] } & Sent)
+  | ({ type: 'publish'; members: readonly string[]; isBroadcast: boolean } & Sent)
   | { type: 'published'; id: string }
   /** `expected`: the outcome without faults. `isReady`: the caller listed the member as ready. */
   | ({ type: 'request'; member: string; isReady: boolean; timeoutMs: number; expected: Outcome } & Sent)

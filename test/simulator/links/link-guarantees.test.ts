@@ -58,6 +58,10 @@ test('reports messages that a subscription has missed while a handshake failed',
   for (const seed of [406, 864]) assert.deepEqual((await runSharedLinks(seed)).violations, [])
 })
 
+test('reports no loss for a subscription during a key rotation', async () => {
+  for (const seed of [55, 123]) assert.deepEqual((await runLinks(seed)).violations, [])
+})
+
 test('repeats a seed exactly', async () => {
   const play = async () => (await runLinks(SEED, ['random faults'])).entries
   assert.deepEqual(await play(), await play())

@@ -51,6 +51,21 @@ function* undelivered(history: History): Iterable<Due> {
   }
 }
 
+/** Whether a member has published on a topic of a process before it listed that process. */
+function wasUnlisted(history: History, receiver: string, source: string, before: number): boolean {
+  const topics = history.by('subscribed', receiver).map(({ topic }) => topic)
+  return history
+    .all('publish')
+    .some(
+      ({ process, topic, members, isBroadcast, at }) =>
+        isBroadcast &&
+        at <= before &&
+        history.memberOf(process) === source &&
+        topics.includes(topic) &&
+        !members.includes(history.memberOf(receiver)),
+    )
+}
+
 /** The requests that have settled. */
 function* exchanges(history: History): Iterable<[Recorded<'request'>, Recorded<'response'>]> {
   for (const response of history.all('response')) yield [history.of('request', response.id)[0], response]
@@ -107,7 +122,7 @@ export const SAFETY: Rules = {
         if (topic !== message.topic || index < message.index || index > (report?.index ?? index)) return false
         const sent = history.sent(id)
         // The exception that guarantee 3 states: a message to one name does not wait for a late subscription.
-        if (topic === CHANGING_TOPIC && sent?.type === 'publish' && sent.members.length === 1) return false
+        if (topic === CHANGING_TOPIC && sent?.type === 'publish' && !sent.isBroadcast) return false
         return sent?.process === message.process && sent.sequence > message.sequence
       })
       const bothRun =
@@ -141,7 +156,8 @@ export const TIMING: Rules = {
         yield `${receiver} missed ${message.id}`
     }
     for (const { process, source, at } of history.all('messages-lost'))
-      if (history.isCalm(0, at)) yield `${process} reported a loss from ${source}`
+      if (history.isCalm(0, at) && !wasUnlisted(history, process, source, at))
+        yield `${process} reported a loss from ${source}`
   },
 
   *'4: in a healthy cluster a request has the result of its handler'(history) {
