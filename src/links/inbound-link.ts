@@ -174,7 +174,10 @@ export class InboundLink extends Link implements Caller {
       case FRAME.gap:
         if (!this.#claimOrigin()) return
         if (frame.type === FRAME.message) this.origin.owesGoodbye = true
-        else if (frame.type === FRAME.gap && frame.topic === '') this.#onAccounted()
+        else if (frame.type === FRAME.gap && frame.topic === '') {
+          this.#onAccounted()
+          this.context.gapReported(this.origin.name)
+        }
         return this.#inbox.receive(frame, this)
       case FRAME.complete:
         if (this.#serial >= this.origin.newestLink && this.#claimOrigin()) this.#onAccounted()

@@ -168,6 +168,11 @@ export class Sender {
     for (const peer of this.#destinations.get(name)?.peers ?? []) peer.onRestart(processId)
   }
 
+  /** The member can be reached again, and its processes may have changed. */
+  retryNow(name: string): void {
+    for (const peer of this.#destinations.get(name)?.peers ?? []) peer.retryNow()
+  }
+
   wake(now: number): void {
     const earliest = now + Math.min(TIMEOUT_SLACK.maxMs, this.requests.size / TIMEOUT_SLACK.requestsPerMs)
     for (const request of this.requests.values()) {

@@ -404,3 +404,22 @@ test('learns at once that a process which was not attached for long has returned
   await world.run(100)
   assert.deepEqual(states(), ['open', 'open'])
 })
+
+test('drops a killed host process as soon as its successor reports the crash', async () => {
+  const world = new LinkWorld()
+  const [a, killed] = [world.add('a'), world.add('b', { share: 'web' })]
+  const { host } = killed
+  const successor = host.attach()
+  await world.outcome(a.request('b', 'unknown'))
+  host.stop()
+  killed.kill()
+  await world.run(800)
+  host.start()
+  successor.links.sender.reportLoss(world.members)
+  await world.run(100)
+  const { listedPeers } = a.links.sender.destination('b')
+  assert.deepEqual(
+    listedPeers.map(({ processId }) => processId),
+    [successor.id],
+  )
+})
