@@ -19,7 +19,7 @@ let claimed = 0
 
 cluster.subscribe(JOB, (message) => {
   claimed = Math.max(claimed, message.json())
-  return JSON.stringify({ claimed, owner: cluster.owner(JOB)?.name })
+  return { claimed, owner: cluster.owner(JOB)?.name }
 })
 
 /** Exchanges `claimed` with all live members. Returns whether they all see this member as the owner. */

@@ -34,7 +34,7 @@ cluster.subscribe('room', async (message) => {
   const room = rooms.get(name)
   if (room === undefined || !isOwner(NAME, name)) throw tryAgain()
   if (text !== undefined) room.messages = [...room.messages, text].slice(-MAX_MESSAGES)
-  return JSON.stringify({ owner: NAME, ...room })
+  return { owner: NAME, ...room }
 })
 
 /** State moves only in the response to `take`, so two members never hold the same copy. */
@@ -63,7 +63,7 @@ async function fetchRoom(name) {
 async function askOwner(name, text) {
   for (const deadline = Date.now() + RETRY_FOR_MS; ; await sleep(50)) {
     try {
-      return await cluster.request(cluster.owner(name), 'room', JSON.stringify({ name, text }))
+      return await cluster.request(cluster.owner(name), 'room', { name, text })
     } catch (error) {
       const hadNoEffect = error.mayHaveRun === false || error.cause?.code === 'TRY_AGAIN'
       if (!hadNoEffect || Date.now() > deadline || cluster.owner(name) === undefined) throw error
