@@ -134,6 +134,15 @@ test('reports each change of a result, also after long silence, and nothing else
   assert.deepEqual(await after(restart), [true, 'n1', 'n3'])
 })
 
+test('passes values and headers to and from a simulated handler thread', async (t) => {
+  const { sim, a, b } = await scene(t)
+  const module = new URL('../../messaging/thread-handlers.js', import.meta.url)
+  b.handle('message', 't', { module, export: 'headersOf' })
+  const [target] = await sim.settled(a.subscribers('t'))
+  const reply = await sim.settled(a.request(target, 't', { id: 7 }, { headers: { tenant: 'acme' } }))
+  assert.deepEqual(reply.json(), { headers: { tenant: 'acme' }, at: '1970-01-01T00:00:00.000Z' })
+})
+
 test('copies the headers at the call, and passes empty values with an empty payload', async (t) => {
   const { sim, a, b } = await scene(t)
   b.subscribe('t', ({ headers }) => headers)
