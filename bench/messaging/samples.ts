@@ -7,7 +7,7 @@ import type { Workload } from './workloads.ts'
 
 /** Compiling has ended when this many samples in a row save less than 5% of the CPU time. */
 const STEADY_SAMPLES = 2
-const MIN_WARM_UP_SAMPLES = 4
+const MIN_WARM_UP_SAMPLES = 6
 const MAX_WARM_UP_SAMPLES = 15
 
 export interface Sample {
