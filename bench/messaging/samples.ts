@@ -5,10 +5,12 @@ import { longPath } from './long-path.ts'
 import { LOOPBACK, System } from './system.ts'
 import type { Workload } from './workloads.ts'
 
-/** Compiling has ended when this many samples in a row save less than 5% of the CPU time. */
-const STEADY_SAMPLES = 2
-const MIN_WARM_UP_SAMPLES = 6
-const MAX_WARM_UP_SAMPLES = 15
+/** The threads that compile, and collect garbage. Before Node.js 24 they have no name. */
+const V8_THREADS = 'V8Worker'
+/** Compiling has ended when they have less than this share of the CPU time in two samples in a row. */
+const MAX_V8_SHARE = 0.04
+/** Garbage collection alone can exceed that share. */
+const WARM_UP_SAMPLES = { min: 5, max: 20 } as const
 
 export interface Sample {
   perSecond: number
@@ -34,13 +36,13 @@ async function sample(workload: Workload, system: System): Promise<Sample> {
 }
 
 async function warmUp(workload: Workload, system: System): Promise<void> {
-  let least = Number.POSITIVE_INFINITY
-  for (let count = 1, steady = 0; count <= MAX_WARM_UP_SAMPLES; count++) {
-    const { cpuMicroseconds } = await sample(workload, system)
-    steady = cpuMicroseconds > least * 0.95 ? steady + 1 : 0
-    least = Math.min(least, cpuMicroseconds)
-    // On a long path the network sets the pace, and one sample opens the windows.
-    if (workload.path !== undefined || (count >= MIN_WARM_UP_SAMPLES && steady >= STEADY_SAMPLES)) return
+  for (let count = 1, calm = 0; count <= WARM_UP_SAMPLES.max; count++) {
+    const [v8Before, allBefore] = [system.cpuMicroseconds(V8_THREADS), system.cpuMicroseconds()]
+    await workload.run(system, workload.sampleMs)
+    const share = (system.cpuMicroseconds(V8_THREADS) - v8Before) / (system.cpuMicroseconds() - allBefore)
+    calm = share < MAX_V8_SHARE ? calm + 1 : 0
+    // On a long path the network sets the pace, and two samples open the windows.
+    if (workload.path === undefined ? count >= WARM_UP_SAMPLES.min && calm >= 2 : count === 2) return
   }
 }
 

@@ -39,9 +39,9 @@ export class System {
     await Promise.all(this.processes.map((one) => one.call('connect', this.addresses)))
   }
 
-  /** Of all threads of all processes so far, including the broker. */
-  cpuMicroseconds(): number {
-    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0)
+  /** Of all processes so far, including the broker: of all threads, or of those with a name. */
+  cpuMicroseconds(threadName?: string): number {
+    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid, threadName), 0)
   }
 
   async stop(): Promise<void> {

@@ -109,7 +109,7 @@ async function run({ size, tries, withRelease, rows, systems, log }: Context): P
   return {
     name: 'messaging',
     title: 'Requests and published messages',
-    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are unencrypted: nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is 0.4.0. Each system warms up until its CPU time stops falling. Then they take turns for ${rounds} rounds.`,
+    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are unencrypted: nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is 0.4.0. Each system warms up until V8 has stopped compiling, for at most 20 samples. Then they take turns for ${rounds} rounds.`,
     tables,
     plots: [],
     aims,
