@@ -112,11 +112,7 @@ export class FrameReader {
     } else {
       this.cost += this.#frameCost
       if (type === FRAME.headers) this.#headers = UTF8.decode(bytes.subarray(start, start + length))
-      else {
-        const text = hasUserPayload(type) ? textOf(bytes, start, length) : undefined
-        const payload = text === undefined ? copyOf(bytes, start, length) : EMPTY
-        this.#sink.onFrame({ type, number, topic, payload, text, textBytes: text ? length : 0, headers })
-      }
+      else this.#sink.onFrame(wholeFrame(type, number, topic, headers, bytes, start, length))
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
@@ -189,8 +185,20 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-function hasUserPayload(type: number): boolean {
-  return type === FRAME.request || type === FRAME.response || type === FRAME.message
+function wholeFrame(
+  type: number,
+  number: number,
+  topic: string,
+  headers: string | undefined,
+  bytes: Buffer,
+  start: number,
+  length: number,
+): Frame {
+  const isForApplication = type === FRAME.request || type === FRAME.response || type === FRAME.message
+  const text = isForApplication ? textOf(bytes, start, length) : undefined
+  const hasBytes = text === undefined && (length > 0 || isForApplication)
+  const payload = hasBytes ? copyOf(bytes, start, length) : EMPTY
+  return { type, number, topic, payload, text, textBytes: text === undefined ? 0 : length, headers }
 }
 
 /**

@@ -16,6 +16,7 @@ import { free } from './free.ts'
 
 /** Below about 30 reads a second, a second socket would save too little. */
 export const BUSY_LINK_READS = 64
+const READ_BUFFER_BYTES = 256 * 1024
 
 export async function linkStreams(
   settings: Settings,
@@ -33,6 +34,8 @@ export async function linkStreams(
   })
   connections.zones.bind(settings.bindIp)
   const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
+  // Links keep nothing of a chunk, so dialled sockets share one buffer. Accepted ones cannot.
+  const readBuffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
   let lastAccepted = 0
   return {
     listen: () =>
@@ -42,7 +45,15 @@ export async function linkStreams(
       }),
     dial: (stream, ip, port) => {
       const localAddress = sourceAddress(settings, ip)
-      connections.dial(stream, ip, port, { ...options, ...(localAddress !== undefined && { localAddress }) })
+      const callback = (length: number) => {
+        events.data(stream, readBuffer.subarray(0, length))
+        return true
+      }
+      connections.dial(stream, ip, port, {
+        ...options,
+        onread: { buffer: readBuffer, callback },
+        ...(localAddress !== undefined && { localAddress }),
+      })
     },
     write: (stream, bytes) => connections.write(stream, bytes),
     writev: (stream, pieces) => connections.writev(stream, pieces),

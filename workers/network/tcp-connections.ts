@@ -55,9 +55,12 @@ export class TcpConnections implements Streams {
   /** Writes the pieces with one system call. Returns whether the kernel has taken all bytes so far. */
   writev(stream: number, pieces: readonly Uint8Array[]): boolean {
     const socket = this.#sockets.get(stream)
-    socket?.cork()
-    for (const piece of pieces) this.write(stream, piece)
-    socket?.uncork()
+    if (pieces.length === 1) this.write(stream, pieces[0])
+    else {
+      socket?.cork()
+      for (const piece of pieces) this.write(stream, piece)
+      socket?.uncork()
+    }
     return socket?.writableLength === 0 && !socket.destroyed
   }
 
