@@ -99,6 +99,7 @@ export class Restore {
     members.setVersions(row, reader.versions, 0)
     members.port[row] = reader.port
     members.incarnation.set(row, reader.incarnation)
+    members.marks.list(row, reader.incarnation)
     members.setState(row, state, clock.now)
     this.#statuses.restore(row, status, statusTime)
     outbox.peerChanged(row)

@@ -23,9 +23,8 @@ export interface NameConflict {
 }
 
 /**
- * A member restarted before its failure was detected, and has lost its state. This is inferred from
- * a higher incarnation and a new join, so a member that changes its tags and rejoins within 5 s
- * looks the same.
+ * A member restarted before its failure was detected, and has lost its state. For Serf agents and
+ * members up to 0.4, this is inferred from a higher incarnation and a new join within 5 s.
  */
 export interface MemberRestart {
   readonly type: 'member-restart'

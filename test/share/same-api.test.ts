@@ -446,15 +446,15 @@ const EVENTS: Record<keyof ClusterEvents, Row> = {
     'left',
   ),
   'member-restart': {
-    play: async ({ cluster, visitor }) => {
+    play: async ({ cluster, visitor, start }) => {
       const other = await visitor()
-      const restarted: string[] = []
-      cluster.on('member-restart', ({ name }) => restarted.push(name))
-      // New tags and another join within five seconds look the same as a restart.
-      return eventually('the event member-restart', async () => {
-        await Promise.all([other.setTags({ at: String(Date.now()) }), other.join([addressOf(cluster)])])
-        return restarted.includes(nameOf(other))
+      const [name, bind] = [nameOf(other), addressOf(other)]
+      let again: Cluster | undefined
+      const event = await eventOf(cluster, 'member-restart', async () => {
+        await other.shutdown({ restart: true })
+        again = await start(name, { bind, seeds: [addressOf(cluster)] })
       })
+      return event.name === name && event.process === (await eventually('the start', () => again)).processId
     },
     expected: true,
   },

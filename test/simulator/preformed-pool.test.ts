@@ -85,7 +85,8 @@ function known({ inside }: SimulatedNode): Record<string, unknown> {
   const { members: table } = gossip.context
   const rows = [...Array(table.rowCount).keys()].filter((row) => table.isUsed(row))
   const members = rows.map((row) => {
-    const { name, address, meta, versions, ...numbers } = structuredClone(table.fields(row))
+    // Copies leave out the process marks, to save memory.
+    const { name, address, meta, versions, mark: _, ...numbers } = structuredClone(table.fields(row))
     assert.equal(table.find(name, 0, name.length), row)
     const serf = [table.status[row], table.statusTime(row), table.instance.get(row)]
     const host = dispatch.known.of(row)

@@ -129,7 +129,8 @@ export class Delivery {
 
   /** Queues a notice for the next delivery, which happens now if there is credit. */
   notice(notice: Notice): void {
-    this.#notices.add(notice)
+    // A dropped restart must still lead to `resync`.
+    if (this.#notices.add(notice)?.type === 'member-restart') this.#lagged += 1
     if (this.hasCredit) this.#release()
   }
 
@@ -285,10 +286,11 @@ export class WaitingNotices {
     return this.#waiting.length
   }
 
-  add(notice: Notice): void {
+  /** Returns the notice that was dropped for this one, if any. */
+  add(notice: Notice): Notice | undefined {
     if (notice.type === 'connection') this.#addChange(notice)
     else this.#waiting.push(notice)
-    if (this.#waiting.length > MAX_NOTICES) this.#dropOldest()
+    return this.#waiting.length > MAX_NOTICES ? this.#dropOldest() : undefined
   }
 
   /** Takes all notices, in order. */
@@ -309,8 +311,8 @@ export class WaitingNotices {
     if (earlier.previous !== change.connection) this.#waiting.push({ ...change, previous: earlier.previous })
   }
 
-  #dropOldest(): void {
+  #dropOldest(): Notice {
     const at = this.#waiting.findIndex(({ type }) => type !== 'connection')
-    this.#waiting.splice(at, 1)
+    return this.#waiting.splice(at, 1)[0]
   }
 }

@@ -21,6 +21,7 @@ import { toLatin } from '../../util/bytes.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import { formatAddress, formatIp } from '../../wire/address.ts'
 import { Claim, readAlive, writeAlive } from '../../wire/messages/claim.ts'
+import { markAt } from '../../wire/messages/process-mark.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import type { TcpStreams } from '../streams/tcp-streams.ts'
@@ -215,6 +216,7 @@ export class NameConflicts {
       port,
       meta: bytes.subarray(claim.metaStart, claim.metaEnd),
       versions: bytes.subarray(claim.versionsStart, claim.versionsEnd),
+      mark: markAt(bytes, claim.markAt),
     })
     return this.#writer.copy()
   }

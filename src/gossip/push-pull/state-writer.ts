@@ -83,6 +83,7 @@ export class StateWriter {
           port: members.port[row],
           versions: members.versions.bytes(members.versionSet.get(row)),
           state: members.state[row],
+          mark: members.mark(row),
         })
         count += 1
       }

@@ -4,7 +4,7 @@
  */
 import type { Claim } from './claim.ts'
 
-const FIELDS_PER_CLAIM = 11
+const FIELDS_PER_CLAIM = 12
 /**
  * The shortest accepted member: six versions and their key. This keeps a short message from
  * reserving memory for many members.
@@ -46,6 +46,7 @@ export class ClaimList {
     numbers[at + 8] = claim.metaEnd
     numbers[at + 9] = claim.versionsStart
     numbers[at + 10] = claim.versionsEnd
+    numbers[at + 11] = claim.markAt
     if (claim.bytes !== this.#bytes) this.#copies.set(this.#length, claim.bytes)
     this.#length += 1
     this.recordBytes +=
@@ -73,5 +74,7 @@ export class ClaimList {
     claim.metaEnd = numbers[at + 8]
     claim.versionsStart = numbers[at + 9]
     claim.versionsEnd = numbers[at + 10]
+    claim.markAt = numbers[at + 11]
+    claim.isEntry = true
   }
 }

@@ -7,6 +7,7 @@ import { MESSAGE } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, MEMBERLIST, PUSH_PULL_HEADER, PUSH_PULL_NODE, recordReader } from './fields.ts'
+import { type ProcessMark, skipMark, writeMark } from './process-mark.ts'
 
 const U8 = 0xff
 const U16 = 0xffff
@@ -50,6 +51,10 @@ export class Claim {
   metaNil = true
   versionsStart = 0
   versionsEnd = 0
+  /** The offset of the process mark; 0 without one. */
+  markAt = 0
+  /** Whether this is a member of a push/pull. */
+  isEntry = false
 
   reset(bytes: Uint8Array): void {
     this.bytes = bytes
@@ -64,6 +69,8 @@ export class Claim {
     this.metaStart = this.metaEnd = 0
     this.metaNil = true
     this.versionsStart = this.versionsEnd = 0
+    this.markAt = 0
+    this.isEntry = false
   }
 }
 
@@ -106,6 +113,7 @@ function aliveFields(claim: Claim, reader: Reader): void {
     else if (field === ALIVE_FIELD.Meta) meta(claim, reader)
     else if (field === ALIVE_FIELD.Node) node(claim, reader)
     else if (field === ALIVE_FIELD.Port) claim.port = reader.uint(U16)
+    else if (field === ALIVE_FIELD.P) claim.markAt = skipMark(reader)
     else versions(claim, reader)
   }
 }
@@ -130,6 +138,7 @@ function nodeFields(claim: Claim, reader: Reader): void {
     else if (field === NODE_FIELD.Name) node(claim, reader)
     else if (field === NODE_FIELD.Port) claim.port = reader.uint(U16)
     else if (field === NODE_FIELD.State) claim.state = Number(reader.int64())
+    else if (field === NODE_FIELD.P) claim.markAt = skipMark(reader)
     else versions(claim, reader)
   }
 }
@@ -200,9 +209,10 @@ export interface AliveFields {
   meta: Uint8Array | null
   /** Minimum, maximum and current version: of memberlist's protocol, then of Serf's. */
   versions: Uint8Array
+  mark?: ProcessMark | undefined
 }
 
-const { Addr, Incarnation, Meta, Node, Port, Vsn } = keysOf(MEMBERLIST.alive)
+const { Addr, Incarnation, Meta, Node, P, Port, Vsn } = keysOf(MEMBERLIST.alive)
 const { From, Sign, Witness } = keysOf(MEMBERLIST.suspect)
 const { Name, State } = keysOf(PUSH_PULL_NODE)
 const { Join, Nodes, UserStateLen } = keysOf(PUSH_PULL_HEADER)
@@ -210,7 +220,7 @@ const { Join, Nodes, UserStateLen } = keysOf(PUSH_PULL_HEADER)
 /** Writes an alive message with its type byte. */
 export function writeAlive(writer: Writer, fields: AliveFields): void {
   writer.byte(MESSAGE.alive)
-  writer.map(6)
+  writer.map(fields.mark === undefined ? 6 : 7)
   writeCommon(writer, fields)
   writer.key(Node)
   writer.raw(fields.name)
@@ -218,6 +228,7 @@ export function writeAlive(writer: Writer, fields: AliveFields): void {
   writer.uint(fields.port)
   writer.key(Vsn)
   writer.raw(fields.versions)
+  writeAnyMark(writer, fields.mark)
 }
 
 /** The evidence that a process has exited, and the name of a witness (empty for none). */
@@ -266,7 +277,7 @@ export function writePushPullHeader(
 
 /** Writes one member of a push/pull. */
 export function writePushPullNode(writer: Writer, fields: AliveFields & { state: number }): void {
-  writer.map(7)
+  writer.map(fields.mark === undefined ? 7 : 8)
   writeCommon(writer, fields)
   writer.key(Name)
   writer.raw(fields.name)
@@ -276,6 +287,7 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
   writer.uint(fields.state)
   writer.key(Vsn)
   writer.raw(fields.versions)
+  writeAnyMark(writer, fields.mark)
 }
 
 /**
@@ -285,9 +297,9 @@ export function writePushPullNode(writer: Writer, fields: AliveFields & { state:
 export function writeNodeFromSlab(
   writer: Writer,
   { bytes, address, name, meta, end }: RecordOffsets,
-  numbers: Pick<AliveFields, 'incarnation' | 'port' | 'versions'> & { state: number },
+  numbers: Pick<AliveFields, 'incarnation' | 'port' | 'versions' | 'mark'> & { state: number },
 ): void {
-  writer.map(7)
+  writer.map(numbers.mark === undefined ? 7 : 8)
   writer.key(Addr)
   writer.raw(bytes, address, name)
   writer.key(Incarnation)
@@ -302,6 +314,13 @@ export function writeNodeFromSlab(
   writer.uint(numbers.state)
   writer.key(Vsn)
   writer.raw(numbers.versions)
+  writeAnyMark(writer, numbers.mark)
+}
+
+function writeAnyMark(writer: Writer, mark: ProcessMark | undefined): void {
+  if (mark === undefined) return
+  writer.key(P)
+  writeMark(writer, mark)
 }
 
 function writeCommon(writer: Writer, fields: AliveFields): void {

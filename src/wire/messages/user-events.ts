@@ -6,9 +6,19 @@ import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
+import { markAt, type ProcessMark, skipMark, writeMark } from './process-mark.ts'
 
 const EMPTY = new Uint8Array(0)
+const U16 = 0xffff
 const U32 = 0xffff_ffff
+const MAX_ADDRESS_BYTES = 16
+
+/** The sender of a join intent. Its address tells it from a rival for its name. */
+export interface JoiningProcess {
+  mark: ProcessMark
+  address: Uint8Array
+  port: number
+}
 
 /** A join or leave intent. */
 export class IntentCursor {
@@ -43,6 +53,36 @@ function intentFields(intent: IntentCursor, reader: Reader): void {
       intent.nodeStart = reader.rawStart
       intent.nodeEnd = reader.rawEnd
     }
+  }
+}
+
+const JOIN = recordReader(SERF_MESSAGES.join)
+const JOIN_FIELD = indexesOf(SERF_MESSAGES.join)
+
+type JoinFields = Omit<JoiningProcess, 'mark'> & { markAt: number }
+
+/** The process in the body of a join intent; undefined if it has none, or a malformed one. */
+export function readJoiningProcess(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): JoiningProcess | undefined {
+  const fields: JoinFields = { markAt: 0, address: EMPTY, port: 0 }
+  const mark = readMessage(fields, bytes, start, end, joinFields) ? markAt(bytes, fields.markAt) : undefined
+  return mark && { mark, address: fields.address, port: fields.port }
+}
+
+function joinFields(fields: JoinFields, reader: Reader): void {
+  JOIN.begin(reader)
+  for (let field = JOIN.next(reader); field >= 0; field = JOIN.next(reader)) {
+    if (field === JOIN_FIELD.P) fields.markAt = skipMark(reader)
+    else if (field === JOIN_FIELD.Port) fields.port = reader.uint(U16)
+    else if (field === JOIN_FIELD.Addr) {
+      reader.raw()
+      const { rawBytes, rawStart, rawEnd } = reader
+      if (rawEnd - rawStart <= MAX_ADDRESS_BYTES)
+        fields.address = Uint8Array.from(rawBytes.subarray(rawStart, rawEnd))
+    } else reader.skip()
   }
 }
 
@@ -143,6 +183,7 @@ function timeField(time: { lamportTime: number }, reader: Reader): void {
 }
 
 const { LTime, Node, Prune } = keysOf(SERF_MESSAGES.leave)
+const { Addr, P, Port } = keysOf(SERF_MESSAGES.join)
 const { CC, Name, Payload, S, T, U } = keysOf(SERF_MESSAGES.userEvent)
 
 /** Writes a leave intent with Serf's type byte. */
@@ -158,10 +199,21 @@ export function writeLeave(
 }
 
 /** Writes a join intent with Serf's type byte. */
-export function writeJoin(writer: Writer, join: { lamportTime: number; name: Uint8Array }): void {
+export function writeJoin(
+  writer: Writer,
+  join: { lamportTime: number; name: Uint8Array },
+  sender?: JoiningProcess,
+): void {
   writer.byte(SERF.join)
-  writer.map(2)
+  writer.map(sender === undefined ? 2 : 5)
   writeIntent(writer, join)
+  if (sender === undefined) return
+  writer.key(Addr)
+  writer.raw(sender.address)
+  writer.key(Port)
+  writer.uint(sender.port)
+  writer.key(P)
+  writeMark(writer, sender.mark)
 }
 
 function writeIntent(writer: Writer, intent: { lamportTime: number; name: Uint8Array }): void {

@@ -110,7 +110,7 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
   const place = { ip: address, port }
   const previous = { ...place, incarnation: 1 }
   assert.deepEqual(restarts, [
-    { type: 'member-restart', name: 'two', ...place, incarnation, process: undefined, previous },
+    { type: 'member-restart', name: 'two', ...place, incarnation, process: again.processId, previous },
   ])
   assert.deepEqual(others, [])
 })

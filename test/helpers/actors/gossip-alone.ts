@@ -14,10 +14,18 @@ import { fillFrom, SeededRandom } from '../../../src/util/random.ts'
 import { PacketReader } from '../../../src/wire/framing/packet.ts'
 import { StreamReader } from '../../../src/wire/framing/stream-reader.ts'
 import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
+import { decodePacket, encodeTree } from '../../../src/wire/index.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAlive, writeSuspect } from '../../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../../src/wire/messages/pings.ts'
-import { type Origin, writeJoin, writeLeave, writeUserEvent } from '../../../src/wire/messages/user-events.ts'
+import type { ProcessMark } from '../../../src/wire/messages/process-mark.ts'
+import {
+  type JoiningProcess,
+  type Origin,
+  writeJoin,
+  writeLeave,
+  writeUserEvent,
+} from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { statsIn } from '../stats.ts'
 
@@ -44,6 +52,7 @@ export interface AliveFields {
   port?: number
   meta?: Uint8Array
   versions?: Uint8Array
+  mark?: ProcessMark
 }
 
 function written(write: (writer: Writer) => void): Uint8Array {
@@ -61,6 +70,7 @@ export const alive = (words: AliveFields): Uint8Array =>
       port: words.port ?? 7946,
       meta: words.meta ?? new Uint8Array(0),
       versions: words.versions ?? VERSIONS,
+      mark: words.mark,
     }),
   )
 export const suspect = (name: string, incarnation: number, from: string): Uint8Array =>
@@ -74,10 +84,10 @@ export const leaveIntent = (name: string, lamportTime: number): Uint8Array =>
     writer.byte(MESSAGE.user)
     writeLeave(writer, { lamportTime, name: utf8(name), prune: false })
   })
-export const joinIntent = (name: string, lamportTime: number): Uint8Array =>
+export const joinIntent = (name: string, lamportTime: number, sender?: JoiningProcess): Uint8Array =>
   written((writer) => {
     writer.byte(MESSAGE.user)
-    writeJoin(writer, { lamportTime, name: utf8(name) })
+    writeJoin(writer, { lamportTime, name: utf8(name) }, sender)
   })
 export const userEvent = (name: string, lamportTime: number, payload = '', origin?: Origin): Uint8Array =>
   written((writer) => {
@@ -255,12 +265,12 @@ export class LoneGossip {
     return [...last.values()]
   }
 
-  /** Every message that was gossiped so far, in hexadecimal and once. */
+  /** Every message that was gossiped so far, in hexadecimal and once, as Serf reads it. */
   get gossiped(): Set<string> {
     const messages = new Set<string>()
     const framing = { compression: true, label: new Uint8Array(0) }
     const packetReader = new PacketReader(framing, new Counters(), (_type, bytes, start, end) => {
-      messages.add(Buffer.from(bytes.subarray(start - 1, end)).toString('hex'))
+      messages.add(hex(withoutMark(bytes.subarray(start - 1, end))))
     })
     for (const mail of this.toDetector) {
       if (mail.type === 'send') eachOutgoing(mail.bytes, (message) => packetReader.read(message))
@@ -296,6 +306,17 @@ export class LoneGossip {
 }
 
 export const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+
+/** An alive message or a join intent without the fields that name its process. */
+export function withoutMark(message: Uint8Array): Uint8Array {
+  const tree = decodePacket(message)
+  const inner = tree.type === 'user' ? tree.payload : tree
+  if (!('type' in inner) || inner.type !== 'message' || !inner.fields || !('P' in inner.fields))
+    return message
+  const extra = inner.name === 'join' ? ['P', 'Addr', 'Port'] : ['P']
+  for (const field of extra) Reflect.deleteProperty(inner.fields, field)
+  return encodeTree(tree)
+}
 
 function eventsIn(bytes: Uint8Array): string[] {
   const events: string[] = []

@@ -4,7 +4,15 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { alive, dead, joinIntent, LoneGossip, leaveIntent } from '../../../helpers/actors/gossip-alone.ts'
+import type { ProcessMark } from '../../../../src/wire/messages/process-mark.ts'
+import {
+  alive,
+  dead,
+  hex,
+  joinIntent,
+  LoneGossip,
+  leaveIntent,
+} from '../../../helpers/actors/gossip-alone.ts'
 
 /** A cluster with a member that joined once, a minute ago. */
 function withPeer(): LoneGossip {
@@ -80,4 +88,66 @@ test('keeps at most 1,024 signs when 10,000 members restart at once', () => {
   for (let i = 0; i < 10_000; i++) lone.receive(alive({ incarnation: 2, name: `m${i}` }))
   for (let i = 0; i < 10_000; i++) lone.receive(joinIntent(`m${i}`, 9))
   assert.equal(restarts(lone).length, 1_024)
+})
+
+const OLD: ProcessMark = { id: 11, generation: 100, since: 1, incarnation: 1, isShared: false }
+const NEW: ProcessMark = { id: 22, generation: 200, since: 2, incarnation: 2, isShared: false }
+
+const marked = (mark: ProcessMark) => alive({ incarnation: mark.incarnation, name: 'peer', mark })
+/** As a Serf agent forwards it. */
+const stripped = (incarnation: number) => alive({ incarnation, name: 'peer' })
+const intent = (lamportTime: number, mark: ProcessMark, port = 7946) =>
+  joinIntent('peer', lamportTime, { mark, address: Uint8Array.of(127, 0, 0, 2), port })
+
+function reportedAfter(messages: readonly Uint8Array[]): (number | undefined)[] {
+  const lone = new LoneGossip()
+  for (const message of messages) lone.receive(message)
+  return restarts(lone).map((restart) => restart.process)
+}
+
+function orders<Item>(items: readonly Item[]): Item[][] {
+  if (items.length === 0) return [[]]
+  return items.flatMap((item, i) => orders(items.toSpliced(i, 1)).map((rest) => [item, ...rest]))
+}
+
+test('reports a new process once, in any order of direct, forwarded and old messages', () => {
+  for (const first of [marked(OLD), stripped(1)])
+    for (const direct of [[marked(NEW)], []])
+      for (const order of orders([...direct, stripped(2), intent(9, NEW), intent(5, OLD)]))
+        assert.deepEqual(reportedAfter([first, ...order, marked(OLD), ...order]), [NEW.id])
+})
+
+test('reports no restart for a member that has failed and returned, in any order', () => {
+  for (const direct of [[marked(NEW)], []])
+    for (const order of orders([...direct, stripped(2), intent(9, NEW), marked(OLD)]))
+      assert.deepEqual(reportedAfter([marked(OLD), dead('peer', 1, 'other'), ...order]), [])
+})
+
+test('reports no restart for new tags and a join, or for the intent of a rival', () => {
+  const updated = { ...OLD, incarnation: 2 }
+  for (const first of [marked(OLD), stripped(1)])
+    for (const order of orders([stripped(2), intent(9, updated), intent(10, NEW, 7947)]))
+      assert.deepEqual(reportedAfter([first, intent(5, OLD), ...order]), [])
+})
+
+test('reports no earlier process that has a higher incarnation, and tells the member', () => {
+  const lone = new LoneGossip()
+  const young = { ...NEW, since: 1, incarnation: 1 }
+  lone.receive(marked(young), marked({ ...OLD, since: 3, incarnation: 5 }))
+  assert.ok(lone.sentTo(7946).includes(hex(alive({ incarnation: 5, name: 'peer', mark: young }))))
+  lone.receive(marked({ ...NEW, since: 6, incarnation: 6 }))
+  assert.deepEqual(restarts(lone), [])
+})
+
+test('reports the restart of a shared member without a process', () => {
+  assert.deepEqual(reportedAfter([marked(OLD), marked({ ...NEW, isShared: true })]), [undefined])
+})
+
+test('outranks an earlier process whose clock was ahead', () => {
+  const lone = new LoneGossip()
+  const mark = { ...OLD, generation: 2 ** 30, incarnation: 4 }
+  lone.receive(alive({ incarnation: 4, name: 'self', address: [127, 0, 0, 1], mark }))
+  const { members, self } = lone.gossip.context
+  const own = { id: 1, generation: 2 ** 30 + 1, since: 5, incarnation: 5, isShared: false }
+  assert.deepEqual(members.mark(self.row), own)
 })
