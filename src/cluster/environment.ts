@@ -54,6 +54,8 @@ export interface MainThread extends EventLoop {
   sleep(milliseconds: number, signal: AbortSignal | undefined): Promise<void>
   /** A new encryption key of 32 unpredictable bytes. */
   randomKey(): Uint8Array
+  /** 32 random bits that need not be secret. */
+  randomId(): number
   /**
    * Whether the diagnostics channel of an event type has subscribers. Without a type:
    * whether any channel has.

@@ -55,6 +55,8 @@ export const mainThread: MainThread = {
   },
   sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
   randomKey: () => Uint8Array.from(randomBytes(KEY_BYTES)),
+  // Loading node:crypto would slow every start. The clock tells apart processes with a seeded `Math.random`.
+  randomId: () => ((Math.random() * 2 ** 32) ^ Number(BigInt.asUintN(32, process.hrtime.bigint()))) >>> 0,
   isTraced,
   trace,
   tracing,
