@@ -17,7 +17,7 @@ const FRAMING = { compression: false, label: new Uint8Array(0) }
 const WAIT_FOR_LATE = 500
 /** After this time without any ack new pings replace the lost ones. */
 const LOST_AFTER = 100
-const LONGEST_TURN = 4
+const MAX_TURN_MS = 4
 const RECEIVE_BUFFER = 4 * 1024 * 1024
 
 class Pinger {
@@ -59,7 +59,7 @@ class Pinger {
   /** Must be called every millisecond or two. */
   turn(): void {
     const now = performance.now()
-    if (now - this.#turnedAt > LONGEST_TURN)
+    if (now - this.#turnedAt > MAX_TURN_MS)
       this.#gaps.push([this.#turnedAt - this.#startedAt, now - this.#startedAt])
     this.#turnedAt = now
   }

@@ -68,7 +68,7 @@ const RATES = [0, 1, 10]
 const REST = 3
 const ORDER_RATES = [10, 100, 1_000]
 /** A burst ends after so many events. */
-const MOST_EVENTS = 2_000
+const MAX_EVENTS = 2_000
 
 export async function news(order: NewsOrder): Promise<News> {
   const output = await runInOwnNetwork(fileURLToPath(import.meta.url), [JSON.stringify(order)])
@@ -140,7 +140,7 @@ async function bursts(pool: Pool, { count, load: milliseconds }: NewsOrder): Pro
   const senders = [pool.members[0], pool.members[count - 1]]
   const deliveries: Deliveries[] = []
   for (const rate of ORDER_RATES) {
-    const events = Math.min(MOST_EVENTS, (rate * milliseconds) / 1_000)
+    const events = Math.min(MAX_EVENTS, (rate * milliseconds) / 1_000)
     const begun = performance.now()
     const send = async (sender: AskingMember, first: number) => {
       for (let number = first; number < events; number += senders.length) {

@@ -42,7 +42,7 @@ const FEW = 5_000
 const LOSSLESS = 0.9999
 const FIRST_TIME = 100_000
 const SENT = 2_000
-const MOST_TO_SEND = 40
+const MAX_SEND_US = 40
 
 interface Measured {
   delivered: number
@@ -157,7 +157,7 @@ function aims(all: ReadonlyMap<number, Runs<Measured>>, sending: Runs<{ cpu: num
         ratio >= times && share >= LOSSLESS,
       )
     }),
-    aim(`sending an event: at most ${MOST_TO_SEND} us`, `${formatNumber(toSend)} us`, toSend <= MOST_TO_SEND),
+    aim(`sending an event: at most ${MAX_SEND_US} us`, `${formatNumber(toSend)} us`, toSend <= MAX_SEND_US),
   ]
 }
 

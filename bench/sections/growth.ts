@@ -71,9 +71,9 @@ const ROWS: readonly Row[] = [
 ]
 const ROUNDS = 2
 const TEN_TIMES = 10
-const MOST_GROWTH = 12
+const MAX_GROWTH_RATIO = 12
 /** Shorter times count as this many milliseconds for the growth, since they are mostly chance. */
-const LEAST = 5
+const MIN_TIME_MS = 5
 
 /** The milliseconds of each round by size. */
 type Costs = ReadonlyMap<number, readonly number[]>
@@ -107,7 +107,7 @@ async function measuredAll(context: Context): Promise<[Row, Costs][]> {
 function growthAt(size: number, costs: Costs): number | undefined {
   const [now, before] = [costs.get(size), costs.get(size / TEN_TIMES)]
   if (now === undefined || before === undefined) return undefined
-  return Math.max(median(now), LEAST) / Math.max(median(before), LEAST)
+  return Math.max(median(now), MIN_TIME_MS) / Math.max(median(before), MIN_TIME_MS)
 }
 
 function aimsOf({ title, sizes, most, isLinear }: Row, costs: Costs): Aim[] {
@@ -120,8 +120,8 @@ function aimsOf({ title, sizes, most, isLinear }: Row, costs: Costs): Aim[] {
       aims.push(aim(`${name}: under ${formatNumber(most)} ms`, `${formatNumber(time)} ms`, time < most))
     }
     if (isLinear && growth !== undefined) {
-      const wanted = `${name}: at most ${MOST_GROWTH} times as long as for a tenth`
-      aims.push(aim(wanted, `${formatNumber(growth)} times`, growth <= MOST_GROWTH))
+      const wanted = `${name}: at most ${MAX_GROWTH_RATIO} times as long as for a tenth`
+      aims.push(aim(wanted, `${formatNumber(growth)} times`, growth <= MAX_GROWTH_RATIO))
     }
   }
   return aims
@@ -144,7 +144,7 @@ async function run(context: Context): Promise<Result> {
             'times a tenth of the size': growthAt(size, costs) ?? '',
           })),
         ),
-        note: `Times below ${LEAST} ms count as ${LEAST} ms for the growth. In a simulation all nodes get to know each other, so ten times the nodes are a hundred times the work, and only its time has an aim.`,
+        note: `Times below ${MIN_TIME_MS} ms count as ${MIN_TIME_MS} ms for the growth. In a simulation all nodes get to know each other, so ten times the nodes are a hundred times the work, and only its time has an aim.`,
       },
     ],
     plots: [],

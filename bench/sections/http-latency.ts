@@ -31,7 +31,7 @@ const BUSY = 10_000
 const REQUESTS = 1_000
 const CONNECTIONS = 16
 const STEP = 2
-const MOST_RATIO = 1.05
+const MAX_RATIO = 1.05
 const AIM = 'p99 of requests within 5% of a server without a member'
 
 interface Setting {
@@ -145,7 +145,7 @@ async function measured(context: Context): Promise<Map<Setting, Measured[]>> {
 function aimOf(pairs: readonly number[]): Aim {
   const { median, low, high } = medianWithin(pairs)
   const text = `${formatNumber(median)} times, by ${pairs.length} pairs likely ${formatNumber(low)} to ${formatNumber(high)}`
-  if (high <= MOST_RATIO || low > MOST_RATIO) return aim(AIM, text, high <= MOST_RATIO)
+  if (high <= MAX_RATIO || low > MAX_RATIO) return aim(AIM, text, high <= MAX_RATIO)
   return unmeasuredAim(AIM, `${text}: too noisy to tell`)
 }
 

@@ -20,9 +20,9 @@ const TITLES: Record<Held, string> = {
 }
 const MIB = 2 ** 20
 /** The aims, compared with three empty worker threads. */
-const MOST_MIB = 15
-const MOST_CPU = 150
-const MOST_READY = 300
+const MAX_MEMORY_MIB = 15
+const MAX_CPU_MS = 150
+const MAX_READY_MS = 300
 
 const run = promisify(execFile)
 
@@ -71,19 +71,19 @@ async function runAll(context: Context): Promise<Result> {
     plots: [],
     aims: [
       aim(
-        `memory: at most ${MOST_MIB} MiB more than three empty workers`,
+        `memory: at most ${MAX_MEMORY_MIB} MiB more than three empty workers`,
         `${formatNumber(moreMemory)} MiB`,
-        moreMemory <= MOST_MIB,
+        moreMemory <= MAX_MEMORY_MIB,
       ),
       aim(
-        `CPU of create(): at most ${MOST_CPU} ms more than three empty workers`,
+        `CPU of create(): at most ${MAX_CPU_MS} ms more than three empty workers`,
         `${formatNumber(Math.round(moreCpu))} ms`,
-        moreCpu <= MOST_CPU,
+        moreCpu <= MAX_CPU_MS,
       ),
       aim(
-        `create() resolves within ${MOST_READY} ms`,
+        `create() resolves within ${MAX_READY_MS} ms`,
         `${formatNumber(Math.round(ready))} ms`,
-        ready <= MOST_READY,
+        ready <= MAX_READY_MS,
       ),
     ],
   }

@@ -16,9 +16,9 @@ const TITLES: Record<Sharing, string> = {
 }
 const HELD: readonly Sharing[] = ['nothing', 'shared', 'each']
 const MIB = 2 ** 20
-const MOST_MIB = 60
-const MOST_CPU = 50
-const MOST_LATER = 1
+const MAX_MEMORY_MIB = 60
+const MAX_CPU_MS = 50
+const MAX_DELAY_MS = 1
 
 const run = promisify(execFile)
 
@@ -54,15 +54,15 @@ async function runAll(context: Context): Promise<Result> {
     plots: [],
     aims: [
       aim(
-        `memory: at most ${MOST_MIB} MiB more than without a member`,
+        `memory: at most ${MAX_MEMORY_MIB} MiB more than without a member`,
         `${formatNumber(more)} MiB`,
-        more <= MOST_MIB,
+        more <= MAX_MEMORY_MIB,
       ),
-      aim(`attaching takes at most ${MOST_CPU} ms of CPU`, `${formatNumber(cpu)} ms`, cpu <= MOST_CPU),
+      aim(`attaching takes at most ${MAX_CPU_MS} ms of CPU`, `${formatNumber(cpu)} ms`, cpu <= MAX_CPU_MS),
       aim(
-        `a user event comes at most ${MOST_LATER} ms later`,
+        `a user event comes at most ${MAX_DELAY_MS} ms later`,
         `${formatNumber(later)} ms`,
-        later <= MOST_LATER,
+        later <= MAX_DELAY_MS,
       ),
     ],
   }

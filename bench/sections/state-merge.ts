@@ -34,9 +34,9 @@ const QUICK_SIZES = [10_000]
  * The aims: processor time per member as a share of Serf's, by the number of members, and for
  * a state without news.
  */
-const MOST_SHARE: Record<number, number> = { 1000: 3, 10000: 1.5, 100000: 0.3 }
-const MOST_SHARE_AGAIN = 0.5
-const MOST_BYTES = 600
+const MAX_CPU_RATIO: Record<number, number> = { 1000: 3, 10000: 1.5, 100000: 0.3 }
+const MAX_REPEAT_RATIO = 0.5
+const MAX_BYTES_PER_MEMBER = 600
 /** The pauses after the start and after the join, until the process is at rest. */
 const PAUSE = 1_000
 const PAUSE_AFTER_JOIN = 1_500
@@ -147,8 +147,8 @@ function aims(all: Map<number, Runs<Measured>>): Aim[] {
       return aim(wanted, `${formatNumber(share)} times`, share <= most)
     }
     return [
-      one(`joining ${formatNumber(size)} members`, 'cpu', MOST_SHARE[size]),
-      one(`a state of ${formatNumber(size)} with nothing new`, 'again', MOST_SHARE_AGAIN),
+      one(`joining ${formatNumber(size)} members`, 'cpu', MAX_CPU_RATIO[size]),
+      one(`a state of ${formatNumber(size)} with nothing new`, 'again', MAX_REPEAT_RATIO),
     ]
   })
   const largest = all.get(100_000)
@@ -157,9 +157,9 @@ function aims(all: Map<number, Runs<Measured>>): Aim[] {
   return [
     ...shares,
     aim(
-      `at most ${MOST_BYTES} bytes a member at 100,000`,
+      `at most ${MAX_BYTES_PER_MEMBER} bytes a member at 100,000`,
       `${formatNumber(bytes)} bytes`,
-      bytes <= MOST_BYTES,
+      bytes <= MAX_BYTES_PER_MEMBER,
     ),
   ]
 }

@@ -9,7 +9,7 @@ import { folderOf } from '../helpers/local.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 /** An agent that hangs ends itself after 6 s. */
-const LONGEST_END = 5_000
+const MAX_EXIT_MS = 5_000
 
 test('an agent ends while a handler runs, and the handler goes on', {
   skip: process.platform === 'win32' && 'the handler needs a POSIX shell',
@@ -26,6 +26,6 @@ test('an agent ends while a handler runs, and the handler goes on', {
   const from = performance.now()
   await agent.ended()
   const took = performance.now() - from
-  assert.ok(took < LONGEST_END, `${took} ms`)
+  assert.ok(took < MAX_EXIT_MS, `${took} ms`)
   await eventually('the handler saw it', () => existsSync(gone))
 })

@@ -17,10 +17,10 @@ const HOW_TO_UPDATE = 'if this is meant: node dist/bench/counts.js writes the fi
  * 20; newer versions have other object layouts, which change it by up to a quarter.
  */
 const GARBAGE_TOLERANCE = process.version.startsWith('v20.') ? 0.15 : 0.35
-const LEAST_GARBAGE = 64
+const MIN_GARBAGE_BYTES = 64
 
 function tolerance(name: string, expected: number): number {
-  return name.startsWith('allocated') ? Math.max(LEAST_GARBAGE, expected * GARBAGE_TOLERANCE) : 0
+  return name.startsWith('allocated') ? Math.max(MIN_GARBAGE_BYTES, expected * GARBAGE_TOLERANCE) : 0
 }
 
 test('counts what counts.json expects', () => {

@@ -14,7 +14,7 @@ const PROTOCOL = { min: 1, max: 5, current: 2 }
 const DELEGATE = { min: 2, max: 5, current: 5 }
 
 /** A member remembers this many changes of others. */
-const MOST_ENTRIES = 256
+const MAX_ENTRIES = 256
 const JOIN_EVERY = 7 * 60_000
 
 interface Place {
@@ -41,7 +41,7 @@ export class SimulatedCluster {
     const entries = Object.entries(members)
     for (const [name, place] of entries) this.#put(name, 'alive', place)
     // As if they had joined one after another.
-    const joined = entries.slice(0, MOST_ENTRIES).map(([name], i) => {
+    const joined = entries.slice(0, MAX_ENTRIES).map(([name], i) => {
       return { ...alive(name), at: Date.now() - (entries.length - i) * JOIN_EVERY }
     })
     this.#history = joined
@@ -165,7 +165,7 @@ export class SimulatedCluster {
 
   #note(name: string, change: Change, accuser: string): void {
     this.#history.push({ ...alive(name), change, accuser, at: Date.now() })
-    this.#history = this.#history.slice(-MOST_ENTRIES)
+    this.#history = this.#history.slice(-MAX_ENTRIES)
   }
 }
 

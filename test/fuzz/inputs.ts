@@ -29,8 +29,8 @@ export const KEYS = [...new Set(memberlistVectors.flatMap(({ key }) => key?.hex 
 export const LABEL = 'east-cluster'
 
 /** Longer recordings are cut, since they only slow down the run. */
-const LONGEST_SEED = 2_000
-const LONGEST = 65_536
+const MAX_SEED_BYTES = 2_000
+const MAX_INPUT_BYTES = 65_536
 /**
  * The bytes with the most effect in this format: type bytes, headers with lengths, and
  * extreme values.
@@ -56,10 +56,10 @@ interface Seed {
 }
 
 const seeds: Seed[] = [...memberlistVectors, ...serfVectors, ...inputVectors].map(({ hex }) => ({
-  bytes: fromHex(hex).subarray(0, LONGEST_SEED),
+  bytes: fromHex(hex).subarray(0, MAX_SEED_BYTES),
 }))
 for (const { hex, key, label, transport } of memberlistVectors) {
-  if (key === undefined || hex.length > 2 * LONGEST_SEED) continue
+  if (key === undefined || hex.length > 2 * MAX_SEED_BYTES) continue
   const decode = transport === 'udp' ? decodePacket : decodeStream
   const bytes = fromHex(hex)
   seeds.push({ bytes, tree: decode(bytes, { keys: KEYS, label: label ?? '', payloads: 'bytes' }) })
@@ -157,7 +157,7 @@ export class Inputs {
     let bytes = core
     for (let framing = 1 + this.#below(this.#below(8) === 0 ? 12 : 3); framing > 0; framing--) {
       const layer = this.#below(8)
-      if (bytes.length > LONGEST / 2) break
+      if (bytes.length > MAX_INPUT_BYTES / 2) break
       if (layer < 3) bytes = wrapCompressed(compress(bytes))
       else if (layer < 6) bytes = this.#compound(bytes)
       else if (layer === 6) bytes = encodeTree({ type: 'hasCrc', inner: asBytes(bytes) })
@@ -180,7 +180,10 @@ export class Inputs {
   #compound(bytes: Uint8Array): Uint8Array {
     const parts: Tree[] = [asBytes(bytes)]
     for (let more = this.#below(4); more > 0; more--) parts.push(asBytes(this.#seed()))
-    return encodeTree({ type: 'compound', parts: parts.filter((part) => encodeTree(part).length < LONGEST) })
+    return encodeTree({
+      type: 'compound',
+      parts: parts.filter((part) => encodeTree(part).length < MAX_INPUT_BYTES),
+    })
   }
 
   /** A memberlist message, a Serf message or a push/pull by the grammar, with some wrong values. */

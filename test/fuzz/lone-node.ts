@@ -17,7 +17,7 @@ import { Inputs } from './inputs.ts'
 const NAMES = ['self', 'a', 'b', 'c', 'd', 'e', '__proto__', 'x\ny']
 const LAST = 2 ** 32 - 1
 /** The bound of each broadcast queue. */
-const MOST_QUEUED = 4_096
+const MAX_QUEUED_MESSAGES = 4_096
 const SELF_EVENTS: readonly number[] = [EVENT.memberLeave, EVENT.memberFailed, EVENT.memberReap]
 
 export class LoneNode {
@@ -240,7 +240,7 @@ export class LoneNode {
       this.#clocks[name] = stats[name]
     }
     for (const queue of ['membership_queue', 'intent_queue', 'event_queue', 'query_queue'])
-      assert.ok(stats[queue] <= MOST_QUEUED, `${queue} holds ${stats[queue]}`)
+      assert.ok(stats[queue] <= MAX_QUEUED_MESSAGES, `${queue} holds ${stats[queue]}`)
     assert.ok(stats.streams <= 200, `${stats.streams} streams are open`)
     assert.ok(this.detector.stats()['relay.pending'] <= 1_024)
     this.detector.packets.length = 0

@@ -62,7 +62,7 @@ export function setupOf(
   }
 }
 
-const MOST_EXPANDED = 65_536
+const MAX_EXPANDED_BYTES = 65_536
 
 const claim = new Claim()
 const intent = new IntentCursor()
@@ -214,7 +214,7 @@ export class PacketTarget {
     tally.add('PacketReader.read')
     this.#packetReader.read(bytes)
     const unfolded = this.#leaves.reduce((sum, { body }) => sum + body.length, 0)
-    assert.ok(unfolded <= MOST_EXPANDED + bytes.length, `${bytes.length} bytes became ${unfolded}`)
+    assert.ok(unfolded <= MAX_EXPANDED_BYTES + bytes.length, `${bytes.length} bytes became ${unfolded}`)
     return this.#leaves
   }
 }
@@ -272,7 +272,7 @@ function checkRoundTrip<Tree extends { type: string }>(
 /** Compares the fast and the slow LZW decoder. */
 export function lzw(tally: Tally, data: Uint8Array): void {
   tally.add('expand')
-  const fast = expand(data, MOST_EXPANDED)
-  const slow = unfold(data, MOST_EXPANDED)
+  const fast = expand(data, MAX_EXPANDED_BYTES)
+  const slow = unfold(data, MAX_EXPANDED_BYTES)
   assert.deepEqual(fast && Buffer.from(fast), slow && Buffer.from(slow), Buffer.from(data).toString('hex'))
 }

@@ -8,7 +8,7 @@ import { Agent, get } from 'node:http'
 import type { Cluster } from '../../src/index.ts'
 
 /** After a late timer the missing requests follow in the next turns. */
-const MOST_AT_ONCE = 5
+const MAX_REQUESTS_PER_TURN = 5
 
 export class Gateway {
   readonly #cluster: Cluster
@@ -26,7 +26,7 @@ export class Gateway {
     const startedAt = performance.now()
     const send = () => {
       const due = ((performance.now() - startedAt) * perSecond) / 1_000
-      for (let i = 0; i < MOST_AT_ONCE && this.#sent < due; i++) this.#send()
+      for (let i = 0; i < MAX_REQUESTS_PER_TURN && this.#sent < due; i++) this.#send()
     }
     // On a busy machine a timer fires late. The request is sent at the end of that turn, after the
     // event loop has read what came meanwhile, such as changed members.

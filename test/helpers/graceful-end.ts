@@ -25,7 +25,7 @@ export const SERVICE = join(import.meta.dirname, 'programs', 'http-service.js')
 
 const PER_SECOND = 50
 /** Less than the deadline of a drain, which would pass if anything held the server open. */
-const LONGEST = 15_000
+const MAX_EXIT_MS = 15_000
 
 export interface Service {
   /**
@@ -115,7 +115,7 @@ export async function assertEndsGracefully(
   await gateway.waitFor(hasBegun, 1)
   const endedAt = performance.now()
   assert.equal(await whole, 'done')
-  const tooLong = sleep(LONGEST, 'still running', { ref: false })
+  const tooLong = sleep(MAX_EXIT_MS, 'still running', { ref: false })
   assert.equal(await Promise.race([service.ended, tooLong]), null, 'it ends by itself')
   const took = performance.now() - endedAt
   await eventually('the others see its end', () => seen.length > 0, { within: 60_000 })

@@ -20,14 +20,14 @@ import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { listsExactly } from '../helpers/processes/test-member.ts'
 
 /** An MTU of 1,280 bytes without the headers of IPv4 and UDP. */
-const MOST_PAYLOAD = 1_252
+const MAX_PAYLOAD_BYTES = 1_252
 const EVENTS = 60
 /** Gossip goes to members at random, so that one may miss an event. */
 const NEARLY_ALL = 0.9 * EVENTS
 
 /** Drops longer packets on the bridge, where no sender hears of it. */
 function dropLong({ bridge }: VirtualNetwork): void {
-  const rule = `ether type ip udp length > ${MOST_PAYLOAD + 8} drop`
+  const rule = `ether type ip udp length > ${MAX_PAYLOAD_BYTES + 8} drop`
   const table = `table bridge mtu { chain f { type filter hook forward priority 0; ${rule}; }; }`
   const [program, ...args] = [...inNamespace(bridge.namespace), 'nft', table]
   const { status, stderr } = spawnSync(program, args, { encoding: 'utf8' })

@@ -10,13 +10,13 @@ const skip = await withoutRegistry()
  * Without a build, since the code stays readable. Half of it is the decoder of msgpack
  * and the protocol.
  */
-const MOST_BYTES = 150_000
+const MAX_BYTES = 150_000
 /** Modules of Node that start threads, speak with other members, or take long to load. */
 const NEEDLESS = ['worker_threads', 'dgram', 'dns', 'crypto', 'zlib', 'http', 'tls']
 
 test('is one small file as an ES module', { skip }, async () => {
   const text = readFileSync(join(await consumer(), 'node_modules', 'folkmoot', 'lib', 'client.js'), 'utf8')
-  assert.ok(text.length < MOST_BYTES, `${text.length} bytes`)
+  assert.ok(text.length < MAX_BYTES, `${text.length} bytes`)
   assert.doesNotMatch(text, /^(import|export) .*from/m)
 })
 

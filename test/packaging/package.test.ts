@@ -33,7 +33,7 @@ const skip = await withoutRegistry()
  * modules and as CommonJS. The limit leaves room to grow, but not for sources in the source maps.
  */
 const MAX_PACKAGE_BYTES = 10_000_000
-const MOST_DEPENDENCIES = 3
+const MAX_DEPENDENCIES = 3
 const PEERS = { 'socket.io': 'socket.io-adapter', opentelemetry: '@opentelemetry/api' }
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')
@@ -107,7 +107,7 @@ test('has few dependencies, and none that builds native code', {
 }, async () => {
   const manifest = JSON.parse(readFileSync(join(await installed(), 'package.json'), 'utf8'))
   const versions: string[] = Object.values(manifest.dependencies)
-  assert.ok(versions.length <= MOST_DEPENDENCIES, Object.keys(manifest.dependencies).join())
+  assert.ok(versions.length <= MAX_DEPENDENCIES, Object.keys(manifest.dependencies).join())
   for (const version of versions) assert.match(version, /^\^\d+\.\d+\.\d+$/)
   for (const hook of ['preinstall', 'install', 'postinstall']) {
     assert.equal(manifest.scripts[hook], undefined, hook)

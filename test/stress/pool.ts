@@ -75,7 +75,7 @@ const CHECK_EVERY = 250
 const COLLECTING = 500
 /** Queues hold up to three megabytes of messages, which are sent in this time. */
 const QUEUES_EMPTY_AFTER = 60_000
-const MOST_EXPECTED = 8
+const MAX_EXPECTATIONS = 8
 const QUEUES = ['membership_queue', 'intent_queue', 'event_queue', 'query_queue']
 
 export class StressPool {
@@ -330,7 +330,7 @@ export class StressPool {
       .map((one) => `${[...(one.who ?? ['any'])]}: ${iso(one.from)} to ${iso(one.until)}`)
     this.record.trace({
       failure,
-      expected: expected.slice(-MOST_EXPECTED),
+      expected: expected.slice(-MAX_EXPECTATIONS),
       observerHistory,
       ownHistory,
     })

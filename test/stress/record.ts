@@ -79,10 +79,10 @@ export interface Recovery {
 }
 
 /** More failures are counted and not kept. */
-const MOST_FAILURES = 20_000
-const MOST_TRACES = 20
+const MAX_FAILURES = 20_000
+const MAX_TRACES = 20
 /** One event is counted up to this number for each listener. */
-const MOST_COUNTED = 255
+const MAX_EVENT_COUNT = 255
 
 export class RunRecord {
   /** Members that may never be declared failed unless it is expected. */
@@ -117,7 +117,7 @@ export class RunRecord {
   readonly memory = new Map<string, MemorySeries>()
 
   failed(failure: Failure): void {
-    if (this.failures.length < MOST_FAILURES) this.failures.push(failure)
+    if (this.failures.length < MAX_FAILURES) this.failures.push(failure)
     else this.failuresLeftOut += 1
     if (this.#isFalse(failure)) for (const listener of this.#onFalseFailure) listener(failure)
   }
@@ -128,7 +128,7 @@ export class RunRecord {
   }
 
   trace(trace: Trace): void {
-    if (this.traces.length < MOST_TRACES) this.traces.push(trace)
+    if (this.traces.length < MAX_TRACES) this.traces.push(trace)
   }
 
   get falseFailures(): Failure[] {
@@ -157,14 +157,14 @@ export class RunRecord {
       this.received.set(listener, longer)
       counts = longer
     }
-    counts[event] = Math.min(MOST_COUNTED, counts[event] + 1)
+    counts[event] = Math.min(MAX_EVENT_COUNT, counts[event] + 1)
   }
 
   /** Keeps the sums alone of a listener that ended. */
   forget(listener: string): void {
     const { deliveries, twice } = deliveriesTo(listener, this.received.get(listener) ?? new Uint8Array(0))
     this.past.deliveries += deliveries
-    this.past.twice.push(...twice.slice(0, MOST_FAILURES - this.past.twice.length))
+    this.past.twice.push(...twice.slice(0, MAX_FAILURES - this.past.twice.length))
     this.received.delete(listener)
   }
 

@@ -14,16 +14,16 @@ export interface Verdict {
 
 const MIB = 2 ** 20
 /** Bytes an hour. */
-export const MOST_GROWTH = MIB
+export const MAX_GROWTH_BYTES_PER_HOUR = MIB
 /** A shorter run proves nothing about an hour. */
-const LEAST_SPAN = 20 * 60_000
+const MIN_SPAN_MS = 20 * 60_000
 /**
  * The share of a run that does not count. For half an hour tables grow to their size, the first
  * members are forgotten, and V8 compiles functions that are called rarely.
  */
 const WARMING_UP = 0.4
-const LEAST_WARMING_UP = 10 * 60_000
-const MOST_NAMED = 4
+const MIN_WARM_UP_MS = 10 * 60_000
+const MAX_LISTED_NAMES = 4
 
 /** One verdict for each part of the record in which something happened. */
 export function verdictsOf(record: RunRecord): Verdict[] {
@@ -99,7 +99,7 @@ export function oneView({ recoveries }: RunRecord): Verdict {
  * allocator, so both are only reported. A run that is too short or too noisy is not judged.
  */
 export function flatMemory(all: readonly MemorySeries[]): Verdict {
-  const aim = `memory grows by less than ${MOST_GROWTH / MIB} MB an hour`
+  const aim = `memory grows by less than ${MAX_GROWTH_BYTES_PER_HOUR / MIB} MB an hour`
   const ours = all.filter(({ kind }) => kind === 'folkmoot')
   const slopes = ours.map(({ who, samples }) => ({
     who,
@@ -114,20 +114,20 @@ export function flatMemory(all: readonly MemorySeries[]): Verdict {
   const most = Math.max(...ours.flatMap(({ samples }) => samples.map(({ bytes }) => bytes)))
   const resident = `resident at most ${formatNumber(Math.round(most / MIB))} MiB`
   const measured = told.length === 0 ? 'no member was sampled' : `MB an hour: ${told.join(', ')}; ${resident}`
-  if (slopes.length === 0 || Math.min(...spans) < LEAST_SPAN) {
+  if (slopes.length === 0 || Math.min(...spans) < MIN_SPAN_MS) {
     return { aim, measured: `too short to tell; ${measured}`, verdict: 'not judged' }
   }
-  if (slopes.some(({ perHour, error }) => perHour - error > MOST_GROWTH)) {
+  if (slopes.some(({ perHour, error }) => perHour - error > MAX_GROWTH_BYTES_PER_HOUR)) {
     return { aim, measured, verdict: 'not met' }
   }
-  const isNoisy = slopes.some(({ error }) => error > MOST_GROWTH)
+  const isNoisy = slopes.some(({ error }) => error > MAX_GROWTH_BYTES_PER_HOUR)
   return isNoisy
     ? { aim, measured: `too noisy to tell; ${measured}`, verdict: 'not judged' }
     : { aim, measured, verdict: 'met' }
 }
 
 function settled(samples: readonly MemorySample[]): MemorySample[] {
-  const from = (samples.at(0)?.at ?? 0) + Math.max(WARMING_UP * spanOf(samples), LEAST_WARMING_UP)
+  const from = (samples.at(0)?.at ?? 0) + Math.max(WARMING_UP * spanOf(samples), MIN_WARM_UP_MS)
   return samples.filter(({ at }) => at >= from)
 }
 
@@ -146,8 +146,8 @@ function spanOf(samples: readonly MemorySample[]): number {
 
 function named(names: readonly string[]): string {
   if (names.length === 0) return ''
-  const more = names.length > MOST_NAMED ? `, and ${names.length - MOST_NAMED} more` : ''
-  return `: ${names.slice(0, MOST_NAMED).join(', ')}${more}`
+  const more = names.length > MAX_LISTED_NAMES ? `, and ${names.length - MAX_LISTED_NAMES} more` : ''
+  return `: ${names.slice(0, MAX_LISTED_NAMES).join(', ')}${more}`
 }
 
 function judged(aim: string, isMet: boolean, measured: string): Verdict {

@@ -23,7 +23,7 @@ import { assertAnswersPing, listener, until } from '../../helpers/malformed-inpu
 /** The number of names in each flood. */
 const NAMES = 10_000
 /** Names that a metric lists. All others are counted together. */
-const MOST_LISTED = 100
+const MAX_LISTED_NAMES = 100
 /** The number of packets between two pauses. */
 const BURST = 200
 
@@ -222,11 +222,11 @@ test('counts 20,000 names of events and queries within a bound', async (t) => {
     return fixture.events.includes(forged) && fixture.queries.includes(forged)
   }, 'the last of each')
   // Bounded queues drop some. More names than the metrics may list have arrived all the same.
-  assert.ok(Math.min(fixture.events.length, fixture.queries.length) > 2 * MOST_LISTED)
+  assert.ok(Math.min(fixture.events.length, fixture.queries.length) > 2 * MAX_LISTED_NAMES)
   for (const metric of await fixture.alpha.metrics()) {
     const { name, values } = metric
     if (name === 'serf.events.name' || name === 'serf.queries.name')
-      assert.ok(values.length <= MOST_LISTED + 1, name)
+      assert.ok(values.length <= MAX_LISTED_NAMES + 1, name)
   }
   assert.ok((await fixture.count('unanswered_queries')) <= 4_096)
   await assertUnharmed(t, fixture)

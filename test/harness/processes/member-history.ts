@@ -7,7 +7,7 @@ import type { Cluster } from 'folkmoot'
 import { wallClock } from './child-process.ts'
 
 const READ_EVERY = 4_000
-const MOST_LINES = 500
+const MAX_LINES = 500
 /** Two readings give the time of the same change with a smaller difference than this. */
 const SAME = 1_000
 
@@ -46,7 +46,7 @@ export class MemberHistory {
       if (!isKnown) this.#lines.set(keyOf(name, text, at), { name, at, text })
     }
     for (const key of this.#lines.keys()) {
-      if (this.#lines.size <= MOST_LINES) break
+      if (this.#lines.size <= MAX_LINES) break
       this.#lines.delete(key)
     }
   }

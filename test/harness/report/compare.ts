@@ -8,7 +8,7 @@ import type { Report, Result, Table } from './report.ts'
 import { formatCell, medianOf } from './statistics.ts'
 
 /** Smaller changes are left out, since machines are noisy. */
-const LEAST_CHANGE = 0.1
+const MIN_CHANGE_RATIO = 0.1
 
 export function compare(now: Report, then: Report): Table[] {
   return now.results.flatMap((result) => {
@@ -25,7 +25,7 @@ function comparisonOf(now: Result, before: Result, { day, size }: Report): Table
   return {
     title: `${now.title}: against the ${size} run of ${day}`,
     rows,
-    note: `ratio: now to then. ${rows.length === 0 ? 'Nothing' : 'Only what'} moved by more than ${LEAST_CHANGE * 100}%${rows.length === 0 ? '' : ' is shown'}.`,
+    note: `ratio: now to then. ${rows.length === 0 ? 'Nothing' : 'Only what'} moved by more than ${MIN_CHANGE_RATIO * 100}%${rows.length === 0 ? '' : ' is shown'}.`,
   }
 }
 
@@ -38,7 +38,7 @@ function changes(now: Table, then: Table): Table['rows'] {
       const [a, b] = [medianOf(row[column] ?? ''), medianOf(old[column] ?? '')]
       if (a === undefined || b === undefined || b === 0) return []
       const ratio = a / b
-      if (Math.abs(ratio - 1) <= LEAST_CHANGE) return []
+      if (Math.abs(ratio - 1) <= MIN_CHANGE_RATIO) return []
       return [{ [key]: formatCell(row[key]), what: column, before: b, 'this run': a, ratio }]
     })
   })

@@ -12,7 +12,7 @@ const RIGHT = 20
 const TOP = 62
 const BOTTOM = 52
 const COLOURS = ['#0072b2', '#d55e00', '#009e73', '#cc79a7', '#8a6d00', '#56b4e9']
-const MOST_TICKS = 6
+const MAX_TICKS = 6
 
 interface Scale {
   place(value: number): number
@@ -65,7 +65,7 @@ function scale(values: number[], axis: Axis, from: number, to: number): Scale {
 
 /** Ticks from zero to the highest value, in steps of 1, 2 or 5 times a power of ten. */
 function steps(most: number): number[] {
-  const rough = (most || 1) / MOST_TICKS
+  const rough = (most || 1) / MAX_TICKS
   const power = 10 ** Math.floor(Math.log10(rough))
   const step = [1, 2, 5, 10].map((times) => times * power).find((size) => size >= rough) ?? rough
   return Array.from({ length: Math.ceil(most / step) + 1 }, (_, i) => i * step)

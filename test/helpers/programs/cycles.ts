@@ -8,7 +8,7 @@
 import { Cluster, type Threads } from 'folkmoot'
 
 const MEBIBYTE = 1024 * 1024
-const MOST_GROWTH = 40
+const MAX_GROWTH_MIB = 40
 const [, , placement, count, ending = 'leave'] = process.argv
 const placements: Threads[] = ['per-actor', 'one', 'none']
 const threads = placements.find((candidate) => candidate === placement) ?? 'none'
@@ -47,7 +47,7 @@ const after = await memory()
 const handles = await open()
 if (handles.length > 0) throw new Error(`left open: ${handles}`)
 const [rss, heap] = [after.rss - before.rss, after.heap - before.heap]
-if (rss > MOST_GROWTH) throw new Error(`grew by ${rss.toFixed(1)} MiB`)
+if (rss > MAX_GROWTH_MIB) throw new Error(`grew by ${rss.toFixed(1)} MiB`)
 await cycle(address)
 console.log(JSON.stringify({ heapGrowth: heap }))
 setTimeout(() => {

@@ -19,7 +19,7 @@ interface Session {
 }
 
 /** The longest lock delay (`MaxLockDelay` in `agent/structs/structs.go` of Consul). */
-const MOST_DELAY = 60_000
+const MAX_LOCK_DELAY_MS = 60_000
 
 export class ConsulModel implements StoreModel {
   #entries = new Map<string, Entry>()
@@ -41,7 +41,7 @@ export class ConsulModel implements StoreModel {
       const [ttl, delay] = ['TTL', 'LockDelay'].map((name) => Number(textAt(body, name).replace('ms', '')))
       this.#sessions.set(`s${this.#lastSession}`, {
         ttl,
-        delay: Math.min(delay, MOST_DELAY),
+        delay: Math.min(delay, MAX_LOCK_DELAY_MS),
         endsAt: now + this.#life(ttl),
       })
       return ok({ ID: `s${this.#lastSession}` })

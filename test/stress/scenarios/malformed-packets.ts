@@ -20,13 +20,13 @@ const STREAMS = 15
 const FUZZED_PER_SECOND = 10_000
 const MAX_FUZZ_GROWTH_MIB = 400
 const STREAM_PATIENCE = 2_000
-const LARGEST = 60_000
+const MAX_PACKET_BYTES = 60_000
 const BOUND = 20_000
 /**
  * The share of the malformed packets that must be counted. The system drops some if they
  * come too fast.
  */
-const LEAST_COUNTED = 0.5
+const MIN_COUNTED_RATIO = 0.5
 /** Wrong lengths: of a part, a text, a map, a list, a state. */
 const WRONG_LENGTHS = [
   '0701ffff0b81',
@@ -39,7 +39,9 @@ const WRONG_LENGTHS = [
   '0affffffff',
   '0982a4416c676f00a3427566c6ffffffff',
 ].map(fromHex)
-const REAL = memberlistVectors.map(({ hex }) => fromHex(hex)).filter(({ length }) => length < LARGEST)
+const REAL = memberlistVectors
+  .map(({ hex }) => fromHex(hex))
+  .filter(({ length }) => length < MAX_PACKET_BYTES)
 
 type Make = () => Uint8Array
 
@@ -91,7 +93,7 @@ function forgery(pool: StressPool): Make {
   const inputs = new Inputs(random.fork())
   const keys = [Buffer.from(newKey(), 'base64')]
   return () => {
-    if (random.below(2) === 0) return inputs.next().subarray(0, LARGEST)
+    if (random.below(2) === 0) return inputs.next().subarray(0, MAX_PACKET_BYTES)
     const plain = claim()
     if (random.below(2) === 0) return encodeTree(plain)
     const nonce = Uint8Array.from({ length: 12 }, () => random.below(256))
@@ -186,7 +188,7 @@ function count(pool: StressPool, sent: number, counted: number, also: string): v
   pool.record.check(
     'malformed packets are counted',
     `${counted} counted of ${sent} sent${also}`,
-    sent > 0 && counted >= LEAST_COUNTED * sent ? 'met' : 'not met',
+    sent > 0 && counted >= MIN_COUNTED_RATIO * sent ? 'met' : 'not met',
   )
 }
 
@@ -236,7 +238,7 @@ export const fuzz: Scenario = {
     const before = memoryOf(member.pid).resident
     const until = pool.end()
     const [sent, { pings, unanswered }] = await Promise.all([
-      send(pool, [member], () => inputs.next().subarray(0, LARGEST), FUZZED_PER_SECOND, until),
+      send(pool, [member], () => inputs.next().subarray(0, MAX_PACKET_BYTES), FUZZED_PER_SECOND, until),
       ackTimes(pool, member, until),
     ])
     pool.record.check(

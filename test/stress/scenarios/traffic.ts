@@ -47,7 +47,7 @@ export const storm: Scenario = {
 const STATES = 60
 const JOINS = 6
 const TIMEOUT = 10_000
-const LEAST_ANSWERED = 0.9
+const MIN_ANSWERED_RATIO = 0.9
 
 export interface PushPullRates {
   /** States that strangers ask for, per second. */
@@ -75,7 +75,7 @@ export async function pushPulls(
   pool.record.check(
     'push/pulls are answered',
     `${answered} of ${asked.length}`,
-    answered >= LEAST_ANSWERED * asked.length ? 'met' : 'not met',
+    answered >= MIN_ANSWERED_RATIO * asked.length ? 'met' : 'not met',
   )
 }
 

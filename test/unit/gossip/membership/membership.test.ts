@@ -8,7 +8,7 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { Claim, readAlive } from '../../../../src/wire/messages/claim.ts'
 import { alive, dead, hex, LoneGossip, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
-const MOST = 0xffff_fffe
+const MAX_INCARNATION = 0xffff_fffe
 
 function withPeer(incarnation = 5): LoneGossip {
   const lone = new LoneGossip()
@@ -182,14 +182,20 @@ test('refuses the highest incarnation, which could not be refuted', () => {
   lone.receive(suspect('self', 0xffff_ffff, 'peer'), suspect('peer', 0xffff_ffff, 'third'))
   lone.receive(alive({ incarnation: 0xffff_ffff, name: 'peer' }))
   assert.equal(lone.stats()['drop.incarnation'], 3)
-  lone.receive(suspect('self', MOST, 'peer'))
+  lone.receive(suspect('self', MAX_INCARNATION, 'peer'))
   assert.equal(lone.stats()['folkmoot.refuted'] ?? 0, 0)
   lone.advance(60_000)
   assert.deepEqual(lone.events, [])
 })
 
 test('never declares a live member dead for one suspicion near the maximum', () => {
-  for (const incarnation of [0xffff_ffff, MOST, MOST - 1, MOST - 1_000, MOST - 65_536]) {
+  for (const incarnation of [
+    0xffff_ffff,
+    MAX_INCARNATION,
+    MAX_INCARNATION - 1,
+    MAX_INCARNATION - 1_000,
+    MAX_INCARNATION - 65_536,
+  ]) {
     for (const accusation of [suspect, dead]) {
       const lone = withPeer()
       lone.receive(accusation('peer', incarnation, 'third'))
@@ -202,11 +208,11 @@ test('never declares a live member dead for one suspicion near the maximum', () 
 
 test('answers a suspicion at a high incarnation as memberlist does', () => {
   const lone = withPeer()
-  lone.receive(suspect('self', MOST - 2, 'peer'))
+  lone.receive(suspect('self', MAX_INCARNATION - 2, 'peer'))
   assert.equal(lone.stats()['folkmoot.refuted'], 1)
-  lone.receive(alive({ incarnation: MOST - 1, name: 'peer', meta: utf8('new') }))
+  lone.receive(alive({ incarnation: MAX_INCARNATION - 1, name: 'peer', meta: utf8('new') }))
   assert.deepEqual(lone.newEvents().slice(-1), ['update peer alive'])
-  lone.receive(dead('peer', MOST - 1, 'third'))
+  lone.receive(dead('peer', MAX_INCARNATION - 1, 'third'))
   assert.deepEqual(
     lone.newEvents(),
     ['failed peer failed'],
@@ -216,7 +222,7 @@ test('answers a suspicion at a high incarnation as memberlist does', () => {
 
 test('keeps its incarnation at the maximum instead of wrapping', () => {
   const lone = withPeer()
-  lone.receive(suspect('self', MOST - 1, 'peer'))
+  lone.receive(suspect('self', MAX_INCARNATION - 1, 'peer'))
   lone.command({ type: 'set-tags', tags: { role: 'web' } })
   lone.command({ type: 'set-tags', tags: { role: 'db' } })
   lone.advance(1_000)
@@ -227,7 +233,7 @@ test('keeps its incarnation at the maximum instead of wrapping', () => {
       ? [claim.incarnation]
       : []
   })
-  assert.deepEqual([...new Set(incarnations)], [MOST])
+  assert.deepEqual([...new Set(incarnations)], [MAX_INCARNATION])
 })
 
 test('refuses malformed claims before it adds a member', () => {
