@@ -5,7 +5,7 @@
 import { dirname } from 'node:path'
 import { RELEASES, type Release, releasedFolder } from './helpers/released.ts'
 import { IS_RELEASE } from './helpers/scale.ts'
-import { bundlers, consumer, hosts, NODE_LINES, nodeBinary, officialNode } from './packaging/workshop.ts'
+import { bundlers, consumer, hosts, NODE_LINES, nodeBinary, officialNode } from './packaging/installations.ts'
 
 async function installNodes(): Promise<void> {
   for (const line of NODE_LINES) console.log(line, dirname(await nodeBinary(line)))

@@ -14,7 +14,7 @@ export const STAGES = {
     'docs/examples.test',
     'docs/links.test',
     'docs/tables.test',
-    'docs/ways.test',
+    'docs/code-paths.test',
     'platforms/graceful-shutdown.test',
     'platforms/windows-ports.test',
     'agent/answers.test',

@@ -27,7 +27,6 @@ import { showTable } from '../../test/harness/report/markdown.ts'
 import type { Table } from '../../test/harness/report/report.ts'
 import { quantile } from '../../test/harness/report/statistics.ts'
 import { svg } from '../../test/harness/report/svg.ts'
-import { detection } from '../../test/harness/simulated/detection.ts'
 import {
   deathsKnown,
   eventsArrived,
@@ -35,7 +34,8 @@ import {
   queryAnswered,
   type Tries,
   tagsKnown,
-} from '../../test/harness/simulated/known.ts'
+} from '../../test/harness/simulated/convergence.ts'
+import { detection } from '../../test/harness/simulated/detection.ts'
 import { interval } from '../../test/harness/simulated/lifeguard.ts'
 import type { Step } from '../../test/harness/simulated/pool.ts'
 import { spread } from '../../test/harness/simulated/spread.ts'

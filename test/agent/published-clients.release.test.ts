@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { temporaryFolder } from '../helpers/local.ts'
 import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { run as runProgram, withoutRegistry } from '../packaging/workshop.ts'
+import { run as runProgram, withoutRegistry } from '../packaging/installations.ts'
 
 /** Prints each answer on one line. Both clients use callbacks and the records of the protocol. */
 const COMMON = `

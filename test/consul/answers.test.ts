@@ -10,7 +10,7 @@ import { Cluster, InvalidOption } from 'folkmoot'
 import { type ConsulOptions, consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
-import { type Asked, keptLog, standIn } from '../helpers/servers/stand-in.ts'
+import { type Asked, keptLog, standIn } from '../helpers/servers/fake-store.ts'
 import { ConsulModel } from '../simulator/leaders/consul-model.ts'
 
 async function nodeOf(t: TestContext, options: ConsulOptions) {

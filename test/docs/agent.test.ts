@@ -9,7 +9,7 @@ import { killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { temporaryFolder } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { consumer, withoutRegistry } from '../packaging/workshop.ts'
+import { consumer, withoutRegistry } from '../packaging/installations.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
 const page = readFileSync(join(root, 'docs', 'reference', 'agent.md'), 'utf8')

@@ -9,8 +9,8 @@ import { Cluster } from 'folkmoot'
 import { etcd } from 'folkmoot/etcd'
 import { eventually } from '../helpers/eventually.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
+import { keptLog, standIn } from '../helpers/servers/fake-store.ts'
 import { without } from '../helpers/servers/programs.ts'
-import { keptLog, standIn } from '../helpers/servers/stand-in.ts'
 
 const PAGE = { status: 200, body: '<html>We will be back soon</html>', index: 0 }
 

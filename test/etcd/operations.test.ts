@@ -15,8 +15,8 @@ import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
+import { keptLog } from '../helpers/servers/fake-store.ts'
 import { isDefaultVersion, runServerTool, without } from '../helpers/servers/programs.ts'
-import { keptLog } from '../helpers/servers/stand-in.ts'
 
 const KEY = 'jobs/nightly'
 const guide = join('docs', 'guide', 'etcd.md')

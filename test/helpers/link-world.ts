@@ -17,7 +17,7 @@ import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'
 import { flatten } from '../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../src/util/random.ts'
-import { madeUpMember } from './made-up-member.ts'
+import { madeUpMember } from './member-record.ts'
 
 interface Receiver {
   data(bytes: Uint8Array): void

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { IS_RELEASE } from '../helpers/scale.ts'
-import { bundlers, consumer, folderIn, programUnder, root, run, withoutRegistry } from './workshop.ts'
+import { bundlers, consumer, folderIn, programUnder, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 

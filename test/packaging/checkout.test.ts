@@ -8,7 +8,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { IS_RELEASE } from '../helpers/scale.ts'
-import { blockUnder, folderIn, hosts, NODE_LINES, root, run, shellWith, withoutRegistry } from './workshop.ts'
+import {
+  blockUnder,
+  folderIn,
+  hosts,
+  NODE_LINES,
+  root,
+  run,
+  shellWith,
+  withoutRegistry,
+} from './installations.ts'
 
 const skip = await withoutRegistry()
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { consumer, folderIn, REQUIRE_FLAGS, run, withoutRegistry } from './workshop.ts'
+import { consumer, folderIn, REQUIRE_FLAGS, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 /**

@@ -8,7 +8,7 @@ import { http, skip as withoutLinux } from '../examples/instances.ts'
 import { killGroup } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { folderWithSocketIo, withoutRegistry } from './workshop.ts'
+import { folderWithSocketIo, withoutRegistry } from './installations.ts'
 
 const skip = withoutLinux || (await withoutRegistry())
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { bundlers, consumer, folderIn, hosts, run, withoutRegistry } from './workshop.ts'
+import { bundlers, consumer, folderIn, hosts, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 

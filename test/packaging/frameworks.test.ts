@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { consumer, folderIn, hosts, run, tarball, withoutRegistry } from './workshop.ts'
+import { consumer, folderIn, hosts, run, tarball, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 

@@ -1,7 +1,7 @@
 /** Newer versions of Node run the unit tests from source, as `docs/CONTRIBUTING.md` says. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nodeBinary, root, run, withoutRegistry } from './workshop.ts'
+import { nodeBinary, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 

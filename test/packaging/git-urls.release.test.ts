@@ -11,7 +11,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { describe, type TestContext, test } from 'node:test'
-import { blockUnder, consumer, folderIn, hosts, root, run, shellWith, withoutRegistry } from './workshop.ts'
+import {
+  blockUnder,
+  consumer,
+  folderIn,
+  hosts,
+  root,
+  run,
+  shellWith,
+  withoutRegistry,
+} from './installations.ts'
 
 const skip = await withoutRegistry()
 

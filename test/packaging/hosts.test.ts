@@ -9,7 +9,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { IS_RELEASE } from '../helpers/scale.ts'
-import { folderIn, hosts, nodeBinary, root, run, shellWith, tarball, withoutRegistry } from './workshop.ts'
+import {
+  folderIn,
+  hosts,
+  nodeBinary,
+  root,
+  run,
+  shellWith,
+  tarball,
+  withoutRegistry,
+} from './installations.ts'
 
 const skip = await withoutRegistry()
 

@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { eventually } from '../helpers/eventually.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
-import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './workshop.ts'
+import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 /** The default name of a member. */

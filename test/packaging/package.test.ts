@@ -24,7 +24,7 @@ import {
   run,
   tarball,
   withoutRegistry,
-} from './workshop.ts'
+} from './installations.ts'
 
 const skip = await withoutRegistry()
 /**

@@ -25,7 +25,7 @@ import {
   run,
   shellWith,
   withoutRegistry,
-} from './workshop.ts'
+} from './installations.ts'
 
 const skip = await withoutRegistry()
 

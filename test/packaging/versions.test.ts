@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { consumer, folderIn, NODE_LINES, nodeBinary, root, run, withoutRegistry } from './workshop.ts'
+import { consumer, folderIn, NODE_LINES, nodeBinary, root, run, withoutRegistry } from './installations.ts'
 
 const skip = await withoutRegistry()
 

@@ -10,7 +10,7 @@ import { inNamespace, NetworkNamespace } from '../harness/processes/namespaces.t
 import { modulePath } from '../helpers/checkout.ts'
 import { folderOf } from '../helpers/local.ts'
 import { withoutNamespaces } from '../helpers/networks/virtual-network.ts'
-import { run } from '../packaging/workshop.ts'
+import { run } from '../packaging/installations.ts'
 
 const MACOS_TMPDIR_BYTES = 48
 const TIMEOUT_MS = 1_800_000

@@ -13,7 +13,7 @@ import { checkout } from '../helpers/checkout.ts'
 import { withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { suiteScope } from '../helpers/suite-scope.ts'
 import { withoutProgram } from '../helpers/tools.ts'
-import { run } from '../packaging/workshop.ts'
+import { run } from '../packaging/installations.ts'
 import { Wine } from './wine.ts'
 
 const SHIMS: Record<string, string> = {

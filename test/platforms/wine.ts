@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { isRunning, killAtExit } from '../harness/processes/child-process.ts'
 import { inNamespace, NetworkNamespace, type Scope } from '../harness/processes/namespaces.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { run, windowsNode } from '../packaging/workshop.ts'
+import { run, windowsNode } from '../packaging/installations.ts'
 
 const OUTPUT_TIMEOUT_MS = 120_000
 

@@ -17,7 +17,7 @@ import { shareFolder } from '../helpers/processes/sharing-process.ts'
 import { listsExactly } from '../helpers/processes/test-member.ts'
 import type { GatewayFunctions } from '../helpers/programs/loading-gateway.ts'
 import type { Deployment } from '../helpers/programs/shared-service.ts'
-import { kept, run, withoutRegistry } from '../packaging/workshop.ts'
+import { kept, run, withoutRegistry } from '../packaging/installations.ts'
 
 export const PROGRAMS = join(import.meta.dirname, '../helpers/programs')
 export const SERVICE = join(PROGRAMS, 'shared-service.js')

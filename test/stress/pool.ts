@@ -10,7 +10,7 @@ import { memoryOf } from '../harness/processes/process-cost.ts'
 import { eventually } from '../helpers/eventually.ts'
 import type { Place } from '../helpers/networks/virtual-network.ts'
 import { heldBy } from '../helpers/processes/thread-memory.ts'
-import type { Places } from './places.ts'
+import type { Places } from './network.ts'
 import {
   AgentMember,
   EVENT,

@@ -7,7 +7,7 @@ import { Cluster, EventTooLarge, TagsTooLarge } from '../../src/index.ts'
 import { EventReader } from '../../src/mail/event-records.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 import { LoneDispatch } from '../helpers/actors/dispatch-alone.ts'
-import { madeUpMember } from '../helpers/made-up-member.ts'
+import { madeUpMember } from '../helpers/member-record.ts'
 
 test('a filter that is asked again looks at no member again', () => {
   let looks = 0

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
 import { assertEndsGracefully, SERVICE, startGroup } from '../../helpers/graceful-end.ts'
 import { folderOf } from '../../helpers/local.ts'
-import { kept, run, withoutRegistry } from '../../packaging/workshop.ts'
+import { kept, run, withoutRegistry } from '../../packaging/installations.ts'
 
 const VERSIONS = ['nodemon@3.1.14', 'pm2@7.0.4']
 const skip = process.platform === 'win32' ? 'the signals of Unix' : await withoutRegistry()

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { quantile } from '../../harness/report/statistics.ts'
-import { deathsKnown, eventsArrived } from '../../harness/simulated/known.ts'
+import { deathsKnown, eventsArrived } from '../../harness/simulated/convergence.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: {} }

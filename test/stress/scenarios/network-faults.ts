@@ -1,7 +1,7 @@
 /** Faults that need a firewall: loss, flapping links and partitions. */
 
 import { wallClock } from '../../harness/processes/child-process.ts'
-import { between } from '../places.ts'
+import { between } from '../network.ts'
 import type { Scenario, StressPool } from '../pool.ts'
 import type { PoolMember } from '../pool-members.ts'
 import { killAndRestart } from './restart.ts'

@@ -5,7 +5,7 @@ import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/membe
 import { Cluster } from '../../../../src/index.ts'
 import type { Member } from '../../../../src/mail/member.ts'
 import { eventually } from '../../../helpers/eventually.ts'
-import { madeUpMember } from '../../../helpers/made-up-member.ts'
+import { madeUpMember } from '../../../helpers/member-record.ts'
 
 const members = Array.from({ length: 10 }, (_, i) => madeUpMember(`web-${i}`))
 const keys = Array.from({ length: 10_000 }, (_, i) => `user-${i}`)

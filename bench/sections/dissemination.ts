@@ -17,7 +17,7 @@ import {
   unmeasuredAim,
 } from '../../test/harness/report/report.ts'
 import { formatNumber, median, quantile } from '../../test/harness/report/statistics.ts'
-import { type Known, type News, type NewsOrder, news } from '../pools/news.ts'
+import { type Known, type News, type NewsOrder, news } from '../pools/dissemination.ts'
 import type { MemberKind } from '../pools/pool.ts'
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 

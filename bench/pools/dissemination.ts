@@ -1,6 +1,6 @@
 /**
  * One cluster of processes, and how soon all of them know what happens:
- * `node news.js own|shared ORDER` prints the result.
+ * `node dissemination.js own|shared ORDER` prints the result.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
