@@ -11,8 +11,8 @@ const library: { Cluster: typeof Cluster } = await import(specifier)
 /** Appends are atomic, so the file has the order of all processes, and a kill loses nothing. */
 const file = openSync(historyFile, 'a')
 const SIZES = [0, 0, 600, 0, 40_000]
-const SEND_INTERVAL_MS = 25
-const EVENT_INTERVAL_MS = 50
+const SEND_INTERVAL_MS = 60
+const EVENT_INTERVAL_MS = 100
 
 export interface EventLog {
   /** The number of user events that were accepted. */
