@@ -97,7 +97,8 @@ export class EventSender implements TimedPart {
 
   get wakeAt(): number {
     if (this.#calls.length > 0 && this.#hasRoom) return this.#context.clock.now
-    return this.#calls.length + this.#flushes.length > 0 ? this.#polledAt + POLL_MS : Number.POSITIVE_INFINITY
+    if (this.#calls.length + this.#flushes.length === 0) return Number.POSITIVE_INFINITY
+    return Math.min(this.#polledAt + POLL_MS, this.#flushes.first?.until ?? Number.POSITIVE_INFINITY)
   }
 
   wake(): void {

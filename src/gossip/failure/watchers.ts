@@ -35,7 +35,7 @@ export class Watchers implements TimedPart {
   readonly #neighbors: RingNeighbors
   /** The members that this one watches, by row, and since when. */
   readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
-  /** Called with each row that is new among them. */
+  /** Called with each row that is new among them, or has just connected. */
   onNewWatched: (row: number) => void = () => undefined
   /** The changes of the member table that the last choice has seen. */
   #seenChanges = -1
@@ -58,13 +58,36 @@ export class Watchers implements TimedPart {
     if (self.row < 0) return
     // No watcher may take the exit of this process for a failure.
     if (self.phase !== 'alive' && this.#sentList !== LEAVING) this.wakeAt = clock.now
+    this.#reportConnected()
     if (members.changes === this.#seenChanges) return
-    const isSuspecting = members.countOf(NODE_STATE.suspect) > 0
+    this.wakeAt = Math.min(this.wakeAt, clock.now + this.#delayMs)
+  }
+
+  get #delayMs(): number {
+    const { members } = this.#context
     // In a cluster of ten thousand each choice takes milliseconds.
-    const wait = isSuspecting
-      ? Math.min(UPDATE_DELAY_MS, Math.max(URGENT_UPDATE_DELAY_MS, members.nodeCount / 10))
+    const forSize = Math.min(UPDATE_DELAY_MS, Math.floor(members.nodeCount / 10))
+    // A process that has just joined can crash at once, as in a crash loop.
+    if (this.#neighbors.watchers.length === 0) return forSize
+    return members.countOf(NODE_STATE.suspect) > 0
+      ? Math.max(URGENT_UPDATE_DELAY_MS, forSize)
       : UPDATE_DELAY_MS
-    this.wakeAt = Math.min(this.wakeAt, clock.now + wait)
+  }
+
+  /**
+   * A refusal is evidence only if the port has accepted a connection before. So a member that has
+   * connected is checked as soon as it is listed, without waiting for the next choice.
+   */
+  #reportConnected(): void {
+    const { members, self } = this.#context
+    const { unchecked } = this.#streams
+    for (const member of unchecked) {
+      const name = fromLatin(member.name)
+      const row = members.find(name, 0, name.length)
+      if (members.state[row] !== NODE_STATE.alive || row === self.row) continue
+      unchecked.delete(member)
+      this.onNewWatched(row)
+    }
   }
 
   /** New connections need a ping with the new keys. */

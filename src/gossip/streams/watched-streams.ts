@@ -3,6 +3,7 @@
  * process, which may send a `CLOSE_REASON` before closing it. A stream is keyed by name and source
  * address, so nobody can hold one on behalf of another member.
  */
+import { BoundedSet } from '../../util/bounded-map.ts'
 
 /** The single byte that a member can send to a watcher before it closes their connection. */
 export const CLOSE_REASON = {
@@ -20,6 +21,8 @@ export type WatchEnd = 'unannounced' | 'restart'
  * share a host.
  */
 export const MAX_WATCHED_STREAMS = 512
+/** Beyond this, the oldest is evicted, and checked with the next choice of watchers. */
+const MAX_UNCHECKED = 8
 
 interface WatchedMember {
   /** One character per byte. */
@@ -28,6 +31,8 @@ interface WatchedMember {
 }
 
 export class WatchedStreams {
+  /** The members that have connected most recently, until their ports are checked. */
+  readonly unchecked = new BoundedSet<WatchedMember>(MAX_UNCHECKED)
   readonly #members = new Map<number, WatchedMember>()
   /** Stream IDs by member. */
   readonly #streams = new Map<string, number>()
@@ -50,7 +55,9 @@ export class WatchedStreams {
   }
 
   add(stream: number, name: string, ip: string): void {
-    this.#members.set(stream, { name, ip })
+    const member = { name, ip }
+    this.#members.set(stream, member)
+    this.unchecked.add(member)
     this.#streams.set(keyOf(name, ip), stream)
   }
 
@@ -58,6 +65,7 @@ export class WatchedStreams {
     const member = this.#members.get(stream)
     if (member === undefined) return undefined
     this.#members.delete(stream)
+    this.unchecked.delete(member)
     this.#streams.delete(keyOf(member.name, member.ip))
     return member
   }

@@ -130,3 +130,21 @@ test('reports no failure in a cluster of two if a firewall is broken for half a 
   }
   assert.deepEqual(failures, [])
 })
+
+for (const { nodes, afterMs } of [
+  { nodes: 2, afterMs: 600 },
+  { nodes: 4, afterMs: 20 },
+  { nodes: 12, afterMs: 300 },
+]) {
+  test(`${nodes} members detect within 1 s that a newcomer has crashed ${afterMs} ms after its join`, async (t) => {
+    for (const seed of [1, 2, 3]) {
+      await t.test(`seed ${seed}`, async (t) => {
+        const { sim, failures } = await running(t, { nodes, seed })
+        const [newcomer] = await sim.start(1)
+        await sim.advance(afterMs)
+        newcomer.kill()
+        await sim.until(() => failures.length === nodes, '1s')
+      })
+    }
+  })
+}

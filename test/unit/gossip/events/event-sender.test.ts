@@ -159,7 +159,7 @@ test('pauses while a receiver requests events that are far behind', () => {
   assert.equal(acceptedAfter({ ranges: [1, 2_000], since: 1, probe: 1 }), 5)
   assert.equal(acceptedAfter({ ranges: [1, 1], source: utf8('a') }), 5)
   assert.equal(acceptedAfter({ ranges: [1, 1] }), 0)
-  member.advance(500)
+  member.advance(510)
   assert.equal(member.stats()['events.waiting'], 0)
 })
 
@@ -211,7 +211,7 @@ test('flushes while calls wait for a receiver', () => {
   assert.equal(flushTime(member), 1_000)
 })
 
-test('does not wait for a member of version 0.3, whose responses have no probe id', () => {
+test('does not wait for a member whose responses have no probe id', () => {
   const member = fast()
   member.receive(newest('b', 'b', 0))
   member.send(128)

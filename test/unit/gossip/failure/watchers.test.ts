@@ -156,15 +156,15 @@ function choosing() {
   return { lone, self: context.self, watchers, newWards, after }
 }
 
-test('chooses watchers a second after a change, and reports only a new list', () => {
+test('chooses its first watchers at once and others a second after a change, and reports only a new list', () => {
   const { lone, watchers, after } = choosing()
-  assert.deepEqual([after(999), after(1)], [[], ['a,b']])
+  assert.deepEqual(after(0), ['a,b'])
   watchers.check()
   assert.equal(watchers.wakeAt, Number.POSITIVE_INFINITY)
   lone.receive(suspect('a', 1, 'b'))
   assert.deepEqual(after(1_000), [])
   lone.receive(dead('a', 1, 'a'))
-  assert.deepEqual(after(1_000), ['b'])
+  assert.deepEqual([after(999), after(1)], [[], ['b']])
   watchers.keysChanged()
   assert.deepEqual(after(1_000), ['b'])
 })
