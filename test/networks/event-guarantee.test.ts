@@ -1,4 +1,4 @@
-/** User events across a real partition, beside a Serf agent and beside 0.3.0, judged by `EventRule`. */
+/** User events across a real partition, beside a Serf agent and beside older releases, judged by `EventRule`. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -76,10 +76,10 @@ test('repairs events through a Serf agent, which accepts the added fields', {
   )
 })
 
-test('repairs events in both directions between 0.3.0 and this version', {
+test('repairs events in both directions between 0.4.0 and this version', {
   skip: withoutNamespaces || withoutReleased,
 }, async (t) => {
-  const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const library = pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
   const network = new VirtualNetwork(t)
   const [oldPlace, ...newPlaces] = [network.add(), network.add(), network.add()]
   const cluster = new JudgedProcesses(t)
@@ -87,7 +87,7 @@ test('repairs events in both directions between 0.3.0 and this version', {
   const old = await cluster.start({ ...optionsAt('old', oldPlace, newPlaces[0]), library })
   await cluster.converge()
   await old.call('send', 'earlier', 2)
-  // This member gets its first state from 0.3.0, which lists no sequence numbers.
+  // This member gets its first state from the older one.
   const second = await cluster.start(optionsAt('second', newPlaces[1], oldPlace))
   await cluster.converge()
   const members = [first, old, second]
@@ -101,4 +101,25 @@ test('repairs events in both directions between 0.3.0 and this version', {
   for (const member of members) await member.call('send', 'last', 1)
   await cluster.judge()
   for (const member of members) assert.equal(cluster.delivered(member, 'busy'), 2 * BUSY_EVENTS)
+  assert.equal(cluster.delivered(second, 'earlier'), 0)
+})
+
+test('exchanges events with 0.3.0, and neither side delivers old ones', {
+  skip: withoutReleased,
+}, async (t) => {
+  const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const cluster = new JudgedProcesses(t)
+  const start = (nodeName: string, options: Partial<JudgedOptions>) =>
+    cluster.start({ nodeName, bind: '127.0.0.1:0', ...options })
+  const old = await start('old', { library })
+  await old.call('send', 'first', 20)
+  const current = await start('current', { seeds: [old.address] })
+  await cluster.converge()
+  for (const member of [old, current]) await member.call('send', 'second', 20)
+  await cluster.judge()
+  const late = await start('late', { library, seeds: [current.address] })
+  await cluster.converge()
+  for (const member of [old, current, late]) await member.call('send', 'third', 1)
+  await cluster.judge()
+  assert.deepEqual([cluster.delivered(current, 'first'), cluster.delivered(late, 'second')], [0, 0])
 })

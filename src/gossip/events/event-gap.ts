@@ -32,7 +32,8 @@ const PACE_MS = 20
 /** After this time, the missing events count as lost. */
 const TIMEOUT_MS = 10_000
 /**
- * The timeout if the sender has exited, or if no member responds while events wait behind the gap.
+ * The timeout for the start of a stream, and for events if their sender has exited, or if no member
+ * responds while events wait behind the gap.
  */
 const SHORT_TIMEOUT_MS = 2_000
 /** Each timeout is extended by this many round trips. */
@@ -64,8 +65,6 @@ export interface Route {
 export interface RepairLink {
   /** The recent round-trip time of probes. It grows when members are overloaded. */
   roundTripMs: number
-  /** No probe is sent before this time. */
-  probesFrom: number
 }
 
 interface Probe {
@@ -94,7 +93,7 @@ export class EventGap {
   #requestAt = 0
   #probeAt = 0
   #probes: Probe[] = []
-  #respondedAt = Number.NEGATIVE_INFINITY
+  #extendedUntil = Number.NEGATIVE_INFINITY
 
   constructor(stream: SenderStream, link: RepairLink) {
     this.#stream = stream
@@ -158,7 +157,7 @@ export class EventGap {
     const { next, newest } = this.#stream
     this.silentProbes += 1
     this.#probeAt = now + this.#probeAfterMs
-    return next === 0 ? [1, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
+    return next === 0 ? [newest, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
   }
 
   onProbeSent(id: number, route: Route, now: number): void {
@@ -173,8 +172,10 @@ export class EventGap {
     const link = this.#link
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - probe.sentAt)
     link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
+    // Only the sender's response fixes an open start, and that ends this gap.
+    if (this.#stream.next === 0) return []
     this.silentProbes = 0
-    const lost = this.#missing(Math.max(1, this.#stream.next), probe.covers, MAX_IN_FLIGHT).ranges
+    const lost = this.#missing(this.#stream.next, probe.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
     for (const one of this.#probes) one.covers = 0
     this.route = probe.route
@@ -185,9 +186,14 @@ export class EventGap {
 
   /** A response has brought events. */
   onEvents(now: number): void {
-    this.#respondedAt = now
+    this.#extendedUntil = now + RESPONDING_MS
     this.silentProbes = 0
     this.#probeAt = now + this.#probeAfterMs
+  }
+
+  /** Postpones the timeout until after the next two probes. */
+  postpone(): void {
+    this.#extendedUntil = this.#probeAt + SHORT_TIMEOUT_MS
   }
 
   /** Also true while the start of the stream is unknown. */
@@ -196,8 +202,7 @@ export class EventGap {
   }
 
   get #nextProbeAt(): number {
-    if (!this.#isWaitingForResponse) return Number.POSITIVE_INFINITY
-    return Math.max(this.#probeAt, this.#link.probesFrom)
+    return this.#isWaitingForResponse ? this.#probeAt : Number.POSITIVE_INFINITY
   }
 
   get #inFlight(): number {
@@ -227,19 +232,17 @@ export class EventGap {
   }
 
   get #timeoutMs(): number {
-    const { hasEnded, held, parked } = this.#stream
+    const { hasEnded, held, next } = this.#stream
     const isUnreachable = !this.#isLossy && this.silentProbes > PROBES_BEFORE_BACKOFF
-    const isBlocking = isUnreachable && held.size + parked.size > 0
-    return (
-      (hasEnded || isBlocking ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
-    )
+    const isShort = hasEnded || next === 0 || (isUnreachable && held.size > 0)
+    return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
   }
 
   get #expiresAt(): number {
     const { predecessor, waitsUntil } = this.#stream
     if (predecessor !== undefined) return waitsUntil
     const detectedAt = this.#detected.at(0)?.at ?? Number.POSITIVE_INFINITY
-    return Math.max(detectedAt + this.#timeoutMs, this.#respondedAt + RESPONDING_MS)
+    return Math.max(detectedAt + this.#timeoutMs, this.#extendedUntil)
   }
 
   #forget(until: number): void {

@@ -33,15 +33,17 @@ export class EventOrder {
   readonly table = new StreamTable()
   /** The streams with undelivered events, or whose start is unknown. */
   readonly gaps = new Map<SenderStream, EventGap>()
-  readonly link: RepairLink = { roundTripMs: 0, probesFrom: 0 }
+  readonly link: RepairLink = { roundTripMs: 0 }
   /** The last process of each sender, by name. */
   readonly latest = new Map<string, SenderStream>()
-  /** Streams whose start is known now, and whose parked events are to be applied. */
+  /** Streams whose start has changed, and whose parked events are to be applied again. */
   readonly started = new Set<SenderStream>()
   /** The time of the last event of any evicted stream. */
   forgottenAt = Number.NEGATIVE_INFINITY
   /** Events that are held or parked. */
   held = 0
+  /** A crashed thread has taken its last sequence number with it, so its stream cannot continue. */
+  hasUsedProcessId = false
   readonly #context: GossipContext
   readonly #listener: OrderListener
   #own: SenderStream | undefined
@@ -54,10 +56,11 @@ export class EventOrder {
   /** The stream of this process. */
   get own(): SenderStream {
     if (this.#own !== undefined) return this.#own
-    const { members, self, random } = this.#context
+    const { members, self, random, settings } = this.#context
     const name = members.name(self.row)
-    this.#own = this.findOrAdd(name, 0, name.length, 1 + random.below(0xffff_ffff))
-    this.begin(this.#own, 1)
+    const processNumber = this.hasUsedProcessId ? 1 + random.below(0xffff_ffff) : settings.processId
+    this.#own = this.findOrAdd(name, 0, name.length, processNumber)
+    this.begin(this.#own)
     return this.#own
   }
 
@@ -77,10 +80,17 @@ export class EventOrder {
     return this.table.add(bytes.slice(start, end), processNumber)
   }
 
-  /** Sets the first event that this member must deliver or report, unless it is set already. */
-  begin(stream: SenderStream, first: number): void {
-    if (stream.first > 0) return
-    stream.first = stream.next = first
+  /** Events up to this number are old, unless the start of the stream is fixed already. */
+  skipOld(stream: SenderStream, seq: number): void {
+    if (stream.next > 0 || seq < stream.first) return
+    stream.first = seq + 1
+    if (stream.parked.size > 0) this.started.add(stream)
+  }
+
+  /** Fixes the start of a stream after its old events, unless it is fixed already. */
+  begin(stream: SenderStream): void {
+    if (stream.next > 0) return
+    stream.next = stream.first
     // Requests for events get fresh deadlines.
     this.gaps.delete(stream)
     if (stream.parked.size > 0) this.started.add(stream)
@@ -153,7 +163,10 @@ export class EventOrder {
     stream.history.retract(newest)
     stream.history.add(newest, this.#context.clock.now)
     const end = newest + 1
-    if (stream.first > end) stream.first = stream.next = 0
+    if (stream.first > end) {
+      stream.first = 1
+      stream.next = 0
+    }
     // Genuine events may have arrived since the wrong report. They are requested again.
     else if (stream.next > end) stream.next = stream.skippedTo > end ? Math.min(stream.skippedFrom, end) : end
     if (stream.skippedTo > end) stream.skippedFrom = stream.skippedTo = 0
@@ -178,11 +191,7 @@ export class EventOrder {
     const { stream, lamportTime } = event
     stream.next += 1
     stream.deliveredTime = lamportTime
-    // If a later process of the sender has delivered a newer event, this one would be out of order.
-    let later = stream.successor
-    while (later !== undefined && later.deliveredTime <= lamportTime) later = later.successor
-    const isTooLate = later !== undefined && event.source !== 'known'
-    if (isTooLate) this.#listener.lose(stream, 1)
+    if (stream.isOvertaken(lamportTime) && event.source !== 'known') this.#listener.lose(stream, 1)
     else this.#listener.deliver(event)
   }
 
@@ -261,7 +270,7 @@ export class EventOrder {
 
   /** Reports everything that a stream is missing as lost, if its start is known. */
   #close(stream: SenderStream): void {
-    if (stream.first > 0) this.giveUp(stream, stream.newest + 1)
+    if (stream.next > 0) this.giveUp(stream, stream.newest + 1)
   }
 
   #forgetOldest(): void {

@@ -7,6 +7,7 @@
 import type { TimedPart } from '../../mail/actor.ts'
 import { isEqual, toLatin } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
+import { parseIp } from '../../wire/address.ts'
 import {
   type NewestEvents,
   type RepairResponse,
@@ -23,6 +24,9 @@ import type { StreamStarts } from './stream-starts.ts'
 /** Probes without a response until other members are probed too, and until a relay is tried. */
 const OTHERS_AFTER_PROBES = 2
 const RELAY_AFTER_PROBES = 2
+/** Gossip lists most senders within this many probes. After that, a push/pull has to. */
+const MEET_AFTER_PROBES = 5
+const MEET_INTERVAL_MS = 5_000
 /** A larger request is repeated only after a probe, because it could add to an overload. */
 const MAX_REPEATED_EVENTS = 16
 /**
@@ -36,10 +40,10 @@ const MAX_PING_LAG_MS = 2_000
 export interface RepairedEvents {
   /** Accepts an event that was requested. */
   take(message: Uint8Array): void
-  /** The Lamport time of the join, for members of version 0.3. */
-  joinTime(): number
   /** Handles the response to a probe about this process's stream. */
   confirm(probe: number): void
+  /** Starts a push/pull with a member that is not listed. */
+  meet(name: Uint8Array, ip: string, port: number): void
 }
 
 export class EventRepair implements TimedPart {
@@ -51,6 +55,9 @@ export class EventRepair implements TimedPart {
   readonly #checks: StreamChecks
   readonly #goneBudget = new TokenBucket(GONE_BUDGET.burst, GONE_BUDGET.perSecond)
   #lastProbe = 0
+  /** A ping of an unlisted member starts a push/pull between these two times. */
+  #meetFrom = 0
+  #meetUntil = 0
 
   constructor(
     context: GossipContext,
@@ -96,11 +103,9 @@ export class EventRepair implements TimedPart {
     // Only the sender names a first event.
     if (hasEnded || first > 0) stream.hasEnded = hasEnded
     if (first > 0) this.#checks.onHistory(stream, probe, marks)
-    if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 ? 'sender' : 'peer')
-    // A sender of version 0.3 has no history. It names its first event since the Lamport time of
-    // the join.
-    else if (first > 0 && probe === 0) order.begin(stream, first)
-    if (stream.first > 0 && first > 0) this.#onOldestKept(stream, response)
+    if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 || stream.hasEnded)
+    else if (first > 0 && probe === 0 && stream.next === 0) return this.#beginWithoutHistory(stream)
+    if (stream.next > 0 && first > 0) this.#onOldestKept(stream, response)
     if (events.length > 0) order.gaps.get(stream)?.onEvents(this.#context.clock.now)
     for (const event of events) this.#events.take(event)
     const gap = order.gaps.get(stream)
@@ -111,13 +116,14 @@ export class EventRepair implements TimedPart {
   check(stream: SenderStream): void {
     if (!this.#checks.begin(stream, this.#lastProbe + 1)) return
     this.#lastProbe += 1
-    // Any Lamport time asks for the history.
-    this.#send(stream, directRoute(stream), [stream.newest, stream.newest], this.#lastProbe, 1)
+    const ranges = [stream.newest, stream.newest]
+    this.#send(stream, directRoute(stream), ranges, this.#lastProbe, this.#starts.ageMs)
   }
 
-  onNewest({ from, newest }: NewestEvents): void {
+  onNewest({ from, ip, port, newest }: NewestEvents): void {
     const order = this.#order
     const peer = this.#routes.addPeer(from)
+    this.#meetIfUnlisted(peer, ip, port)
     // The first state will list these streams.
     if (!this.#starts.hasState) return
     for (const [index, { source, processNumber, seq }] of newest.entries()) {
@@ -130,6 +136,14 @@ export class EventRepair implements TimedPart {
     }
   }
 
+  /** The pinging member lists this one, so its periodic push/pull would come anyway, but later. */
+  #meetIfUnlisted(name: Uint8Array, ip: string, port: number): void {
+    const { now } = this.#context.clock
+    if (now < this.#meetFrom || now >= this.#meetUntil || this.#routes.rowOf(name) >= 0) return
+    this.#meetFrom = now + MEET_INTERVAL_MS
+    if (parseIp(ip) !== undefined) this.#events.meet(name, ip, port)
+  }
+
   #onReported(stream: SenderStream, seq: number, peer: Uint8Array): void {
     if (seq > stream.newest) {
       stream.witness = peer
@@ -137,6 +151,14 @@ export class EventRepair implements TimedPart {
     }
     const expected = stream.history.sentBefore(this.#context.clock.now - MAX_PING_LAG_MS)
     if (seq < expected && isEqual(peer, stream.source)) this.check(stream)
+  }
+
+  /** A sender that keeps no history has the guarantees of a Serf agent: Lamport times decide. */
+  #beginWithoutHistory(stream: SenderStream): void {
+    let first = stream.newest + 1
+    for (const [seq, { looksNew }] of stream.parked) if (looksNew) first = Math.min(first, seq)
+    this.#order.skipOld(stream, first - 1)
+    this.#order.begin(stream)
   }
 
   /** The sender has named the first event that it still has. */
@@ -152,7 +174,7 @@ export class EventRepair implements TimedPart {
     this.#order.resume(stream)
     const until = gap.expiredUntil(this.#context.clock.now)
     if (until === 0) return
-    if (stream.first === 0) this.#starts.guess(stream, this.#events.joinTime())
+    if (stream.next === 0) this.#order.begin(stream)
     else this.#order.giveUp(stream, until + 1)
   }
 
@@ -166,6 +188,10 @@ export class EventRepair implements TimedPart {
     if (ranges.length === 0) return
     if (gap.hasSeenLoss && sizeOf(ranges) <= MAX_REPEATED_EVENTS) this.#request(stream, gap, ranges)
     const { silentProbes } = gap
+    if (this.#starts.awaitsMembers(stream)) {
+      gap.postpone()
+      if (silentProbes > MEET_AFTER_PROBES) this.#meetUntil = this.#context.clock.now + MEET_INTERVAL_MS
+    }
     const routes: (Route | undefined)[] = [directRoute(stream)]
     if (silentProbes > RELAY_AFTER_PROBES) routes.push({ ...directRoute(stream), isRelayed: true })
     if (silentProbes > OTHERS_AFTER_PROBES || this.#isGone(stream))
@@ -192,7 +218,7 @@ export class EventRepair implements TimedPart {
     { peer, isRelayed }: Route,
     ranges: number[],
     probe: number,
-    since = stream.first === 0 ? this.#events.joinTime() : 0,
+    since = stream.next === 0 ? this.#starts.ageMs : 0,
   ): void {
     const { members, self, counters, clock } = this.#context
     if (this.#routes.rowOf(peer) < 0) return

@@ -6,6 +6,7 @@
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
 import {
+  type AgedMark,
   MAX_RESPONSE_EVENTS,
   RESPONSE_FRAME,
   type RepairRequest,
@@ -22,6 +23,8 @@ import type { SenderStream, SequencedEvent } from './sender-stream.ts'
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
 /** Bytes that a relay adds to a message, besides a name. */
 const RELAY_FRAME_BYTES = 64
+/** The round trip makes a mark look later, so there is one for each order of magnitude. */
+const LATENCIES_MS = [10, 100, 1_000]
 
 export class EventResponder {
   readonly #context: GossipContext
@@ -47,24 +50,21 @@ export class EventResponder {
   }
 
   respond(request: RepairRequest): void {
-    const { members, self, clock } = this.#context
+    const { members, self } = this.#context
     const { from, source, processNumber, ranges, since, probe, isRelayed } = request
     if (this.#routes.rowOf(from) < 0) return
     const stream = this.#order.table.find(source, 0, source.length, processNumber)
     const isOwn = this.#order.isOwn(stream)
-    const first = isOwn ? this.#firstOwn(probe > 0 ? 0 : since) : 0
+    const first = isOwn ? this.#kept.firstOwn || this.#order.own.next : 0
     const hasEnded = !isOwn && members.hasName(self.row, source, 0, source.length)
     const response: RepairResponse = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
     if (probe > 0) {
       if (!isOwn && !hasEnded && !this.#canHelp(request, stream)) return
-      if (since > 0)
-        response.marks = stream?.history.aged(clock.now, Number.POSITIVE_INFINITY, stream.announced) ?? []
+      if (since > 0 && stream?.isUndated === false) response.marks = this.#marksOf(stream, since)
       return this.#routes.send(from, writeRepairResponse(response), isRelayed)
     }
-    const found = isOwn
-      ? this.#kept.ownWithin(ranges.map((seq, i) => (i % 2 === 0 ? Math.max(seq, first) : seq)))
-      : this.#kept.othersWithin(stream, ranges)
+    const found = isOwn ? this.#kept.ownWithin(ranges) : this.#kept.othersWithin(stream, ranges)
     this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
@@ -74,12 +74,20 @@ export class EventResponder {
     return isFlowControl || since > 0 || this.#kept.othersWithin(stream, ranges).next().done !== true
   }
 
-  /**
-   * The first local event that is kept. Members of version 0.3 ask for it from a Lamport time on.
-   */
-  #firstOwn(since: number): number {
-    for (const { seq, lamportTime } of this.#kept.own.events) if (lamportTime >= since) return seq
-    return this.#order.own.next
+  /** The history of a stream, which is most exact around the first contact of the requester. */
+  #marksOf(stream: SenderStream, contactAgeMs: number): AgedMark[] {
+    const { now } = this.#context.clock
+    const { history, announced } = stream
+    const kept = this.#order.isOwn(stream) ? this.#kept.own : this.#kept.others
+    const marks = new Map(
+      history.aged(now, Number.POSITIVE_INFINITY, announced).map(({ seq, ageMs }) => [seq, ageMs]),
+    )
+    for (const latencyMs of LATENCIES_MS) {
+      const event = kept.newestBy(stream, now - contactAgeMs - latencyMs)
+      if (event === undefined || event.seq > announced) continue
+      marks.set(event.seq, Math.max(marks.get(event.seq) ?? 0, Math.floor(now - event.at)))
+    }
+    return [...marks].sort(([a], [b]) => a - b).map(([seq, ageMs]) => ({ seq, ageMs }))
   }
 
   #withinBudget(found: Iterable<SequencedEvent>): Uint8Array[] {

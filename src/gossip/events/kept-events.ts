@@ -26,6 +26,16 @@ class EventWindow {
     while (this.events.length > this.#capacity || this.#bytes > MAX_BYTES)
       this.#bytes -= this.events.shift()?.event.bytes.length ?? 0
   }
+
+  /** The event of a stream with the highest number that this member had at a time. */
+  newestBy(stream: SenderStream, time: number): SequencedEvent | undefined {
+    let newest: SequencedEvent | undefined
+    for (const event of this.events) {
+      if (event.at > time) break
+      if (event.stream === stream && event.seq > (newest?.seq ?? 0)) newest = event
+    }
+    return newest
+  }
 }
 
 export class KeptEvents {

@@ -1,7 +1,7 @@
 /**
  * Serf's rule for old events: a Lamport time before which they are ignored, set by a join that
- * ignores old events or by a snapshot. It applies to events without a sequence number, and to
- * events from before the start of their stream.
+ * ignores old events or by a snapshot. It applies to events without a sequence number, and limits
+ * the replay of the others.
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import type { GossipContext } from '../context.ts'
@@ -9,8 +9,8 @@ import type { OldEvents } from '../streams/exchange.ts'
 import type { SeenEvents } from './event-buffer.ts'
 
 export class OldEventLimit {
-  /** Whether this process has started from a snapshot that has seen events. */
-  hasSnapshot = false
+  /** Whether a join has asked for old events, and no later one has declined them. */
+  areWanted = false
   /** Whether a member of a cluster joins once more and ignores old events. */
   isJoiningAgain = false
   readonly #context: GossipContext
@@ -20,6 +20,7 @@ export class OldEventLimit {
   /** Whether old events are held back only until the application asks for them. */
   #isHeld = false
   #firstStateTime = 0
+  #skippedBefore = 0
   /** The Lamport time at which the previous process of this member joined. */
   #continuedFrom: number | undefined
 
@@ -30,8 +31,7 @@ export class OldEventLimit {
 
   /** `eventTime`: the last Lamport time from before a restart; 0 for none. */
   begin(eventTime: number, position: EventPosition | undefined): void {
-    this.hasSnapshot = eventTime > 0
-    if (this.hasSnapshot) this.#ignoreBefore(eventTime + 1)
+    if (eventTime > 0) this.#ignoreBefore(eventTime + 1)
     this.#continuedFrom = position?.first
     this.#hasState = position !== undefined
   }
@@ -48,14 +48,14 @@ export class OldEventLimit {
     return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
   }
 
-  /** The join time for retransmission. Without a state, only the newest event indicates it. */
-  get estimatedJoinTime(): number {
-    return this.#hasState ? this.joinTime : Math.max(this.joinTime, this.#context.lamport.events.time - 1)
-  }
-
   /** Events before this Lamport time are ignored permanently; 0 for none. */
   get ignoredBefore(): number {
-    return this.#isHeld ? 0 : this.#seen.minTime
+    return this.#isHeld ? 0 : Math.max(this.#seen.minTime, this.#skippedBefore)
+  }
+
+  /** An event was not delivered because of its number. The replay after a restart must skip it too. */
+  onSkipped(lamportTime: number): void {
+    this.#skippedBefore = Math.max(this.#skippedBefore, lamportTime + 1)
   }
 
   /**
@@ -80,6 +80,7 @@ export class OldEventLimit {
     this.#hasState = true
     if (isFirst) this.#firstStateTime = eventTime
     if (oldEvents === 'ignore' || this.#isJoinIgnoringOld) {
+      this.areWanted = false
       if (isValid) this.#ignoreBefore(eventTime)
       return isValid
     }
@@ -97,6 +98,7 @@ export class OldEventLimit {
   }
 
   #release(): void {
+    this.areWanted = true
     if (this.#isHeld) this.#seen.minTime = 0
     this.#isHeld = false
   }

@@ -5,8 +5,8 @@
  * At regular sequence numbers the sender probes some members. A probe passes through the same
  * queues as the events, so its response shows that the member has worked through those before it.
  * A member counts from its first response until it has kept the sender waiting without one, so
- * members of version 0.3 and unreachable members do not stop the sender. Receivers of direct events
- * count from their first probe, because nothing else slows the sender then.
+ * unreachable members do not stop the sender. Receivers of direct events count from their first
+ * probe, because nothing else slows the sender then.
  */
 import { isEqual } from '../../util/bytes.ts'
 import { writeRepairRequest } from '../../wire/messages/event-repair.ts'

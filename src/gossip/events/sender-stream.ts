@@ -21,6 +21,8 @@ export interface SequencedEvent {
   readonly seq: number
   readonly event: SeenEvent
   readonly lamportTime: number
+  /** When this member sent or received it. */
+  readonly at: number
   /** `known`: it fills its position, but the application already has it. */
   readonly source: EventSource | 'known'
 }
@@ -28,7 +30,8 @@ export interface SequencedEvent {
 /** An event that arrived before the start of its stream was known. */
 export interface ParkedEvent {
   readonly message: Uint8Array
-  readonly lamportTime: number
+  /** Whether its Lamport time is not below that of the join. */
+  readonly looksNew: boolean
   readonly arrival: Arrival
 }
 
@@ -41,10 +44,12 @@ export class SenderStream {
   /** Events that wait for an earlier one. */
   readonly held = new Map<number, SequencedEvent>()
   readonly parked = new Map<number, ParkedEvent>()
-  /** The first event that this member must deliver or report; 0 while that is unknown. */
-  first = 0
-  /** The next event to deliver; 0 while `first` is unknown. */
+  /** The first event that this member must deliver or report. Earlier ones are old. */
+  first = 1
+  /** The next event to deliver; 0 while the start is open, and `first` can still grow. */
   next = 0
+  /** Whether another member has sent marks of this stream. */
+  hasPeerMarks = false
   /** The highest number that is known to exist. */
   newest = 0
   /** The last run of events that were reported as lost: its first number, and the one after it. */
@@ -71,12 +76,24 @@ export class SenderStream {
 
   /** Whether an event is known to exist and was neither delivered nor reported. */
   get hasGap(): boolean {
-    return this.next <= this.newest
+    return (this.next || this.first) <= this.newest
+  }
+
+  /** Whether nothing shows yet how many of its events are old. Its marks would mislead others. */
+  get isUndated(): boolean {
+    return this.next === 0 && this.first === 1 && !this.hasPeerMarks
   }
 
   /** The highest number that this member reports to others. */
   get announced(): number {
     return this.next > 0 && this.newest - this.next >= MAX_ANNOUNCED_LEAD ? this.next - 1 : this.newest
+  }
+
+  /** Whether a later process of the sender has delivered an event after this Lamport time. */
+  isOvertaken(lamportTime: number): boolean {
+    let later = this.successor
+    while (later !== undefined && later.deliveredTime <= lamportTime) later = later.successor
+    return later !== undefined
   }
 
   /** Whether this event has not arrived yet. */

@@ -1,16 +1,16 @@
 /**
- * Decides where each sender's stream begins for this member: after the last event that was
- * certainly sent before this member joined. Earlier events are old, and follow the rules of Serf.
+ * Decides where each sender's stream begins for this member. One instant decides, the first
+ * contact: an event that was certainly sent before it is old, and every later one counts.
  *
  * Lamport times cannot decide that. A sender that is still joining, or is behind a partition, has a
- * clock that says nothing about before and after. Instead, the start follows from:
+ * clock that says nothing about before and after.
  *
- *     the first state       lists the newest number of every stream, and all of these are old
- *     any later state       lists that number with its age, which is compared with the join
- *     a probe               returns the sender's history, if no state has listed the stream
- *     event 1 by gossip     a new stream
+ * Any member's marks can show that events are old. They cannot show that an event is new, since
+ * that member may have received it late. The start is therefore open until one of these fixes it:
  *
- * In doubt a stream begins too early: an old event may be delivered, but no new one is skipped.
+ *     the sender's own marks    in the response to a probe. A peer responds for an exited sender
+ *     the next event by gossip  which carries only recent events
+ *     a timeout                 an old event may then be delivered, but no new one is skipped
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
@@ -21,17 +21,16 @@ import type { OldEventLimit } from './old-events.ts'
 import type { SenderStream } from './sender-stream.ts'
 import { MAX_STREAMS } from './stream-table.ts'
 
-/** A state for a join has the history of this time, which covers the start of the other member. */
-const JOIN_HISTORY_MS = 10_000
+/** A newcomer gets the marks of this time, which it may have to pass on when the sender is gone. */
+const JOIN_HISTORY_MS = 120_000
 /** States omit streams that have been idle for longer. */
 const MAX_SILENCE_MS = 24 * 3_600_000
-/** After this time, gossip no longer carries events from before the join. */
+/** After this time, gossip no longer carries events from before the first contact. */
 export const GOSSIP_LIFETIME_MS = 10_000
-/** How long probes wait for the response to this member's first state, which is more exact. */
-const FIRST_STATE_WAIT_MS = 5_000
 /** Other members may have received the last event of an evicted stream this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
-
+/** How long a stream waits for unlisted members: two push/pulls of the `lan` profile. */
+const MAX_UNLISTED_MS = 60_000
 /** A smaller difference between the two clocks is drift, or the length of a turn. */
 const MIN_SUSPENSION_MS = 1_000
 
@@ -41,25 +40,24 @@ interface Instant {
   readonly wallOffsetMs: number
 }
 
-/** How a peer's state came about. */
-export interface StateOrigin {
-  /** Whether this member started the push/pull. */
-  readonly isResponse: boolean
-  /** Whether the state has several members, so that its writer is not a newcomer itself. */
-  readonly isOfCluster: boolean
-  /** How the state lists this member's name. */
-  readonly listing: 'alive' | 'gone' | 'absent'
-}
+/**
+ * How a peer's state came about.
+ *
+ * - `welcome`: the response of a peer that did not list this member
+ * - `response`: any other response
+ * - `newcomer`: pushed by a peer that is alone
+ * - `push`: pushed by a member of a cluster
+ */
+export type StateOrigin = 'welcome' | 'response' | 'newcomer' | 'push'
 
 export class StreamStarts {
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #old: OldEventLimit
-  /** No member can have listed this one before this time. */
-  #joined: Instant = { at: 0, wallOffsetMs: 0 }
+  #started: Instant | undefined
   /** When this member first sent a state, listed a member or received an event. */
   #firstContact: Instant | undefined
-  /** Whether the first contact was a state of this member, and no other state has followed it. */
+  /** Whether the last state that this member sent was its first contact. */
   #isFirstExchange = false
 
   constructor(context: GossipContext, order: EventOrder, old: OldEventLimit) {
@@ -72,14 +70,21 @@ export class StreamStarts {
     return this.#old.hasState
   }
 
+  /** Events that were sent within this time count. At least 1, which a probe needs. */
+  get ageMs(): number {
+    return Math.max(1, Math.ceil(this.#context.clock.now - this.#countsFrom))
+  }
+
   /** The process starts. With a position, it resumes where another one stopped. */
   begin(position?: EventPosition): void {
     const order = this.#order
-    this.#joined = this.#instant(position?.ageMs)
-    for (const { source, processNumber, next, lamportTime } of position?.series ?? []) {
+    this.#started = this.#instant(position?.ageMs)
+    if (position === undefined) return
+    this.#firstContact = this.#started
+    for (const { source, processNumber, next, lamportTime } of position.series) {
       const name = fromLatin(source)
       const stream = order.findOrAdd(name, 0, name.length, processNumber)
-      order.begin(stream, 1)
+      order.begin(stream)
       stream.next = next
       stream.deliveredTime = lamportTime
       order.noteNewest(stream, next - 1)
@@ -94,11 +99,10 @@ export class StreamStarts {
   /** The streams for a state of this member. The peer lists this member from then on. */
   summarize(reason: 'join' | 'sync'): StreamSummary[] {
     const { now } = this.#context.clock
-    this.#isFirstExchange = !this.hasState && this.#firstContact === undefined
-    if (this.#isFirstExchange) this.#order.link.probesFrom = now + FIRST_STATE_WAIT_MS
+    this.#isFirstExchange = this.#firstContact === undefined
     this.onContact()
     return [...this.#order.table.all]
-      .filter(({ history }) => history.lastAt > now - MAX_SILENCE_MS)
+      .filter(({ history, isUndated }) => !isUndated && history.lastAt > now - MAX_SILENCE_MS)
       .map(({ source, processNumber, history, announced }) => ({
         ...{ source, processNumber },
         marks: history.aged(now, reason === 'join' ? JOIN_HISTORY_MS : 0, announced),
@@ -106,17 +110,16 @@ export class StreamStarts {
   }
 
   /**
-   * Records a peer's state, and returns whether all events that it lists are old. That is certain
-   * if the peer wrote the state before any member could list this one. Call it before
+   * Records a peer's state. Returns whether it was written before any member of its cluster could
+   * list this one, which makes all its events old regardless of latency. Call it before
    * `OldEventLimit.onState`, which sets `hasState`.
    */
-  onState({ isResponse, isOfCluster, listing }: StateOrigin): boolean {
-    // A cluster can also find a member that is looking for it.
-    const isFound = isOfCluster && this.#context.settings.rejoin.firstEvents === 'ignore'
-    const isEntry = !this.hasState && (isResponse || isFound) && listing !== 'alive'
-    this.#order.link.probesFrom = 0
-    if (isEntry) this.#joined = this.#firstContact ?? this.#instant()
-    return isEntry && this.#isFirstExchange
+  onState(origin: StateOrigin): boolean {
+    const isWaitingForSeeds = this.#context.settings.rejoin.firstEvents === 'ignore'
+    const isJoinedByPeer = origin === 'newcomer' || (origin === 'push' && !isWaitingForSeeds)
+    // A founder has been in its cluster from the start.
+    if (isJoinedByPeer && !this.hasState) this.#firstContact = this.#started
+    return origin === 'welcome' && (this.#isFirstExchange || this.#old.isJoiningAgain)
   }
 
   /** Merges one stream of a peer's state. */
@@ -126,57 +129,65 @@ export class StreamStarts {
     const known = order.table.find(source, 0, source.length, processNumber)
     if (last === undefined || last.seq === 0 || order.isOwn(known)) return
     // Members with full tables would otherwise keep replacing each other's streams.
-    const isFull = order.table.all.size >= MAX_STREAMS
-    if (known === undefined && isFull && this.#context.clock.now - last.ageMs < this.#countsFrom) return
+    if (known === undefined && order.table.all.size >= MAX_STREAMS && this.#isOld(last)) return
     const stream = known ?? order.findOrAdd(source, 0, source.length, processNumber)
     if (last.seq > stream.newest) stream.witness = peer
-    if (isOld) order.begin(stream, last.seq + 1)
-    this.learn(stream, marks, 'peer')
+    if (isOld) order.skipOld(stream, last.seq)
+    this.learn(stream, marks, false)
   }
 
-  /** Merges a history. The sender's own history is complete, so it always decides the start. */
-  learn(stream: SenderStream, marks: readonly AgedMark[], from: 'sender' | 'peer'): void {
-    const { history } = stream
-    history.merge(marks, this.#context.clock.now)
-    const old = history.sentBefore(this.#countsFrom)
-    if (old > 0 || from === 'sender') this.#order.begin(stream, old + 1)
-    this.#order.noteNewest(stream, marks.at(-1)?.seq ?? 0)
+  /** Merges marks. `isFinal`: no member has better ones. */
+  learn(stream: SenderStream, marks: readonly AgedMark[], isFinal: boolean): void {
+    const order = this.#order
+    stream.hasPeerMarks = true
+    stream.history.merge(marks, this.#context.clock.now)
+    order.skipOld(stream, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
+    order.noteNewest(stream, marks.at(-1)?.seq ?? 0)
+    if (isFinal && this.#mayBegin(stream)) order.begin(stream)
   }
 
   /**
-   * Whether a stream begins with an event that gossip has brought, without a probe. `looksNew`: its
-   * Lamport time is not below that of the join.
+   * Handles an event of a stream whose start is open. `looksNew`: its Lamport time is not below
+   * that of the join.
    */
-  beginsWith(seq: number, looksNew: boolean): boolean {
-    return seq === 1 && (looksNew || this.#context.clock.now > this.#countsFrom + GOSSIP_LIFETIME_MS)
+  onEvent(stream: SenderStream, seq: number, isRecent: boolean, looksNew: boolean): void {
+    // The event may be the first contact itself.
+    if (this.#firstContact === undefined) this.#order.skipOld(stream, seq - 1)
+    this.onContact()
+    const isNew = isRecent && (looksNew || this.ageMs > GOSSIP_LIFETIME_MS)
+    if (isNew && seq === stream.first && this.#mayBegin(stream)) this.#order.begin(stream)
   }
 
   /**
-   * The fallback if no member has reported where a stream starts. Members of version 0.3 send
-   * events instead of a history, and those before the Lamport time of the join are treated as old.
+   * Whether a stream must wait for members that this one does not list yet. A timeout would count
+   * its sender's whole life. That happens to members that restart together and find each other first.
    */
-  guess(stream: SenderStream, joinTime: number): void {
-    const isAlone = !this.hasState && this.#context.members.nodeCount === 1
-    if (isAlone) return this.#order.begin(stream, Math.min(stream.newest, ...stream.parked.keys()))
-    let old = 0
-    for (const [seq, { arrival, lamportTime }] of stream.parked)
-      if (arrival === 'answer' && lamportTime < joinTime) old = Math.max(old, seq)
-    this.#order.begin(stream, old + 1)
+  awaitsMembers({ isUndated, hasEnded, source, history }: SenderStream): boolean {
+    const { members, self, clock } = this.#context
+    if (!isUndated || clock.now > history.firstAt + MAX_UNLISTED_MS) return false
+    const row = members.find(source, 0, source.length)
+    return row < 0 || !this.hasState || ((hasEnded || row === self.row) && this.ageMs < MAX_UNLISTED_MS)
+  }
+
+  /** The first state may replay old events, which must come before the new ones. */
+  #mayBegin({ first }: SenderStream): boolean {
+    return first === 1 || this.hasState
+  }
+
+  #isOld({ ageMs }: AgedMark): boolean {
+    return this.#context.clock.now - ageMs < this.#countsFrom
   }
 
   /**
-   * Events that were sent from this time on count. An evicted stream can return, and its events
-   * must not be delivered twice.
+   * Events that were sent after this time count. An evicted stream can return, and its events must
+   * not be delivered twice. The ages that peers report include the time for which this host was
+   * suspended.
    */
   get #countsFrom(): number {
+    const { at, wallOffsetMs } = this.#firstContact ?? this.#instant()
+    const suspendedMs = this.#context.wallOffsetMs() - wallOffsetMs
     const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
-    return Math.max(this.#joinedAt, forgotten)
-  }
-
-  /** The ages that peers report include the time for which this host was suspended. */
-  get #joinedAt(): number {
-    const suspendedMs = this.#context.wallOffsetMs() - this.#joined.wallOffsetMs
-    return this.#joined.at - (suspendedMs < MIN_SUSPENSION_MS ? 0 : suspendedMs)
+    return Math.max(at - (suspendedMs < MIN_SUSPENSION_MS ? 0 : suspendedMs), forgotten)
   }
 
   #instant(ageMs = 0): Instant {

@@ -4,8 +4,8 @@
  *
  *     from a Folkmoot member    has a sequence number. `event-order.ts` delivers it in order, and
  *                               `event-repair.ts` requests what is missing
- *     from a Serf agent, or     delivered immediately, unless its Lamport time is too old
- *     from before the join
+ *     from a Serf agent         delivered immediately, unless its Lamport time is too old
+ *     from before the join      ignored, unless a join asks for it: see `stream-starts.ts`
  *
  * This is the hottest path. A new event costs one copy, which the queue and the buffer share, and
  * one record for the application. A duplicate costs one lookup.
@@ -50,12 +50,14 @@ import {
   isValidSummary,
 } from './stream-bounds.ts'
 import { type StateOrigin, StreamStarts } from './stream-starts.ts'
+import { WaitingEvent } from './waiting-event.ts'
 
 /** How often to check whether dispatch has room again. */
 const REPORT_INTERVAL_MS = 100
 
 /** What the state of a peer says about user events. */
-export interface PeerEvents extends StateOrigin {
+export interface PeerEvents {
+  readonly origin: StateOrigin
   readonly oldEvents: OldEvents
   /** The peer's event clock. */
   readonly eventTime: number
@@ -67,6 +69,8 @@ export interface PeerEvents extends StateOrigin {
 }
 
 export class UserEvents implements TimedPart {
+  /** Starts a push/pull with a member that is not listed. Set by the gossip actor. */
+  onUnlisted: (name: Uint8Array, ip: string, port: number) => void = () => undefined
   readonly seen: SeenEvents
   readonly old: OldEventLimit
   readonly order: EventOrder
@@ -77,6 +81,7 @@ export class UserEvents implements TimedPart {
   readonly #responder: EventResponder
   readonly #routes: RepairRoutes
   readonly #newest: NewestSeqs
+  readonly #waiting: WaitingEvent
   readonly #timed: readonly TimedPart[]
   readonly #kept = new KeptEvents()
   readonly #copies = new EventCopies()
@@ -90,8 +95,6 @@ export class UserEvents implements TimedPart {
   readonly #writer = new Writer()
   readonly #slab = new ByteArena()
   readonly #names: CappedNames
-  /** Whether the state that is being merged belongs to a join that wants old events. */
-  #isReplaying = false
   /** Whether the event that is being applied comes from this process. */
   #isSending = false
 
@@ -119,15 +122,16 @@ export class UserEvents implements TimedPart {
     this.direct = direct
     this.#routes = routes
     this.#newest = new NewestSeqs(context, order)
+    this.#waiting = new WaitingEvent(context)
     this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
       sender.onRequest(first),
     )
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
-      joinTime: () => this.old.estimatedJoinTime,
       confirm: (probe) => window.onResponse(probe, order.own),
+      meet: (name, ip, port) => this.onUnlisted(name, ip, port),
     })
-    this.#timed = [this.#repair, this.#newest, sender, direct]
+    this.#timed = [this.#repair, this.#newest, this.#waiting, sender, direct]
   }
 
   /** The process starts, possibly from a snapshot or after a crash. */
@@ -139,6 +143,7 @@ export class UserEvents implements TimedPart {
       ...crash.position,
       first: crash.position?.first || eventTime + 1,
     }
+    this.order.hasUsedProcessId = crash !== undefined && crash.shared === undefined
     this.old.begin(eventTime, position)
     this.starts.begin(position)
     if (position !== undefined) this.#newest.onContinue()
@@ -197,15 +202,10 @@ export class UserEvents implements TimedPart {
    */
   merge(state: PeerEvents): void {
     const { old, starts } = this
-    // A snapshot's process may have delivered events just before it exited.
-    const listing = old.hasSnapshot && state.listing === 'alive' ? 'gone' : state.listing
-    const isEntry = starts.onState({ ...state, listing })
-    const areOld = isEntry || (old.isJoiningAgain && state.isResponse && listing === 'absent')
+    const areOld = starts.onState(state.origin)
     const areEventsUsable = old.onState(state.oldEvents, state.eventTime)
     if (state.streams.length > 0) this.#mergeStreams(state, areOld)
-    this.#isReplaying = state.oldEvents === 'deliver'
     if (areEventsUsable) for (const event of state.events) this.#applyFromState(event)
-    this.#isReplaying = false
   }
 
   #mergeStreams({ from, streams }: PeerEvents, areOld: boolean): void {
@@ -218,38 +218,35 @@ export class UserEvents implements TimedPart {
     }
   }
 
-  /** Applies Serf's rules to the event in the cursor. Returns it if it was new. */
-  #applyAsSerf(start: number, end: number, arrival: Arrival): SeenEvent | undefined {
+  /** Applies Serf's rules to the event in the cursor. */
+  #applyAsSerf(start: number, end: number, arrival: Arrival): void {
     const { broadcasts, counters, outbox } = this.#context
     const cursor = this.#cursor
-    if (!this.#isNew(cursor)) return undefined
+    if (!this.#isNew(cursor)) return
     const event = this.#copyOf(cursor, start, end)
     const { lamportTime } = cursor
     this.seen.add(lamportTime, event)
     if (arrival === 'message') broadcasts.add('events', event.bytes)
     if (!outbox.userEvent(cursor, lamportTime, sourceOf(cursor, arrival))) counters.add('drop.event-dispatch')
-    return event
   }
 
   /** The event in the cursor has a sender and a sequence number. */
   #applySequenced(start: number, end: number, arrival: Arrival): void {
     const { order, starts } = this
-    const { bytes, sourceStart, sourceEnd, processNumber, seq, lamportTime } = this.#cursor
+    const { bytes, sourceStart, sourceEnd, processNumber, seq, lamportTime, hasWaited } = this.#cursor
     let stream = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (stream === undefined || stream.first === 0) {
-      starts.onContact()
+    if (stream === undefined || stream.next === 0) {
       const looksNew = lamportTime >= this.old.joinTime
-      if (stream === undefined && !looksNew && (arrival === 'state' || !starts.hasState))
-        return this.#applyUnlisted(start, end, arrival)
+      // The state does not list its stream, so only its Lamport time is known.
+      if (stream === undefined && !looksNew && arrival === 'state')
+        return this.#applyAsSerf(start, end, arrival)
       stream ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
-      if (arrival !== 'message' || !starts.beginsWith(seq, looksNew))
-        return this.#park(stream, start, end, arrival)
-      order.begin(stream, seq)
+      starts.onEvent(stream, seq, arrival === 'message' && !hasWaited, looksNew)
     }
-    if (seq < stream.next && arrival === 'message') this.#onPassed(stream, lamportTime)
-    if (seq >= stream.first) return this.#applyInOrder(stream, start, end, arrival)
-    // An old event does not follow newer ones of its sender, unless the application asks for it.
-    if (stream.next === stream.first || this.#isReplaying) this.#applyAsSerf(start, end, arrival)
+    if (seq < (stream.next || stream.first) && arrival === 'message') this.#onPassed(stream, lamportTime)
+    if (seq < stream.first) this.#applyOld(stream, start, end, arrival)
+    else if (stream.next === 0) this.#park(stream, start, end, arrival)
+    else this.#applyInOrder(stream, start, end, arrival)
   }
 
   /** A duplicate is never newer than the last delivered event. This may be a wrongly skipped one. */
@@ -257,21 +254,21 @@ export class UserEvents implements TimedPart {
     if (lamportTime > stream.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(stream)
   }
 
-  /**
-   * An event that looks old, of a stream that no state has listed. If it turns out to count, it is
-   * requested, and must not be delivered again.
-   */
-  #applyUnlisted(start: number, end: number, arrival: Arrival): void {
-    const event = this.#applyAsSerf(start, end, arrival)
-    if (event !== undefined)
-      this.#copies.add(event, this.#cursor.lamportTime, this.#context.clock.now, 'delivered')
+  /** Only a join that asks for old events delivers them, and never after newer ones of their sender. */
+  #applyOld(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
+    const { lamportTime } = this.#cursor
+    if (!this.old.areWanted) return this.old.onSkipped(lamportTime)
+    if (lamportTime <= stream.deliveredTime || stream.isOvertaken(lamportTime)) return
+    stream.deliveredTime = lamportTime
+    this.#applyAsSerf(start, end, arrival)
   }
 
   #park(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
     const { bytes, seq, lamportTime } = this.#cursor
     if (stream.parked.has(seq)) return
     if (!this.order.hasRoom(stream, seq)) return this.#context.counters.add('drop.event-order')
-    this.order.park(stream, seq, { message: this.#slab.keep(bytes, start, end), lamportTime, arrival })
+    const looksNew = lamportTime >= this.old.joinTime
+    this.order.park(stream, seq, { message: this.#slab.keep(bytes, start, end), looksNew, arrival })
   }
 
   #applyParked(): void {
@@ -281,7 +278,7 @@ export class UserEvents implements TimedPart {
   }
 
   #applyInOrder(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
-    const { counters, lamport } = this.#context
+    const { counters, lamport, clock } = this.#context
     const cursor = this.#cursor
     const { seq, lamportTime } = cursor
     if (!stream.lacks(seq)) return
@@ -297,7 +294,7 @@ export class UserEvents implements TimedPart {
       if (arrival === 'message') this.#forward(stream, event.bytes)
     }
     const source = isKnown ? 'known' : sourceOf(cursor, arrival)
-    const sequenced: SequencedEvent = { stream, seq, event, lamportTime, source }
+    const sequenced: SequencedEvent = { stream, seq, event, lamportTime, at: clock.now, source }
     const kept = this.order.isOwn(stream) ? this.#kept.own : this.#kept.others
     kept.add(sequenced)
     this.order.take(sequenced)
@@ -309,6 +306,7 @@ export class UserEvents implements TimedPart {
     if (this.order.isOwn(stream)) {
       if (this.direct.add(message)) return
       broadcasts.noteOwnBroadcast()
+      if (this.#waiting.add(message)) return
     } else if (broadcasts.cameByFanOut && this.direct.receivers.length > 0) return
     broadcasts.add('events', message)
   }

@@ -93,7 +93,7 @@ const BYTES_AS_LIST = new Malformed('a payload as a list of numbers')
  * A user event as offsets into the reader's bytes. It has no sequence number if it came from or
  * through a Serf agent.
  */
-export type SlotEvent = Omit<UserEventCursor, 'coalesce'>
+export type SlotEvent = Omit<UserEventCursor, 'coalesce' | 'hasWaited'>
 
 /** Reads the user events of one Lamport time. Throws Malformed. */
 export function eachSlotEvent(reader: Reader, visit: (event: SlotEvent) => void): void {

@@ -4,7 +4,7 @@
  */
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
-import type { Writer } from '../msgpack/writer.ts'
+import { Writer } from '../msgpack/writer.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES } from './fields.ts'
 import { markAt, type ProcessMark, skipMark, writeMark } from './process-mark.ts'
 
@@ -103,6 +103,8 @@ export class UserEventCursor {
   processNumber = 0
   /** The sequence number; 0 for events from Serf agents, which have none of these fields. */
   seq = 0
+  /** Whether the event has waited for its sender to find a peer. */
+  hasWaited = false
 }
 
 const EVENT = recordReader(SERF_MESSAGES.userEvent)
@@ -118,7 +120,7 @@ export function readUserEvent(
 ): boolean {
   cursor.bytes = bytes
   cursor.lamportTime = 0
-  cursor.coalesce = false
+  cursor.coalesce = cursor.hasWaited = false
   cursor.nameStart = cursor.nameEnd = start
   cursor.payloadStart = cursor.payloadEnd = start
   cursor.payloadNil = true
@@ -134,6 +136,7 @@ function eventFields(cursor: UserEventCursor, reader: Reader): void {
     else if (field === EVENT_FIELD.LTime) cursor.lamportTime = reader.lamport()
     else if (field === EVENT_FIELD.T) cursor.processNumber = reader.uint(U32)
     else if (field === EVENT_FIELD.U) cursor.seq = reader.lamport()
+    else if (field === EVENT_FIELD.W) cursor.hasWaited = reader.bool()
     else eventText(cursor, field, reader)
   }
 }
@@ -184,7 +187,7 @@ function timeField(time: { lamportTime: number }, reader: Reader): void {
 
 const { LTime, Node, Prune } = keysOf(SERF_MESSAGES.leave)
 const { Addr, P, Port } = keysOf(SERF_MESSAGES.join)
-const { CC, Name, Payload, S, T, U } = keysOf(SERF_MESSAGES.userEvent)
+const { CC, Name, Payload, S, T, U, W } = keysOf(SERF_MESSAGES.userEvent)
 
 /** Writes a leave intent with Serf's type byte. */
 export function writeLeave(
@@ -250,6 +253,17 @@ export function writeUserEvent(
   writer.key(Payload)
   writer.raw(event.payload)
   if (origin !== undefined) writeOrigin(writer, origin)
+}
+
+/** A copy of an event from `writeUserEvent` with `W` set. Both have memberlist's type byte. */
+export function markAsWaited(message: Uint8Array): Uint8Array {
+  const writer = new Writer()
+  writer.append(message, 0, 2)
+  writer.map(8)
+  writer.append(message, 3)
+  writer.key(W)
+  writer.bool(true)
+  return writer.copy()
 }
 
 /** Writes the three fields of an origin. */

@@ -42,12 +42,25 @@ export interface Violation {
    * - `overcounted`: `events-lost` counts more events than the receiver has missed
    * - `misattributed`: delivered with the name of another member as its `source`
    * - `unsettled`: `userEvent()` of a running process has neither resolved nor rejected
+   * - `old`: delivered, although it was sent long before the process started
+   * - `unfounded`: `events-lost` counts events from long before the process started
    */
-  kind: 'missing' | 'duplicate' | 'reordered' | 'overcounted' | 'misattributed' | 'unsettled'
+  kind:
+    | 'missing'
+    | 'duplicate'
+    | 'reordered'
+    | 'overcounted'
+    | 'misattributed'
+    | 'unsettled'
+    | 'old'
+    | 'unfounded'
   /** The process that has observed it. */
   process: string
   message: string
 }
+
+/** An event from this long before the start of a process may still count as new. */
+const TOLERANCE_MS = 5_000
 
 interface SentEvent {
   readonly id: string
@@ -63,6 +76,7 @@ type Receipt = Extract<EventRecord, { type: 'delivered' | 'lost' }>
 class Process {
   readonly id: string
   name = ''
+  startedAt = 0
   joinedAt = Number.POSITIVE_INFINITY
   state: 'running' | 'exited' | 'flushed' = 'running'
   readonly sent: SentEvent[] = []
@@ -94,6 +108,7 @@ export class EventRule {
     switch (record.type) {
       case 'started':
         observer.name = record.name
+        observer.startedAt = record.at
         break
       case 'joined':
         observer.joinedAt = Math.min(observer.joinedAt, record.at)
@@ -133,6 +148,35 @@ export class EventRule {
         else account.deliver(this.#events.get(receipt.event), receipt.source)
       }
       return account.close()
+    })
+  }
+
+  /**
+   * The opposite errors, for a run without network faults and Serf agents: no process reports an
+   * event from before its start. It delivers one only in a replay, and then in sender order.
+   */
+  excesses(replay: 'replayed' | 'ignored'): Violation[] {
+    const events = [...this.#events.values()]
+    return [...this.#processes.values()].flatMap(({ id, startedAt, receipts }) => {
+      const found = new Map<Violation['kind'], string>()
+      const isOld = ({ at }: SentEvent) => at < startedAt - TOLERANCE_MS
+      const lacking = new Set(events.filter((event) => !isOld(event)))
+      const newest = new Map<Process, number>()
+      const lost = new Map<string, number>()
+      for (const receipt of receipts) {
+        if (receipt.type === 'lost') lost.set(receipt.source, (lost.get(receipt.source) ?? 0) + receipt.count)
+        const event = receipt.type === 'delivered' ? this.#events.get(receipt.event) : undefined
+        if (event === undefined) continue
+        lacking.delete(event)
+        if (isOld(event) && replay === 'ignored') found.set('old', `${describe([event])} was delivered`)
+        if (event.index < (newest.get(event.sender) ?? 0)) found.set('reordered', `${event.id} came late`)
+        else newest.set(event.sender, event.index)
+      }
+      for (const [name, count] of lost) {
+        const most = [...lacking].filter(({ sender }) => sender.name === name).length
+        if (count > most) found.set('unfounded', `${count} events of ${name} are lost, ${most} were missed`)
+      }
+      return [...found].map(([kind, what]) => ({ kind, process: id, message: `${id}: ${what}` }))
     })
   }
 

@@ -89,7 +89,7 @@ interface Setup {
   /** Whether the member has merged the first state of a cluster without events. Default: true. */
   hasJoined?: boolean
   peers?: readonly string[]
-  /** Whether the peers accept direct events. Default: they need gossip, like version 0.3. */
+  /** Whether the peers accept direct events. Default: they need gossip, like agents. */
   isDirect?: boolean
 }
 
@@ -113,7 +113,7 @@ export class EventMember extends LoneGossip {
   join(state: Partial<PeerEvents> = {}): void {
     this.receive()
     this.gossip.events.starts.summarize('join')
-    this.merge({ isResponse: true, listing: 'absent', oldEvents: 'ignore', ...state })
+    this.merge({ origin: 'welcome', oldEvents: 'ignore', ...state })
   }
 
   /** Adds the peers to the member list, as gossip or a state does. */
@@ -125,7 +125,7 @@ export class EventMember extends LoneGossip {
   merge(state: Partial<PeerEvents>): void {
     this.listPeers()
     this.gossip.events.merge({
-      ...{ isResponse: false, isOfCluster: true, listing: 'alive', oldEvents: 'unasked', eventTime: 1 },
+      ...{ origin: 'push', oldEvents: 'unasked', eventTime: 1 },
       ...{ from: utf8('b'), streams: [], events: [], ...state },
     })
     this.receive()

@@ -52,6 +52,7 @@ export const TARGETS: readonly Target[] = [
     'remove: others.length === 0 -> false': 'only frees memory',
   }),
   target('stream-starts'),
+  target('waiting-event'),
   { source: 'src/cluster/events/event-calls.ts', tests: ['test/unit/cluster/events/event-calls.test.ts'] },
 ]
 
@@ -59,7 +60,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'an event of a previous process is delivered after those of the next',
     source: 'src/gossip/events/event-order.ts',
-    changes: [["later !== undefined && event.source !== 'known'", 'false']],
+    changes: [["stream.isOvertaken(lamportTime) && event.source !== 'known'", 'false']],
     test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {

@@ -18,6 +18,8 @@ export class JudgedCluster {
   readonly sim: Simulation
   /** Runs in each process that starts from now on, as soon as `Cluster.create()` has resolved. */
   program: Program = () => undefined
+  /** Whether a `member-join` is about the latest process of its member. Quick restarts break that. */
+  areJoinsCurrent = true
   readonly #rule = new EventRule()
   readonly #records: EventRecord[] = []
   readonly #running = new Map<string, { id: string; recorder: EventRecorder }>()
@@ -91,6 +93,14 @@ export class JudgedCluster {
     )
   }
 
+  /** Fails if a process has reported old events, or has delivered them outside of an ordered replay. */
+  judgeExcesses(replay: 'replayed' | 'ignored'): void {
+    assert.deepEqual(
+      this.#rule.excesses(replay).map(({ kind, message }) => `${kind}: ${message}`),
+      [],
+    )
+  }
+
   /** The events with this name that the latest process of a member has delivered. */
   delivered({ name }: SimulatedProcess, eventName: string): number {
     const id = this.#running.get(name)?.id
@@ -111,8 +121,7 @@ export class JudgedCluster {
     const recorder = new EventRecorder(cluster, {
       process: id,
       now: () => this.sim.now,
-      // No test starts a process while a `member-join` about its predecessor is in flight.
-      processOf: (other) => this.#running.get(other)?.id,
+      processOf: (other) => (this.areJoinsCurrent ? this.#running.get(other)?.id : undefined),
       add: (record) => {
         this.#records.push(record)
         this.#rule.add(record)

@@ -93,8 +93,8 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['this.#states[row] = GONE', '']],
   },
   'events from before a join are delivered': {
-    source: 'src/gossip/events/event-buffer.ts',
-    changes: [["by === 'content' && lamportTime < this.minTime", 'length < 0']],
+    source: 'src/gossip/events/event-order.ts',
+    changes: [['stream.first = seq + 1', '']],
   },
   'a key is installed and not stored': {
     source: 'src/dispatch/files/keyring.ts',

@@ -94,6 +94,7 @@ test('orders two processes by the ages of their events, whichever is learned of 
   member.merge({ streams: [stream('a', marks([1, 30_000], [2, 9_000]))] })
   member.receive(numbered('a', 2, 8, 2))
   assert.deepEqual(member.heard(), ['a-1'], 'the second event waits for the older process')
+  member.receive(answer({ first: 0, probe: 1, marks: marks([2, 9_000]) }))
   member.receive(answer({ first: 0, events: [numbered('a', 2, 7, 50)] }))
   assert.deepEqual(member.heard(), ['a-2', 'a-2'])
 })

@@ -265,10 +265,8 @@ test('responds with its own events, and with those of others', () => {
   const ofA = { source: utf8('a'), processNumber: 7 }
   assert.deepEqual(respond({}), [['b', 1, false, 3]])
   assert.deepEqual(respond({ ranges: [1, 1, 3, 3] }), [['b', 1, false, 2]])
-  assert.deepEqual(respond({ since: 2 }), [['b', 2, false, 2]], 'as version 0.3 asks')
-  assert.deepEqual(respond({ since: 50 }), [['b', 4, false, 0]])
-  assert.deepEqual(respond({ processNumber: 1 }), [['b', 0, true, 0]], 'an earlier process of this member')
-  assert.deepEqual(respond({ processNumber: 1, probe: 5 }), [['b', 0, true, 0]])
+  assert.deepEqual(respond({ processNumber: 2 }), [['b', 0, true, 0]], 'an earlier process of this member')
+  assert.deepEqual(respond({ processNumber: 2, probe: 5 }), [['b', 0, true, 0]])
   assert.deepEqual(respond({ ...ofA, ranges: [2, 2] }), [['b', 0, false, 1]])
   assert.deepEqual(respond({ ...ofA, ranges: [4, 5] }), [])
   assert.deepEqual(respond({ ...ofA, processNumber: 1, probe: 5 }), [])
@@ -278,7 +276,23 @@ test('responds with its own events, and with those of others', () => {
   assert.equal(respond({ ...probe, ranges: [3, 5] }).length, 1)
   assert.equal(respond({ ...probe, since: 1 }).length, 1)
   assert.equal(respond({ ...probe, from: utf8('a') }).length, 1)
-  assert.equal(member.stats()['events.repaired'], 8)
+  assert.equal(member.stats()['events.repaired'], 6)
+})
+
+test('adds exact marks around the first contact of a requester to a long history', () => {
+  const member = new EventMember()
+  for (let second = 1; second <= 200; second++) {
+    member.send()
+    member.advance(1_000)
+  }
+  for (const since of [50_500, 120_500, 170_500]) {
+    member.ask({ probe: 5, since })
+    const old = member
+      .answers()
+      .at(-1)
+      ?.marks.findLast(({ ageMs }) => ageMs > since)
+    assert.equal(old?.seq, 201 - Math.ceil(since / 1_000))
+  }
 })
 
 test('responds to a probe without events, and with the history if the start is asked for', () => {

@@ -1,7 +1,11 @@
 /** Where a sender's stream begins for a member, whatever the Lamport times of its events are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { StateOrigin } from '../../../../src/gossip/events/stream-starts.ts'
 import type { RestoredState } from '../../../../src/mail/commands.ts'
+import { textOf } from '../../../../src/util/bytes.ts'
+import { newestEventsOf, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
+import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
 import {
   answer,
   EventMember,
@@ -37,8 +41,16 @@ test('begins after the numbers of the first state, also with low Lamport times',
   const member = newcomer()
   member.join({ eventTime: 100, streams: BUSY, events: [inState(numbered('a', 6, 7, 99))] })
   member.receive(numbered('a', 5), numbered('a', 8), numbered('a', 7))
+  member.receive(answer({ probe: 1, marks: BUSY[0].marks }))
   assert.deepEqual(member.heard(), ['a-7', 'a-8'])
-  assert.deepEqual(member.questions(), [])
+})
+
+test('asks nobody about a stream that is idle, or that continues by gossip', () => {
+  const member = newcomer()
+  member.join({ eventTime: 7, streams: [...BUSY, stream('c', marks([3, 9_000]))] })
+  member.receive(numbered('a', 7))
+  member.advance(5_000)
+  assert.deepEqual([member.heard(), member.questions()], [['a-7'], []])
 })
 
 test('decides by ages if another member may have listed this one already', () => {
@@ -49,44 +61,39 @@ test('decides by ages if another member may have listed this one already', () =>
   twoSeeds.join({ streams: [stream('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
   assert.equal(firstOfA(twoSeeds), 5, 'from the first state that it sent')
   const restarted = newcomer()
-  restarted.join({ listing: 'alive', streams: BUSY })
-  assert.equal(firstOfA(restarted), 5, 'from the start of the process')
-  const fromSnapshot = newcomer({ restored: SNAPSHOT })
-  fromSnapshot.join({ listing: 'alive', streams: BUSY })
-  assert.equal(firstOfA(fromSnapshot), 7, 'the previous process may have delivered these')
+  restarted.join({ origin: 'response', streams: BUSY })
+  assert.equal(firstOfA(restarted), 6)
 })
 
-test('takes a pushed state for its entry only if it looks for a cluster, and a cluster pushes', () => {
-  const first = (ignoreOldEvents: boolean, isOfCluster: boolean) => {
+test('counts from its start if it has founded the cluster', () => {
+  const first = (ignoreOldEvents: boolean, origin: 'push' | 'newcomer') => {
     const member = newcomer({ options: { ignoreOldEvents } })
-    member.join({ isResponse: false, isOfCluster, streams: BUSY })
+    member.join({ origin, streams: BUSY })
     return firstOfA(member)
   }
-  assert.deepEqual([first(true, true), first(true, false), first(false, true)], [7, 5, 5])
+  assert.deepEqual([first(true, 'push'), first(true, 'newcomer'), first(false, 'push')], [6, 5, 5])
 })
 
-test('moves no start with a later state', () => {
+test('does not take events for new because a peer has received them late', () => {
   const member = newcomer()
-  member.join({ streams: [stream('a', marks([2, 9_000]))] })
+  member.join({ streams: [stream('a', marks([2, 90_000]))] })
   member.advance(1_000)
-  member.merge({
-    isResponse: true,
-    listing: 'absent',
-    streams: [...BUSY, stream('c', marks([1, 5_000], [3, 500]))],
-  })
-  member.receive(numbered('a', 3), numbered('c', 2))
-  assert.deepEqual(member.heard().sort(), ['a-3', 'c-2'])
+  member.merge({ streams: [stream('a', marks([2, 91_000], [5, 10]))], events: [inState(numbered('a', 4))] })
+  member.receive(answer({ probe: 1, marks: marks([4, 60_000], [5, 500]) }), numbered('a', 5))
+  member.merge({ streams: [stream('a', marks([6, 5_000]))] })
+  member.receive(numbered('a', 6))
+  assert.deepEqual(member.heard(), ['a-5', 'a-6'], 'and no state moves a start that is fixed')
 })
 
 test('ignores the old events of another cluster that it joins, but not those of its own', () => {
-  const first = (isResponse: boolean, listing: 'absent' | 'gone') => {
+  const first = (origin: StateOrigin) => {
     const member = new EventMember()
     member.advance(1_000)
     member.gossip.events.old.setJoinIgnoringOld(true)
-    member.join({ isResponse, listing, streams: BUSY })
+    member.join({ origin, streams: BUSY })
     return firstOfA(member)
   }
-  assert.deepEqual([first(true, 'absent'), first(true, 'gone'), first(false, 'absent')], [7, 5, 5])
+  assert.deepEqual([first('welcome'), first('response'), first('push')], [7, 5, 5])
 })
 
 test('does not take the second seed of its first join for another cluster', () => {
@@ -106,7 +113,7 @@ test('asks the sender where its stream begins, and parks its events meanwhile', 
   assert.deepEqual(member.heard(), [])
   assert.equal(member.stats()['events.held'], 2)
   const [{ to, ranges, since, probe }, ...more] = member.questions()
-  assert.deepEqual([to, ranges, since, more], ['a', [1, 42], 100, []])
+  assert.deepEqual([to, ranges, since, more], ['a', [42, 42], 1_000, []])
   member.receive(answer({ probe, marks: marks([39, 2_000], [42, 10]) }))
   assert.deepEqual(member.heard(), ['a-40'])
   member.advance(100)
@@ -139,11 +146,32 @@ test('begins a stream with its first event by gossip, unless that may be from be
   assert.deepEqual(member.heard(), ['c-1'])
 })
 
-test('begins where a sender of version 0.3 says', () => {
+test('asks the sender about an event that has waited for its first peer', () => {
+  const sender = new EventMember({ hasJoined: false })
+  sender.send(2)
+  sender.advance(2_100)
+  const { source, processNumber } = sender.gossip.events.order.own
+  const own = (seq: number) => userEvent('own', seq, '', { source, processNumber, seq })
+  sender.listPeers()
+  sender.advance(500)
+  assert.deepEqual(
+    [own(1), markAsWaited(own(1)), own(2)].map((one) => sender.hasGossiped(one)),
+    [false, true, true],
+  )
+
+  const member = new EventMember()
+  member.receive(markAsWaited(numbered('a', 1)), markAsWaited(numbered('c', 1)))
+  member.receive(answer({ probe: 1, marks: marks([1, 60_000]) }))
+  member.receive(answer({ source: utf8('c'), probe: 2, marks: marks([1, 0]) }))
+  assert.deepEqual(member.heard(), ['c-1'])
+})
+
+test('begins by Lamport times if the sender keeps no history', () => {
   const member = throughAgent()
-  member.receive(numbered('a', 41, 7, 120))
-  member.receive(answer({ first: 40, events: [numbered('a', 40, 7, 110)] }))
-  assert.deepEqual(member.heard(), ['a-40', 'a-41'])
+  member.receive(numbered('a', 40, 7, 99), numbered('a', 41, 7, 120))
+  member.receive(answer({ first: 3, events: [numbered('a', 3, 7, 10)] }))
+  member.advance(15_000)
+  assert.deepEqual(member.heard(), ['a-41'])
 })
 
 test('counts the whole stream if nobody responds', () => {
@@ -151,7 +179,7 @@ test('counts the whole stream if nobody responds', () => {
   member.receive(numbered('a', 3))
   member.advance(1_000)
   member.receive(answer({ first: 0 }), numbered('a', 4))
-  member.advance(1_010)
+  member.advance(990)
   assert.deepEqual(
     member.questions().filter(({ probe }) => probe === 0),
     [],
@@ -161,88 +189,73 @@ test('counts the whole stream if nobody responds', () => {
   assert.deepEqual(member.heard(), ['2 of a lost', 'a-3', 'a-4'])
 })
 
-test('takes events that a member of version 0.3 returns for old by their Lamport times', () => {
+test('waits up to a minute for a sender that it does not list, and tells nobody its own marks', () => {
   const member = throughAgent()
-  member.receive(newest('b', 'a', 4))
-  member.receive(answer({ first: 0, events: [numbered('a', 2, 7, 99), numbered('a', 4, 7, 100)] }))
-  member.advance(4_100)
-  assert.deepEqual(member.heard(), ['1 of a lost', 'a-4'])
+  member.receive(numbered('far', 200, 7, 300))
+  member.advance(59_000)
+  member.ask({ source: utf8('far'), processNumber: 7, probe: 5, since: 1 })
+  assert.deepEqual(member.answers().at(-1)?.marks, [])
+  assert.deepEqual([member.heard(), member.gossip.events.starts.summarize('sync')], [[], []])
+  member.advance(10_000)
+  assert.deepEqual(member.heard(), ['199 of far lost', 'far-200'])
 })
 
-test('waits for the first state while it joins', () => {
-  const member = newcomer()
-  member.gossip.events.starts.summarize('join')
-  member.receive(numbered('a', 8), numbered('c', 5), newest('b', 'd', 9))
+test('starts a push/pull with an unlisted member that pings it, only while a stream waits for one', () => {
+  const member = throughAgent()
+  const met: string[] = []
+  member.gossip.events.onUnlisted = (name, ip, port) => met.push(`${textOf(name)} ${ip}:${port}`)
+  const ping = (from: string, ip = '127.0.0.9') =>
+    member.receive(newestEventsOf(utf8(from), writeNewest([]), ip, 9))
+  ping('early')
+  member.receive(numbered('far', 200, 7, 300))
+  ping('soon')
+  member.advance(1_000)
+  for (const from of ['b', 'far', 'again']) ping(from)
+  member.advance(5_000)
+  ping('named', 'localhost')
+  assert.deepEqual(met, ['far 127.0.0.9:9'])
+})
+
+test('waits for the first state, whose replay comes before newer events', () => {
+  const member = newcomer({ restored: SNAPSHOT })
   member.listPeers()
-  member.advance(4_900)
-  assert.deepEqual([member.heard(), member.questions()], [[], []])
-  member.merge({
-    isResponse: true,
-    listing: 'absent',
-    streams: [stream('a', marks([7, 0])), stream('c', marks([5, 0]))],
-    eventTime: 8,
-  })
-  assert.deepEqual(member.heard(), ['a-8'])
+  member.advance(100)
+  member.receive(numbered('a', 8, 7, 28), numbered('c', 5, 7, 30), newest('b', 'd', 9))
+  member.receive(answer({ probe: 1, marks: marks([7, 5_000], [8, 0]) }))
+  assert.deepEqual(member.heard(), [])
+  const events = [inState(numbered('a', 6, 7, 20)), inState(numbered('a', 7, 7, 27))]
+  member.join({ oldEvents: 'deliver', eventTime: 28, streams: [stream('a', marks([7, 5_000]))], events })
+  member.receive(answer({ probe: 2, marks: marks([7, 5_000], [8, 0]) }))
+  assert.deepEqual(member.heard(), ['a-7', 'a-8'])
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
 
-test('begins with the events that it has if it knows no member to ask', () => {
+test('begins with the event that is its first contact, if it knows no member to ask', () => {
   const member = newcomer({ restored: SNAPSHOT })
-  member.receive(numbered('a', 8, 7, 20), numbered('a', 10, 7, 22), numbered('a', 9, 7, 21))
+  member.receive(numbered('a', 9, 7, 21), numbered('a', 10, 7, 22))
   member.advance(2_100)
   assert.deepEqual(member.heard(), ['a-9', 'a-10'])
 })
 
-test('asks the sender if gossip has found this member, or if no state responds to its own', () => {
-  for (const hasSentState of [false, true]) {
-    const member = newcomer()
-    if (hasSentState) member.gossip.events.starts.summarize('join')
-    member.listPeers()
-    member.receive(numbered('a', 33, 7, 83))
-    member.advance(hasSentState ? 5_010 : 10)
-    const [{ to, since, probe }] = member.questions()
-    assert.deepEqual([to, since, member.heard()], ['a', 83, []])
-    member.receive(answer({ probe, marks: marks([31, 60_000], [33, 0]) }), numbered('a', 32, 7, 82))
-    assert.deepEqual(member.heard(), ['a-32', 'a-33'])
-  }
-})
-
-test('reports the start of a stream as lost if it has peers or a state, and no member responds', () => {
-  for (const member of [newcomer(), new EventMember({ peers: [] })]) {
-    member.listPeers()
-    member.receive(numbered('a', 3))
-    member.advance(4_200)
-    assert.deepEqual(member.heard(), ['2 of a lost', 'a-3'])
-  }
-})
-
-test('does not delay probes for a state that is not its first contact', () => {
-  const position = { first: 10, next: 21, ageMs: 5_000, series: [] }
-  const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [], position }
-  const [found, continued] = [newcomer(), newcomer({ restored: { ...SNAPSHOT, crash } })]
-  found.listPeers()
-  for (const member of [found, continued]) {
-    member.gossip.events.starts.summarize('join')
-    member.listPeers()
-    member.receive(numbered('a', 3, 7, 30))
-    member.advance(10)
-    assert.equal(member.questions().length, 1)
-  }
-})
-
 test('replays old events if the join wants them, but not after newer ones of their sender', () => {
   const member = newcomer()
-  const events = [inState(numbered('a', 4))]
-  member.join({ oldEvents: 'deliver', eventTime: 7, streams: BUSY, events })
+  const streams = [stream('a', marks([6, 900])), stream('c', marks([4, 900]))]
+  member.join({ oldEvents: 'deliver', eventTime: 7, streams, events: [inState(numbered('a', 4))] })
   member.receive(numbered('a', 5), numbered('a', 7))
-  member.merge({ events: [inState(numbered('a', 3))] })
-  assert.deepEqual(member.heard(), ['a-4', 'a-5', 'a-7'])
-  member.merge({ oldEvents: 'deliver', events: [inState(numbered('a', 3))] })
-  assert.deepEqual(member.heard(), ['a-3'])
+  member.receive(numbered('c', 1, 8, 9))
+  member.merge({ oldEvents: 'deliver', events: [inState(numbered('c', 4)), inState(numbered('a', 6))] })
+  assert.deepEqual(member.heard(), ['a-4', 'a-5', 'a-7', 'c-1'])
+})
+
+test('keeps skipped events out of the replay after a restart', () => {
+  const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
+  member.join()
+  member.merge({ streams: [stream('a', marks([4, 60_000]))], events: [inState(numbered('a', 4, 7, 30))] })
+  assert.deepEqual([member.heard(), member.gossip.events.old.ignoredBefore], [[], 31])
 })
 
 test('delivers an event once that was replayed before its stream was known', () => {
-  const member = newcomer({ options: { eventBuffer: 8 } })
+  const member = newcomer()
   member.join({
     oldEvents: 'deliver',
     eventTime: 7,
@@ -250,7 +263,7 @@ test('delivers an event once that was replayed before its stream was known', () 
   })
   assert.deepEqual(member.heard(), ['a-1', 'a-2'])
   member.receive(numbered('a', 3, 7, 100))
-  member.receive(answer({ events: [numbered('a', 1), numbered('a', 2)] }))
+  member.receive(answer({ probe: 1, marks: marks([3, 0]), events: [numbered('a', 1), numbered('a', 2)] }))
   assert.deepEqual(member.heard(), ['a-3'])
 })
 
@@ -268,7 +281,7 @@ test('continues where another process stopped, and announces its streams', () =>
     numbered('c', 5, 7, 30),
   )
   member.join({ oldEvents: 'unasked', streams: [stream('c', marks([3, 6_000], [4, 4_000]))] })
-  member.receive(numbered('c', 3), numbered('c', 4))
+  member.receive(numbered('c', 3, 7, 28), numbered('c', 4, 7, 29))
   assert.deepEqual(member.heard(), ['a-5', 'c-4', 'c-5'])
 })
 
@@ -281,11 +294,22 @@ test('lists the streams of the last day, with their recent history for a join', 
   assert.equal(order.table.all.size, 1, 'entries without events are ignored')
   for (const number of [1, 2, 3]) {
     member.receive(numbered('a', number))
-    member.advance(6_000)
+    member.advance(70_000)
   }
   member.receive()
-  assert.deepEqual(starts.summarize('sync'), [stream('a', marks([3, 6_000]))])
-  assert.deepEqual(starts.summarize('join'), [stream('a', marks([2, 12_000], [3, 6_000]))])
+  assert.deepEqual(starts.summarize('sync'), [stream('a', marks([3, 70_000]))])
+  assert.deepEqual(starts.summarize('join'), [stream('a', marks([2, 140_000], [3, 70_000]))])
+})
+
+test('numbers its events under the ID of its process, except after the crash of a thread', () => {
+  const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [] }
+  const shared = { tags: {}, overrides: {}, expected: 0 }
+  const hasProcessId = (restored: RestoredState) => {
+    const { gossip } = new EventMember({ restored })
+    return gossip.events.order.own.processNumber === gossip.context.settings.processId
+  }
+  const starts = [SNAPSHOT, { ...SNAPSHOT, crash: { ...crash, shared } }, { ...SNAPSHOT, crash }]
+  assert.deepEqual(starts.map(hasProcessId), [true, true, false])
 })
 
 test('believes nobody about its own stream', () => {
@@ -300,12 +324,12 @@ test('believes nobody about its own stream', () => {
 
 test('counts events from its first contact, if the first state comes later', () => {
   for (const contact of [alive({ incarnation: 1, name: 'near', port: 9_000 }), numbered('near', 1)]) {
-    for (const isResponse of [true, false]) {
+    for (const origin of ['welcome', 'push'] as const) {
       const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
       member.advance(5_000)
       member.receive(contact)
       member.advance(1_000)
-      member.join({ isResponse, listing: 'gone', streams: [stream('a', marks([4, 3_000], [5, 500]))] })
+      member.join({ origin, streams: [stream('a', marks([4, 3_000], [5, 500]))] })
       assert.equal(firstOfA(member), 5)
     }
   }
