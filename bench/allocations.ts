@@ -15,6 +15,7 @@ import { makeCompound, PacketReader } from '../src/wire/framing/packet.ts'
 import { Claim, readAlive } from '../src/wire/messages/claim.ts'
 import { readPing, writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { aliveMessage, eventMessage } from '../test/harness/messages.ts'
+import { utf8 } from '../test/harness/text.ts'
 
 /** The number of calls until V8 has optimized the code. */
 const WARM = 8_000
@@ -89,7 +90,7 @@ function codec(): Record<string, number> {
   const packetReader = new PacketReader(FRAMING, new Counters(), () => undefined)
   const packet = packetOfEvents(FIRST_TIME)
   const source = { sourceAddress: Uint8Array.of(127, 0, 0, 1), sourcePort: 7946 }
-  const name = new TextEncoder().encode('self')
+  const name = utf8('self')
   const ping = writePing({ seqNo: 70_000, node: name, sourceNode: name, ...source })
   const alive = aliveMessage(1, 7946)
   const claim = new Claim()
@@ -107,10 +108,10 @@ function actors(): Record<string, number> {
   const packets = Array.from({ length: WARM + TIMES }, (_, i) => packetOfEvents(FIRST_TIME + i * EVENTS))
   const ping = writePing({
     seqNo: 70_000,
-    node: new TextEncoder().encode('self'),
+    node: utf8('self'),
     sourceAddress: Uint8Array.of(127, 0, 0, 1),
     sourcePort: 7946,
-    sourceNode: new TextEncoder().encode('other'),
+    sourceNode: utf8('other'),
   })
   const from = { ip: '127.0.0.1', port: 7946 }
   const answering = detectorWith(mailboxFor())

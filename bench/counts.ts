@@ -19,24 +19,24 @@ import { writeAck, writePing } from '../src/wire/messages/pings.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../src/wire/tags.ts'
 import { aliveMessage, eventMessage, stateOf } from '../test/harness/messages.ts'
+import { utf8 } from '../test/harness/text.ts'
 
 export type Counts = Record<string, number>
 
 const FILE = join(import.meta.dirname, '..', '..', 'bench', 'counts.json')
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const MEMBERS = 10_000
-const ORIGIN = { source: bytes('member-000002'), processNumber: 3_000_000_000, seq: 1_000 }
+const ORIGIN = { source: utf8('member-000002'), processNumber: 3_000_000_000, seq: 1_000 }
 
 /** The length of messages as they are sent, with memberlist's type byte. */
 function messages(): Counts {
-  const name = bytes('member-000001')
+  const name = utf8('member-000001')
   const source = {
     sourceAddress: Uint8Array.of(127, 0, 0, 1),
     sourcePort: 7946,
-    sourceNode: bytes('member-000002'),
+    sourceNode: utf8('member-000002'),
   }
   const suspect = new Writer()
-  writeSuspect(suspect, MESSAGE.suspect, { incarnation: 3, name, from: bytes('member-000002') })
+  writeSuspect(suspect, MESSAGE.suspect, { incarnation: 3, name, from: utf8('member-000002') })
   const alives = makeCompound(Array.from({ length: 13 }, (_, i) => aliveMessage(i, 7946)))
   return {
     'bytes: ping': writePing({ seqNo: 70_000, node: name, ...source }).length,
@@ -59,7 +59,7 @@ function memory(): Counts {
   const meta = encodeTags({ role: 'web', dc: 'east-1' }, 5)
   const versions = Uint8Array.of(1, 5, 2, 2, 5, 5)
   for (let i = 0; i < MEMBERS; i++) {
-    const name = bytes(`member-${String(i).padStart(6, '0')}`)
+    const name = utf8(`member-${String(i).padStart(6, '0')}`)
     const row = table.add(name, 0, name.length, address, meta)
     const numbers = { status: STATUS.alive, row, instance: 1, incarnation: 1, statusTime: 1, port: 7946 }
     writeMemberRecord(pack, EVENT.memberJoin, { ...numbers, versions, address, name, meta })

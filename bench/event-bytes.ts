@@ -18,6 +18,7 @@ import { MESSAGE } from '../src/wire/message-types.ts'
 import { writeAlive } from '../src/wire/messages/claim.ts'
 import { writeUserEvent } from '../src/wire/messages/user-events.ts'
 import { Writer } from '../src/wire/msgpack/writer.ts'
+import { utf8 } from '../test/harness/text.ts'
 
 const [checkout] = process.argv.slice(2)
 const source =
@@ -27,7 +28,6 @@ const source =
 const { Gossip }: typeof GossipModule = await import(source)
 
 const PAYLOAD = new Uint8Array(64)
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const ignore = () => undefined
 
 class Member {

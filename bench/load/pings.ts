@@ -9,9 +9,9 @@ import { Counters } from '../../src/util/counters.ts'
 import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
 import { readAck, writePing } from '../../src/wire/messages/pings.ts'
+import { utf8 } from '../../test/harness/text.ts'
 import type { PingOrder, PingReport } from './process.ts'
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 /** The time to wait for late acks at the end. */
 const WAIT_FOR_LATE = 500
@@ -78,10 +78,10 @@ class Pinger {
     const local = this.#socket.address()
     const message = writePing({
       seqNo: this.sent,
-      node: bytes(node),
+      node: utf8(node),
       sourceAddress: Uint8Array.of(127, 0, 0, 1),
       sourcePort: local.port,
-      sourceNode: bytes('member-000001'),
+      sourceNode: utf8('member-000001'),
     })
     this.#at.push(performance.now())
     this.#socket.send(message, port, ip)

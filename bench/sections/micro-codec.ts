@@ -18,9 +18,9 @@ import {
 } from '../../src/wire/messages/user-events.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { decodeTags, encodeTags } from '../../src/wire/tags.ts'
+import { utf8 } from '../../test/harness/text.ts'
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
-const name = bytes('member-000001')
+const name = utf8('member-000001')
 const tags = { role: 'web', dc: 'east' }
 const writer = new Writer()
 
@@ -56,7 +56,7 @@ export function claims(bench: Bench): void {
   const json = JSON.stringify(shown)
   bench.add('write alive, JSON', () => JSON.stringify(shown))
   bench.add('read alive, JSON', () => JSON.parse(json))
-  const suspect = { incarnation: 3, name, from: bytes('member-000002') }
+  const suspect = { incarnation: 3, name, from: utf8('member-000002') }
   const suspectBytes = written(() => writeSuspect(writer, MESSAGE.suspect, suspect))
   bench.add('write suspect', () => writeSuspect(writer.reset(), MESSAGE.suspect, suspect))
   bench.add('read suspect', () => readSuspect(claim, suspectBytes, 1, suspectBytes.length))
@@ -66,7 +66,7 @@ export function claims(bench: Bench): void {
 }
 
 export function probes(bench: Bench): void {
-  const sourceNode = bytes('member-000002')
+  const sourceNode = utf8('member-000002')
   const ping = {
     seqNo: 70_000,
     node: name,
@@ -86,7 +86,7 @@ export function probes(bench: Bench): void {
 }
 
 export function serf(bench: Bench): void {
-  const event = { lamportTime: 100_000, name: bytes('deploy'), payload: new Uint8Array(32), coalesce: false }
+  const event = { lamportTime: 100_000, name: utf8('deploy'), payload: new Uint8Array(32), coalesce: false }
   const eventBytes = written(() => writeUserEvent(writer, event))
   const cursor = new UserEventCursor()
   bench.add('write user event', () => writeUserEvent(writer.reset(), event))
@@ -105,7 +105,7 @@ export function serf(bench: Bench): void {
 
 export function compression(bench: Bench): void {
   const alive = written(() =>
-    writeSuspect(writer, MESSAGE.suspect, { incarnation: 3, name, from: bytes('member-000002') }),
+    writeSuspect(writer, MESSAGE.suspect, { incarnation: 3, name, from: utf8('member-000002') }),
   )
   const packet = new Uint8Array(24 * alive.length)
   for (let i = 0; i < 24; i++) packet.set(alive, i * alive.length)

@@ -16,8 +16,8 @@ import type { SeenEvent } from '../../src/mail/event-records.ts'
 import { EVENT, STATUS, writeMemberRecord, writeUserEvent } from '../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
+import { utf8 } from '../../test/harness/text.ts'
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const MEMBERS = 10_000
 const EVENTS = 1_000
 const RING = 512
@@ -28,7 +28,7 @@ function member(pack: ByteBuffer, row: number, statusTime: number): void {
     ...{ status: STATUS.alive, row, instance: 1, incarnation: 1, statusTime, port: 7946 },
     versions: Uint8Array.of(1, 5, 2, 2, 5, 5),
     address: Uint8Array.of(10, 0, row >> 8, row & 255),
-    name: bytes(`member-${String(row).padStart(6, '0')}`),
+    name: utf8(`member-${String(row).padStart(6, '0')}`),
     meta: encodeTags({ role: 'web', dc: `east-${row % 5}` }, 5),
   })
 }
@@ -78,7 +78,7 @@ export function mirrors(bench: Bench): void {
 /** Delivers user events to one listener, as the main thread does. */
 export function listeners(bench: Bench): void {
   const pack = new ByteBuffer()
-  const event = bytes('deploy')
+  const event = utf8('deploy')
   const payload = new Uint8Array(32)
   const all = new Uint8Array([...event, ...payload])
   const origin = { sourceStart: 0, sourceEnd: 0, processNumber: 0, seq: 0 }
@@ -117,7 +117,7 @@ export function listeners(bench: Bench): void {
 
 export function buffers(bench: Bench): void {
   const seen = new SeenEvents(RING)
-  const message = bytes('deploy 0123456789abcdef0123456789abcdef')
+  const message = utf8('deploy 0123456789abcdef0123456789abcdef')
   const event: SeenEvent = {
     ...{ bytes: message, nameStart: 0, nameEnd: 6, payloadStart: 7, payloadEnd: message.length },
     payloadNil: false,

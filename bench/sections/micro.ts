@@ -12,10 +12,9 @@ import type { Framing } from '../../src/wire/framing/framing.ts'
 import { Keyring } from '../../src/wire/framing/keyring.ts'
 import { PacketReader, writePacket } from '../../src/wire/framing/packet.ts'
 import type { Context, Result, Section } from '../../test/harness/report/report.ts'
+import { utf8 } from '../../test/harness/text.ts'
 import { claims, compression, probes, serf } from './micro-codec.ts'
 import { buffers, listeners, mail, mirrors } from './micro-members.ts'
-
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 /**
  * The framing of a ping and of a full gossip packet. In an encrypted cluster every ack is
@@ -48,7 +47,7 @@ function framing(bench: Bench): void {
   const plain: Framing = { compression: false, label: new Uint8Array(0) }
   bench.add('dress a packet of 120 bytes, no coat', () => writePacket(ping, 'plain', plain))
   bench.add('dress a packet of 120 bytes, label and checksum', () =>
-    writePacket(ping, 'crc', { ...plain, label: bytes('east') }),
+    writePacket(ping, 'crc', { ...plain, label: utf8('east') }),
   )
 }
 
@@ -68,7 +67,7 @@ function tables(bench: Bench): void {
     bench.add(`broadcast queue of ${depth}: fill a packet`, () => queue.take(1_390, 2, 1e9, () => undefined))
   }
   const table = new MemberTable(new SeededRandom(1))
-  const names = Array.from({ length: 100_000 }, (_, i) => bytes(`member-${i}`))
+  const names = Array.from({ length: 100_000 }, (_, i) => utf8(`member-${i}`))
   for (const name of names) table.add(name, 0, name.length)
   bench.add('100,000 members added to a table', () => {
     const fresh = new MemberTable(new SeededRandom(1))

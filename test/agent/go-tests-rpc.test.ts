@@ -15,6 +15,7 @@ import { HANDSHAKE, KEYS, REQUEST_HEADER, STREAM } from '../../src/agent/rpc/rec
 import { RpcWriter } from '../../src/agent/rpc/writer.ts'
 import { dialAgent } from '../../src/cli/connect.ts'
 import { freeze } from '../harness/processes/child-process.ts'
+import { textOf, utf8 } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { temporaryFolder } from '../helpers/local.ts'
 import type { Scope } from '../helpers/networks/virtual-network.ts'
@@ -28,8 +29,7 @@ const THIRD = 'X/GrCLASSbu8ZB8nvYaY+Tu5RJ8MZ/NUZbIyVsTLyqs='
 const WAIT = { within: 40_000 }
 const QUERY_TIMEOUT_NS = 3_000_000_000n
 const fresh = (name: string) => join(temporaryFolder('folkmoot-rpc-'), name)
-const text = (bytes: Uint8Array | null) => new TextDecoder().decode(bytes ?? new Uint8Array(0))
-const bytes = (value: string) => new TextEncoder().encode(value)
+const text = (bytes: Uint8Array | null) => textOf(bytes ?? new Uint8Array(0))
 
 async function served(t: Scope, name: string, flags: string[] = []) {
   const agent = await SerfAgent.run(t, { program: 'folkmoot', name, flags })
@@ -182,7 +182,7 @@ test('TestIPCEventStream: of a stream with three filters and Seq 42 three of fiv
   await eventually('both answers', () => records.length === 2, WAIT)
   records.length = 0
   for (const name of ['foobar', 'other'])
-    await client.call('event', { name, payload: bytes('x'), coalesce: false })
+    await client.call('event', { name, payload: utf8('x'), coalesce: false })
   const query = {
     filterNodes: null,
     filterTags: null,
@@ -190,7 +190,7 @@ test('TestIPCEventStream: of a stream with three filters and Seq 42 three of fiv
     relayFactor: 0,
     timeout: QUERY_TIMEOUT_NS,
   }
-  for (const name of ['other', 'deploy']) await client.query({ ...query, name, payload: bytes('y') })
+  for (const name of ['other', 'deploy']) await client.query({ ...query, name, payload: utf8('y') })
   await (await startPeer(t, 'n2')).join([agent.ip])
   const isOf = (event: string, name: string) => (record: Map<unknown, unknown>) =>
     record.get('Event') === event &&
@@ -199,10 +199,10 @@ test('TestIPCEventStream: of a stream with three filters and Seq 42 three of fiv
   const events = records.filter((record) => record.has('Event')).map((record) => Object.fromEntries(record))
   const of = (event: string) => events.filter((record) => record.Event === event)
   assert.deepEqual(of('user'), [
-    { Coalesce: false, Event: 'user', LTime: 1, Name: 'foobar', Payload: bytes('x') },
+    { Coalesce: false, Event: 'user', LTime: 1, Name: 'foobar', Payload: utf8('x') },
   ])
   const [asked, ...more] = of('query')
-  assert.deepEqual([asked.ID, asked.Name, asked.Payload, more], [1, 'deploy', bytes('y'), []])
+  assert.deepEqual([asked.ID, asked.Name, asked.Payload, more], [1, 'deploy', utf8('y'), []])
   const headers = records.filter((record) => record.has('Seq')).map((record) => Object.fromEntries(record))
   assert.equal(headers.length, events.length)
   for (const header of headers) assert.deepEqual(header, { Error: '', Seq: 42 })
@@ -268,7 +268,7 @@ describe('an agent that the tests share', () => {
 
   test('TestAgentUserEvent, TestRPCClientUserEvent: an event reaches the own handler with its payload', async (t) => {
     const client = await dial(t)
-    await client.call('event', { name: 'deploy', payload: bytes('foo'), coalesce: false })
+    await client.call('event', { name: 'deploy', payload: utf8('foo'), coalesce: false })
     await eventually('heard', () => existsSync(file) && readFileSync(file, 'utf8') === 'foo\n', WAIT)
   })
 
@@ -298,15 +298,15 @@ describe('an agent that the tests share', () => {
     const { pushed: feed } = await client.stream('user:foobar,member-leave,query:deploy')
     const time = Number((await client.call('stats')).serf.event_time)
     await client.call('event', { name: 'other', payload: null, coalesce: false })
-    await client.call('event', { name: 'foobar', payload: bytes('baz'), coalesce: false })
+    await client.call('event', { name: 'foobar', payload: utf8('baz'), coalesce: false })
     assert.deepEqual(await found(feed, () => true), {
       event: 'user',
       lTime: time + 1,
       name: 'foobar',
-      payload: bytes('baz'),
+      payload: utf8('baz'),
       coalesce: false,
     })
-    await client.call('event', { name: 'foobar', payload: bytes(''), coalesce: false })
+    await client.call('event', { name: 'foobar', payload: utf8(''), coalesce: false })
     const nothing = await found(feed, () => true)
     assert.ok('payload' in nothing && nothing.payload === null, 'no payload is nil, as in the original')
   })
@@ -326,7 +326,7 @@ describe('an agent that the tests share', () => {
       relayFactor: 0,
       timeout: QUERY_TIMEOUT_NS,
       name: 'deploy',
-      payload: bytes('foo'),
+      payload: utf8('foo'),
     })
     const records: string[] = []
     for await (const { type, from, payload } of feed) records.push(`${type} ${from} ${text(payload)}`)
@@ -344,11 +344,11 @@ describe('an agent that the tests share', () => {
       relayFactor: 0,
       timeout: QUERY_TIMEOUT_NS,
       name: 'ping',
-      payload: bytes('x'),
+      payload: utf8('x'),
     })
     const record = await found(feed, () => true)
-    assert.deepEqual(record, { event: 'query', id: 1, lTime, name: 'ping', payload: bytes('x') })
-    await client.call('respond', { id: 1, payload: bytes('ok') })
+    assert.deepEqual(record, { event: 'query', id: 1, lTime, name: 'ping', payload: utf8('x') })
+    await client.call('respond', { id: 1, payload: utf8('ok') })
     const records: string[] = []
     for await (const { type, from, payload } of asked.pushed) records.push(`${type} ${from} ${text(payload)}`)
     assert.deepEqual(records.sort(), ['ack n1 ', 'response n1 ok'])

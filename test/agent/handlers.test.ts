@@ -15,15 +15,14 @@ import {
 } from '../../src/agent/event-filters.ts'
 import { EventHandlers, scriptEnvironment, stdinOf } from '../../src/agent/event-handlers.ts'
 import { runScript } from '../../src/agent/process/run-script.ts'
+import { textOf, utf8 } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 
 const SELF = { name: 'n1', tags: { role: 'web', 'data-center': 'east' } }
-const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
-const bytes = (value: string) => new TextEncoder().encode(value)
 
 function user(name: string, payload = ''): AgentEvent {
-  return { kind: 'user', name, lTime: 1, payload: bytes(payload), coalesce: false }
+  return { kind: 'user', name, lTime: 1, payload: utf8(payload), coalesce: false }
 }
 
 test('TestParseEventFilter: empty is everything; lists; user:x and query:x name one event', () => {
@@ -87,7 +86,7 @@ test('TestScriptEventHandler: environment and one line for each member, tabs and
       { ...member, name: 'a\tb\nc', addr: Uint8Array.of(10, 0, 0, 1), tags: { role: 'x\ny', dc: 'east' } },
     ],
   }
-  assert.equal(text(stdinOf(event)), 'a\\tb\\nc\t10.0.0.1\tx\\ny\trole=x\\ny,dc=east\n')
+  assert.equal(textOf(stdinOf(event)), 'a\\tb\\nc\t10.0.0.1\tx\\ny\trole=x\\ny,dc=east\n')
   assert.deepEqual(scriptEnvironment(event, SELF), {
     SERF_EVENT: 'member-join',
     SERF_SELF_NAME: 'n1',
@@ -98,9 +97,9 @@ test('TestScriptEventHandler: environment and one line for each member, tabs and
 })
 
 test('TestScriptUserEventHandler: name, time, and the payload with a newline', () => {
-  assert.equal(text(stdinOf(user('deploy', 'v1'))), 'v1\n')
-  assert.equal(text(stdinOf(user('deploy', 'v1\n'))), 'v1\n')
-  assert.equal(text(stdinOf(user('deploy'))), '')
+  assert.equal(textOf(stdinOf(user('deploy', 'v1'))), 'v1\n')
+  assert.equal(textOf(stdinOf(user('deploy', 'v1\n'))), 'v1\n')
+  assert.equal(textOf(stdinOf(user('deploy'))), '')
   const env = scriptEnvironment(user('deploy'), SELF)
   assert.deepEqual([env.SERF_EVENT, env.SERF_USER_EVENT, env.SERF_USER_LTIME], ['user', 'deploy', '1'])
 })
@@ -169,7 +168,7 @@ test('TestScriptQueryEventHandler: output of a script that succeeds is the answe
     payload: null,
     deadlineAt: Number.POSITIVE_INFINITY,
     respond: async (answer) => {
-      answers.push(text(answer))
+      answers.push(textOf(answer))
     },
   })
   const { handlers, lines } = handlersOf([
@@ -195,7 +194,7 @@ function heldHandlers(scripts: string[], concurrency: number) {
     {
       run: (script, env) => {
         ran.push(`${script} ${env.SERF_USER_EVENT ?? ''}`)
-        return new Promise((resolve) => ends.push(() => resolve({ failure: '', output: bytes('') })))
+        return new Promise((resolve) => ends.push(() => resolve({ failure: '', output: utf8('') })))
       },
       schedule: (ms, call) => {
         const timer = { at: time + ms, call }
@@ -310,7 +309,7 @@ test('finishes a slow script before the next event', async () => {
     concurrency: 0,
   })
   const respond = async (answer: Uint8Array) => {
-    answers.push(text(answer))
+    answers.push(textOf(answer))
   }
   both.handlers.handle(
     { kind: 'query', name: 'load', lTime: 1, payload: null, deadlineAt: Infinity, respond },
@@ -331,7 +330,7 @@ test('logs the program of a handler without its arguments', () => {
 
 test('logs a script that cannot be started as failed', async () => {
   const long = 'x'.repeat(4_000_000)
-  const { failure } = await runScript('true', { LONG: long }, bytes(''), 20_000)
+  const { failure } = await runScript('true', { LONG: long }, utf8(''), 20_000)
   assert.match(failure, /E2BIG/)
 })
 
@@ -339,9 +338,9 @@ test('keeps the end of a long output', async () => {
   const { output } = await runScript(
     'i=0; while [ $i -lt 3000 ]; do echo 12345678; i=$((i+1)); done; echo end',
     {},
-    bytes(''),
+    utf8(''),
     20_000,
   )
   assert.equal(output.length, 8_192)
-  assert.ok(text(output).endsWith('end\n'))
+  assert.ok(textOf(output).endsWith('end\n'))
 })

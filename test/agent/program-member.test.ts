@@ -12,13 +12,13 @@ import { Cluster, type ClusterOptions } from 'folkmoot'
 import { type ServeOptions, serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { folkmoot } from '../cli/in-process.ts'
+import { textOf } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { type Program, Running, run, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
-const textOf = (payload: Uint8Array) => new TextDecoder().decode(payload)
 
 async function memberOf(t: TestContext, nodeName: string, options?: ClusterOptions): Promise<Cluster> {
   const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', ...options })

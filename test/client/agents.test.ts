@@ -11,13 +11,13 @@ import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { AgentRefused, type Client, type ClientOptions, connect } from 'folkmoot/client'
 import { ownerOf } from '../../src/cluster/members/owner.ts'
+import { textOf } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const TOKEN = 'open-sesame'
 const newKey = () => randomBytes(32).toString('base64')
-const textOf = (payload: Uint8Array) => new TextDecoder().decode(payload)
 
 async function clientOf(t: TestContext, agent: SerfAgent, options?: ClientOptions): Promise<Client> {
   const client = await connect(agent.rpc, options)

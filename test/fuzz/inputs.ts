@@ -19,6 +19,7 @@ import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { decodePacket, decodeStream } from '../../src/wire/objects/decode.ts'
 import { encodeTree } from '../../src/wire/objects/encode.ts'
 import type { Tree } from '../../src/wire/objects/types.ts'
+import { utf8 } from '../harness/text.ts'
 import { fromHex, inputVectors, memberlistVectors, serfVectors } from '../helpers/vectors.ts'
 
 /**
@@ -323,7 +324,7 @@ export class Inputs {
       '\ufeff',
     ]
     if (this.#below(12) === 0) return Uint8Array.of(0xff, 0xfe, this.#below(256))
-    return new TextEncoder().encode(names[this.#below(names.length)])
+    return utf8(names[this.#below(names.length)])
   }
 
   #anything(writer: Writer, depth: number): void {

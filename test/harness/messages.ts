@@ -11,8 +11,7 @@ import { writePushPullState } from '../../src/wire/messages/push-pull-state.ts'
 import { type Origin, writeUserEvent } from '../../src/wire/messages/user-events.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
-
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
+import { utf8 } from './text.ts'
 
 /** The name of every event. Listeners count events by this name. */
 export const EVENT_NAME = 'deploy'
@@ -25,7 +24,7 @@ export type Hosts = 'one' | 'many'
 function member(i: number, port: number, hosts: Hosts = 'one') {
   return {
     incarnation: 1,
-    name: bytes(`member-${String(i).padStart(6, '0')}`),
+    name: utf8(`member-${String(i).padStart(6, '0')}`),
     address:
       hosts === 'one' || i === 0
         ? Uint8Array.of(127, 0, 0, 1)
@@ -56,7 +55,7 @@ export function eventMessage(lamportTime: number, payloadBytes: number, origin?:
   const writer = new Writer()
   const payload = new Uint8Array(payloadBytes).fill(120)
   writer.reset().byte(MESSAGE.user)
-  writeUserEvent(writer, { lamportTime, name: bytes(EVENT_NAME), payload, coalesce: false }, origin)
+  writeUserEvent(writer, { lamportTime, name: utf8(EVENT_NAME), payload, coalesce: false }, origin)
   return writer.copy()
 }
 

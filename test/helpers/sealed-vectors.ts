@@ -10,6 +10,7 @@ import {
 } from '../../src/wire/framing/keyring.ts'
 import type { StreamSide } from '../../src/wire/framing/stream-reader.ts'
 import { MESSAGE } from '../../src/wire/message-types.ts'
+import { utf8 } from '../harness/text.ts'
 import { fromHex, type MemberlistVector } from './vectors.ts'
 
 export interface Unsealed {
@@ -30,7 +31,7 @@ export function always(nonce: Uint8Array): FillRandom {
 
 /** The framing of a recording, which always uses the recorded nonce. */
 export function framingOf(vector: MemberlistVector, compression: boolean): Framing {
-  const label = new TextEncoder().encode(vector.label ?? '')
+  const label = utf8(vector.label ?? '')
   if (vector.key === undefined) return { compression, label }
   const { nonce, version } = encryptionOf(vector)
   const keyring = new Keyring([fromHex(vector.key.hex)], always(nonce))

@@ -5,12 +5,11 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { type Cluster, type QueryEvent, QueryTooLarge } from 'folkmoot'
+import { textOf } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { DETECTING, lightMember, listed, REPEATING, WITH_SERF } from '../helpers/processes/pool.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { type AgentQuery, askAgent } from './agent-queries.ts'
-
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 interface Pool {
   agents: SerfAgent[]
@@ -45,7 +44,7 @@ async function mixedPool(t: TestContext): Promise<Pool> {
   for (const member of members) {
     for (const name of names) await listed(member, name, 'alive')
     member.on('query', async (query) => {
-      await query.respond(`${member.localMember().name} ${query.name} ${text(query.payload)}`)
+      await query.respond(`${member.localMember().name} ${query.name} ${textOf(query.payload)}`)
     })
   }
   for (const agent of agents) for (const name of names) await agent.sees(name, 'alive')
@@ -63,7 +62,7 @@ describe('queries', WITH_SERF, () => {
       const { how, answers, acks, silent } = await query.finished
       assert.equal(how, 'answered', `all had answered long before the deadline; silent: ${silent}`)
       assert.deepEqual(answers.map(({ from }) => from).sort(), ALL_NAMES)
-      for (const { from, payload } of answers) assert.equal(text(payload), responseOf(from))
+      for (const { from, payload } of answers) assert.equal(textOf(payload), responseOf(from))
       assert.deepEqual([...acks].sort(), ALL_NAMES)
       assert.deepEqual(silent, [])
     }
@@ -120,7 +119,7 @@ describe('queries', WITH_SERF, () => {
           ({ answers }) =>
             answers.length === 1 &&
             // The agent adds a line feed to the input of its handlers.
-            text(answers[0].payload).trim() === String(size + 1),
+            textOf(answers[0].payload).trim() === String(size + 1),
           (error) => {
             assert.ok(error instanceof QueryTooLarge && error.bytes > 1_024 && error.limit === 1_024)
             return false

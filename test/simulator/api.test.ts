@@ -7,6 +7,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, InvalidArgument, InvalidOption } from 'folkmoot'
 import { type SimulationOptions, SimulationTimeout, simulate } from 'folkmoot/simulator'
+import { textOf } from '../harness/text.ts'
 
 async function simulation(t: TestContext, options: SimulationOptions = {}) {
   const sim = await simulate(options)
@@ -51,7 +52,7 @@ test('answers queries by asynchronous handlers in virtual time', async (t) => {
   assert.equal(how, 'answered')
   assert.equal(acks.length, 4)
   for (const { payload } of answers) {
-    const [, at] = new TextDecoder().decode(payload).split(' at ')
+    const [, at] = textOf(payload).split(' at ')
     assert.ok(Number(at) >= askedAt + 500 && Number(at) < askedAt + 3_000, at)
   }
 })
@@ -198,7 +199,7 @@ test('calls handlers in threads in virtual time', async (t) => {
   const ask = (name: string) => sim.settled(sim.nodes[0].cluster.query(name).finished)
   const { answers } = await ask('quick')
   assert.deepEqual(
-    answers.map(({ payload }) => new TextDecoder().decode(payload)),
+    answers.map(({ payload }) => textOf(payload)),
     ['quick done', 'quick done'],
   )
   assert.equal((await ask('slow')).answers.length, 0)

@@ -7,10 +7,10 @@ import { MESSAGE } from '../../src/wire/message-types.ts'
 import { writeAlive, writeSuspect } from '../../src/wire/messages/claim.ts'
 import { readPing, writeAck } from '../../src/wire/messages/pings.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
+import { utf8 } from '../harness/text.ts'
 
 const CLAIMS_PER_PACKET = 15
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 interface CrowdMember {
   readonly name: string

@@ -12,6 +12,7 @@ import { readPing, writeAck } from '../../src/wire/messages/pings.ts'
 import { writeLeave } from '../../src/wire/messages/user-events.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
+import { textOf, utf8 } from '../harness/text.ts'
 import type { StressPool } from './pool.ts'
 import { MADE_UP } from './pool-members.ts'
 
@@ -23,7 +24,6 @@ const SILENT = 8
 const RECEIVERS = 3
 const LAMPORT_FROM = 1_000
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 export class MadeUpMembers {
   changes = 0
@@ -41,7 +41,7 @@ export class MadeUpMembers {
     const packetReader = new PacketReader(FRAMING, new Counters(), (type, packet, start, end) => {
       const ping = type === MESSAGE.ping ? readPing(packet, start, end) : undefined
       if (ping === undefined) return
-      const number = Number(new TextDecoder().decode(ping.node).slice(MADE_UP.length))
+      const number = Number(textOf(ping.node).slice(MADE_UP.length))
       if (this.#here.has(number)) socket.send(writeAck(ping.seqNo, null), from.port, from.ip)
     })
     socket.on('message', (packet, { address, port }) => {

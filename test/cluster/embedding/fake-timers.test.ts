@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type Threads } from '../../../src/index.ts'
+import { textOf } from '../../harness/text.ts'
 import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
 
 async function pair(t: TestContext, threads: Threads): Promise<[Cluster, Cluster]> {
@@ -28,7 +29,7 @@ for (const threads of ['one', 'none'] as const)
     await heard
     const { answers } = await one.query('health', '', { nodes: ['two'] }).finished
     assert.deepEqual(
-      answers.map(({ payload }) => new TextDecoder().decode(payload)),
+      answers.map(({ payload }) => textOf(payload)),
       ['fine'],
     )
     assert.equal((await two.leave()).told, 1)

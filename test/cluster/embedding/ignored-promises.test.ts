@@ -15,6 +15,7 @@ import {
   InvalidPayload,
   typed,
 } from '../../../src/index.ts'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 
 async function lone(t: TestContext, options: ClusterOptions = {}, logs: 'logs' | 'silent' = 'logs') {
@@ -109,7 +110,7 @@ test('reports a query listener that throws as handler-failed', async (t) => {
 test('reports a user event listener that throws as handler-failed', async (t) => {
   const { cluster } = await lone(t)
   cluster.on('user-event', ({ payload }) => {
-    JSON.parse(new TextDecoder().decode(payload))
+    JSON.parse(textOf(payload))
   })
   const seen = failures(cluster, 1)
   await cluster.userEvent('config', '{ no json')

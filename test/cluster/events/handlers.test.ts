@@ -14,11 +14,11 @@ import {
   HandlerTimeout,
   InvalidArgument,
 } from '../../../src/index.ts'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { THREADS } from '../../helpers/scale.ts'
 
 const MODULE = new URL('../../helpers/programs/handlers.js', import.meta.url)
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 async function lone(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await Cluster.create({ nodeName: 'lone', bind: '127.0.0.1:0', threads: 'one', ...options })
@@ -38,7 +38,7 @@ async function ask(
   timeout = 30_000,
 ): Promise<string | undefined> {
   const { answers } = await cluster.query(name, payload, { timeout }).finished
-  return answers.length === 0 ? undefined : text(answers[0].payload)
+  return answers.length === 0 ? undefined : textOf(answers[0].payload)
 }
 
 async function failure(cluster: Cluster): Promise<HandlerFailed> {
@@ -54,7 +54,7 @@ for (const threads of THREADS) {
     cluster.handle('query', 'echo', { module: MODULE })
     const { answers } = await asking.query('echo', 'hello', { nodes: ['lone'], timeout: 30_000 }).finished
     assert.deepEqual(
-      answers.map(({ from, payload }) => [from, text(payload)]),
+      answers.map(({ from, payload }) => [from, textOf(payload)]),
       [['lone', 'query echo hello thread']],
     )
   })
@@ -106,7 +106,7 @@ for (const name of ['hang', 'sleep']) {
     hung.close()
     if (waiting !== undefined) {
       const { answers } = await waiting.finished
-      assert.match(text(answers[0].payload), /^thread \d+$/)
+      assert.match(textOf(answers[0].payload), /^thread \d+$/)
     }
   })
 }

@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test'
 import type { Cluster, Threads } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
+import { utf8 } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { localMember, PATIENT } from '../../messaging/members.ts'
 
@@ -69,7 +70,7 @@ for (const [receiver, start] of Object.entries(RECEIVERS)) {
       return sent
     })
     for (const text of TEXTS) {
-      const payload = new TextEncoder().encode(text)
+      const payload = utf8(text)
       const query = cluster.query('echo', payload, PATIENT)
       consume({ payload })
       const read: string[] = []

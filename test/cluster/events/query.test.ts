@@ -16,6 +16,7 @@ import {
   RelayTooLarge,
   ResponseTooLarge,
 } from '../../../src/index.ts'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
 import { THREADS } from '../../helpers/scale.ts'
@@ -25,8 +26,6 @@ async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   for await (const item of items) read.push(item)
   return read
 }
-
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 async function member(t: TestContext, nodeName: string, options: ClusterOptions = {}): Promise<Cluster> {
   const cluster = await Cluster.create({
@@ -61,7 +60,7 @@ for (const threads of THREADS) {
     const [a] = await pool(t, ['a', 'b'], { threads })
     const query = a.query('uptime', 'please', { requestAck: true, timeout: 60_000, relayFactor: 1 })
     const streamed: string[] = []
-    for await (const { from, payload } of query.responses()) streamed.push(`${from} ${text(payload)}`)
+    for await (const { from, payload } of query.responses()) streamed.push(`${from} ${textOf(payload)}`)
     assert.deepEqual(streamed.sort(), ['a a', 'b b'])
     const { how, answers, acks, silent } = await query.finished
     assert.equal(how, 'answered', 'not the deadline of a minute')
@@ -83,7 +82,7 @@ test('gives listeners the sender and the deadline of a query', async (t) => {
   await assert.rejects(event.respond('0.43'), QueryAnswered)
   const { answers } = await query.finished
   assert.deepEqual(
-    answers.map(({ payload }) => text(payload)),
+    answers.map(({ payload }) => textOf(payload)),
     ['0.42'],
   )
 })
@@ -204,7 +203,7 @@ test('delivers queries among the events', async (t) => {
   const events = alone.events({ types: ['query'] })
   const query = alone.query('status', 'now', { timeout: 2_000 })
   const { value } = await events.next()
-  assert.equal(value?.type === 'query' && text(value.payload), 'now')
+  assert.equal(value?.type === 'query' && textOf(value.payload), 'now')
   assert.deepEqual((await query.finished).silent, ['alone'])
   await eventually('it is dropped', async () => (await alone.stats()).dispatch.unanswered_queries === 0)
 })

@@ -20,6 +20,7 @@ import {
   typed,
 } from '../../../src/index.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
+import { textOf, utf8 } from '../../harness/text.ts'
 import fc from '../../helpers/fast-check.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
 
@@ -267,7 +268,7 @@ test('reports any bytes that do not fit as invalid, and never throws', async (t)
     cluster.on('invalid', count)
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 64 }),
-      fc.json().map((text) => new TextEncoder().encode(text)),
+      fc.json().map((text) => utf8(text)),
     )
     await fc.assert(
       fc.asyncProperty(bytes, async (payload) => {
@@ -277,7 +278,7 @@ test('reports any bytes that do not fit as invalid, and never throws', async (t)
       }),
       { numRuns: 200 },
     )
-    cluster.emit('user-event', deployEvent(new TextEncoder().encode('{"version":"1"}')))
+    cluster.emit('user-event', deployEvent(utf8('{"version":"1"}')))
     assert.equal(fits > 0 && invalid > 0, true)
     stop()
     cluster.off('invalid', count)
@@ -298,7 +299,7 @@ test('accepts asynchronous schemas and own codecs', async (t) => {
   const slow = z.string().refine(async (text) => text !== 'wrong')
   const codec = {
     encode: (value: unknown) => `<${value}>`,
-    decode: (bytes: Uint8Array) => new TextDecoder().decode(bytes).slice(1, -1),
+    decode: (bytes: Uint8Array) => textOf(bytes).slice(1, -1),
   }
   const there = typed(two, { tags: slow, events: { throwing, slow } }, codec)
   there.onEvent('throwing', () => assert.fail('it cannot fit'))

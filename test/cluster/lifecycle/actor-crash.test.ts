@@ -9,6 +9,7 @@ import { describe, type TestContext, test } from 'node:test'
 import { Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../../src/errors/errors.ts'
 import { ActorExited } from '../../../src/errors/errors.ts'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { type Fault, type Faults, plant } from '../../helpers/faults/faults.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
@@ -160,7 +161,5 @@ describe('after a crash', { concurrency: 2 }, () => {
 })
 
 function payloads(events: ClusterEvent[]): string[] {
-  return events.flatMap((event) =>
-    event.type === 'user-event' ? [new TextDecoder().decode(event.payload)] : [],
-  )
+  return events.flatMap((event) => (event.type === 'user-event' ? [textOf(event.payload)] : []))
 }

@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions, typed } from 'folkmoot'
 import { z } from 'zod'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf } from '../../helpers/local.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
@@ -158,9 +159,7 @@ test('marks replayed events for every kind of listener', async (t) => {
   assert.deepEqual(told, [true, 1, true])
   const three = await member(t, { nodeName: 'three', ignoreOldEvents: true })
   const received: string[] = []
-  three.on('user-event', ({ payload, replayed }) =>
-    received.push(`${new TextDecoder().decode(payload)} ${replayed}`),
-  )
+  three.on('user-event', ({ payload, replayed }) => received.push(`${textOf(payload)} ${replayed}`))
   await three.join([addressOf(one)])
   await three.userEvent('deploy', '2')
   await eventually('it hears news', () => received.length > 0)

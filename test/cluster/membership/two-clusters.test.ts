@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterEvent, type ClusterOptions, SubscriptionOverflow } from 'folkmoot'
+import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { plant } from '../../helpers/faults/faults.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
@@ -125,7 +126,7 @@ test('isolates the faults of two clusters in one process', async (t) => {
   }
   const read: string[] = []
   for await (const event of steady) {
-    if (event.type === 'user-event') read.push(new TextDecoder().decode(event.payload))
+    if (event.type === 'user-event') read.push(textOf(event.payload))
     if (read.length === 50) break
   }
   assert.deepEqual(

@@ -6,6 +6,7 @@
 
 import { MAX_PORT_TEST_MEMBERS } from '../../../src/detector/probe/checks.ts'
 import type { ClusterOptions } from '../../../src/options/options.ts'
+import { utf8 } from '../text.ts'
 import { Meter, type Pool, restingPool } from './pool.ts'
 import type { SimulatedNode } from './simulator.ts'
 
@@ -19,7 +20,6 @@ export interface Tries {
 
 const LIMIT = 300_000
 const PAUSE = 2_000
-const text = (value: string) => new TextEncoder().encode(value)
 
 function poolOf({ members, loss, seed, options }: Tries, keep: string): Pool {
   const pool = restingPool(members, { seed, options, keep: ({ kind }) => kind === keep })
@@ -75,7 +75,7 @@ export function joinKnown(tries: Tries): number[] {
 /** The answers of all members to a query. */
 export function queryAnswered(tries: Tries): number[] {
   const { world, nodes } = poolOf(tries, 'none')
-  for (const node of nodes) node.queries.answer = () => text(node.name)
+  for (const node of nodes) node.queries.answer = () => utf8(node.name)
   return repeated(tries, (i) => {
     world.run(PAUSE + world.faults.next() * 1_000)
     const query = nodes[world.faults.below(tries.members)].queries.ask({ name: `query-${i}` })

@@ -21,6 +21,7 @@ import {
   readNack,
   readPing,
 } from '../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../harness/text.ts'
 import { statsIn } from '../stats.ts'
 import { addPeerUpdate } from './peer-update.ts'
 
@@ -32,8 +33,6 @@ export interface SentMessage {
   /** The sequence number of the message. */
   seqNo: number
 }
-
-const utf8 = (text: string) => new TextEncoder().encode(text)
 
 export class LoneDetector {
   readonly toGossip: ToGossip[] = []

@@ -27,6 +27,7 @@ import {
   writeUserEvent,
 } from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
+import { textOf } from '../../harness/text.ts'
 import { statsIn } from '../stats.ts'
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -258,7 +259,7 @@ export class LoneGossip {
     for (const mail of this.toDetector) {
       if (mail.type !== 'peers') continue
       readPeerUpdates(mail.bytes, 0, Number.POSITIVE_INFINITY, ({ name, state, incarnation }) => {
-        const text = new TextDecoder().decode(name)
+        const text = textOf(name)
         last.set(text, `${text} ${state} ${incarnation}`)
       })
     }
@@ -322,14 +323,13 @@ function eventsIn(bytes: Uint8Array): string[] {
   const events: string[] = []
   for (const reader = new EventReader(bytes); !reader.atEnd; reader.next()) {
     const kind = KINDS.get(reader.kind)
-    const decode = (raw: Uint8Array) => new TextDecoder().decode(raw)
     if (!reader.isMember)
       events.push(
-        `${kind} ${decode(reader.eventName)}@${reader.lamportTime} ${decode(reader.payload)}`.trim(),
+        `${kind} ${textOf(reader.eventName)}@${reader.lamportTime} ${textOf(reader.payload)}`.trim(),
       )
     else {
       const [status] = STATUSES.find(([, number]) => number === reader.status) ?? ['?']
-      events.push(`${kind} ${decode(reader.name)} ${status}`)
+      events.push(`${kind} ${textOf(reader.name)} ${status}`)
     }
   }
   return events

@@ -1,5 +1,6 @@
 /** User events as gossip hands them to dispatch. */
 import type { UserEventFields } from '../../../src/mail/event-records.ts'
+import { utf8 } from '../../harness/text.ts'
 
 export interface Sender {
   name: string
@@ -11,7 +12,7 @@ export interface Sender {
 /** An event of a Folkmoot member, or without a sender one of a Serf agent. */
 export function userEvent(name: string, payload = '', sender?: Sender): UserEventFields {
   const { processNumber = 0, number = 0 } = sender ?? {}
-  const parts = [name, payload, sender?.name ?? ''].map((text) => new TextEncoder().encode(text))
+  const parts = [name, payload, sender?.name ?? ''].map((text) => utf8(text))
   const [nameEnd, payloadLength, sourceLength] = parts.map(({ length }) => length)
   const payloadEnd = nameEnd + payloadLength
   return {

@@ -10,6 +10,7 @@ import { Counters } from '../../../src/util/counters.ts'
 import { PacketReader } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { readAck, writePing } from '../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../harness/text.ts'
 import type { Target } from './pinger.ts'
 
 const EVERY = 50
@@ -43,7 +44,7 @@ socket.on('message', (packet) => packetReader.read(packet))
 function pingAll(): void {
   for (const [target, { name, ip, port: to }] of targets.entries()) {
     seqNo += 1
-    const node = new TextEncoder().encode(name)
+    const node = utf8(name)
     const source = { sourceAddress: Uint8Array.from(address.split('.').map(Number)), sourcePort: port }
     pending.set(seqNo, { target, sentAt: performance.now() })
     socket.send(writePing({ seqNo, node, ...source, sourceNode: new Uint8Array(0) }), to, ip)

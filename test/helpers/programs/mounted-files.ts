@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { FileRequests } from '../../../src/dispatch/files/file-requests.ts'
 import type { FileOutcome } from '../../../src/mail/mail.ts'
 import { DiskFiles } from '../../../workers/runtime/disk-files.ts'
+import { utf8 } from '../../harness/text.ts'
 
 const [root] = process.argv.slice(2)
 const [host, app] = [join(root, 'host'), join(root, 'app')]
@@ -26,8 +27,7 @@ const outcomeOf = (run: (done: (outcome: FileOutcome) => void) => void) =>
   new Promise<string>((resolve) =>
     run((outcome) => resolve(outcome.ok ? Buffer.from(outcome.bytes).toString() : outcome.code)),
   )
-const replace = (text: string) =>
-  outcomeOf((done) => files.replace(file, new TextEncoder().encode(text), 0o600, done))
+const replace = (text: string) => outcomeOf((done) => files.replace(file, utf8(text), 0o600, done))
 
 const shown: Record<string, unknown> = {}
 shown.replaced = [await replace('new'), readFileSync(mounted, 'utf8'), readdirSync(app)]

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { quantile } from '../../harness/report/statistics.ts'
 import { Meter, type Pool, restingPool } from '../../harness/simulated/pool.ts'
 import { CALM, type SimulatedNode } from '../../harness/simulated/simulator.ts'
+import { utf8 } from '../../harness/text.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const BEFORE = { extraGossipRounds: 0 }
@@ -83,7 +84,7 @@ test('tells 30 members of a join within 30 ms', () => {
 
 test('has the answers of 30 members to a query within 50 ms', () => {
   const { world, nodes } = pool(30, NOW)
-  for (const node of nodes) node.queries.answer = () => new TextEncoder().encode(node.name)
+  for (const node of nodes) node.queries.answer = () => utf8(node.name)
   const times = Array.from({ length: 9 }, () => {
     world.run(3_000 + world.faults.next() * 400)
     const query = nodes[world.faults.below(30)].queries.ask({ timeout: 5_000 })

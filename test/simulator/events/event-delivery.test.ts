@@ -28,10 +28,10 @@ import {
 } from '../../../src/mail/event-records.ts'
 import type { DeliveryControl, EventDelivery, MirrorUpdate } from '../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../harness/text.ts'
 import { userEvent } from '../../helpers/actors/user-event.ts'
 import fc from '../../helpers/fast-check.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const OFF = { coalescePeriod: 0, quiescentPeriod: 0, userCoalescePeriod: 0, userQuiescentPeriod: 0 }
 const ON = { ...OFF, coalescePeriod: 400, quiescentPeriod: 100 }
 const KINDS = [EVENT.memberJoin, EVENT.memberLeave, EVENT.memberFailed, EVENT.memberUpdate, EVENT.memberReap]

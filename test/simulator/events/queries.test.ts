@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CALM } from '../../../src/simulator/network.ts'
 import { World } from '../../../src/simulator/world.ts'
+import { utf8 } from '../../harness/text.ts'
 
 const MINUTE = 60_000
 
@@ -10,7 +11,7 @@ function answering(seed: number, count: number, loss: number): World {
   const world = new World({ seed })
   const nodes = world.pool(count)
   assert.ok(world.runUntil(() => world.isOneView(), 4 * MINUTE) < 4 * MINUTE, 'no one view')
-  for (const node of nodes) node.queries.answer = () => new TextEncoder().encode(node.name)
+  for (const node of nodes) node.queries.answer = () => utf8(node.name)
   world.network.weather = { ...CALM, loss }
   return world
 }

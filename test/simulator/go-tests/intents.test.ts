@@ -10,6 +10,7 @@ import { memberOf } from '../../../src/mail/member.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { LamportClock } from '../../../src/util/lamport-clock.ts'
 import { decodeTags, encodeTags } from '../../../src/wire/tags.ts'
+import { textOf } from '../../harness/text.ts'
 import {
   alive,
   dead,
@@ -28,7 +29,7 @@ function lastState(lone: LoneGossip, name: string) {
   for (const mail of lone.toDispatch) {
     if (mail.type !== 'events') continue
     for (const reader = new EventReader(mail.bytes); !reader.atEnd; reader.next()) {
-      if (reader.isMember && new TextDecoder().decode(reader.name) === name) last = memberOf(reader)
+      if (reader.isMember && textOf(reader.name) === name) last = memberOf(reader)
     }
   }
   return last && { status: last.status, statusTime: last.statusTime }

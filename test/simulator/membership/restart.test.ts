@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { utf8 } from '../../harness/text.ts'
 import { statsIn } from '../../helpers/stats.ts'
 
 const MINUTE = 60_000
@@ -71,8 +72,8 @@ test('begins with the clocks and tags of the last process', () => {
   world.run(1_000)
   assert.equal(node.members.get(node.name)?.tags.role, 'first')
   node.kill()
-  node.disk.write('snapshot', new TextEncoder().encode('clock: 12\nevent-clock: 77\nquery-clock: 5\n'))
-  node.disk.write('tags', new TextEncoder().encode('{"role": "kept"}'))
+  node.disk.write('snapshot', utf8('clock: 12\nevent-clock: 77\nquery-clock: 5\n'))
+  node.disk.write('tags', utf8('{"role": "kept"}'))
   world.boot(node)
   const stats = node.command({ type: 'metrics' })
   world.run(1_000)
@@ -155,10 +156,7 @@ test('reaps a failed member of its snapshot that never returns', () => {
   const world = new World({ seed: 24, handling: 'share' })
   const node = world.startOne({ snapshotPath: 'snapshot', reconnectTimeout: MINUTE })
   node.kill()
-  node.disk.write(
-    'snapshot',
-    new TextEncoder().encode('# failed: gone 10.9.9.9:7946\n# failed: odd nonsense\n'),
-  )
+  node.disk.write('snapshot', utf8('# failed: gone 10.9.9.9:7946\n# failed: odd nonsense\n'))
   world.boot(node)
   world.run(10_000)
   assert.deepEqual(node.inStatus('failed'), ['gone'])

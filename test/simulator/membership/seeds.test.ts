@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions, UserEvent } from 'folkmoot'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
+import { textOf } from '../../harness/text.ts'
 
 const SEEDS = ['pool.example.org']
 
@@ -28,7 +29,7 @@ async function pool(t: TestContext, nodes: number, options: ClusterOptions = { s
   await start(nodes)
   const received = (name: string) =>
     (userEvents.get(name) ?? []).map(
-      ({ payload, replayed }) => `${new TextDecoder().decode(payload)}${replayed ? ' replayed' : ''}`,
+      ({ payload, replayed }) => `${textOf(payload)}${replayed ? ' replayed' : ''}`,
     )
   return { sim, start, received }
 }

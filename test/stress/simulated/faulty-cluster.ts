@@ -10,6 +10,7 @@ import type { SeededRandom } from '../../../src/util/random.ts'
 import { STATE } from '../../../src/wire/message-types.ts'
 import { writeKeyRequest } from '../../../src/wire/messages/internal-queries.ts'
 import { type SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { utf8 } from '../../harness/text.ts'
 import { Visitors } from './visitors.ts'
 
 const MINUTE = 60_000
@@ -37,7 +38,7 @@ interface MemberFault {
 /** Asks the member table, since a light application keeps no members. */
 function isAliveFor({ inside }: SimulatedNode, { name }: SimulatedNode): boolean {
   const members = inside?.gossip.context.members
-  const bytes = new TextEncoder().encode(name)
+  const bytes = utf8(name)
   const row = members?.find(bytes, 0, bytes.length) ?? -1
   return row >= 0 && members?.fields(row).state === STATE.alive
 }
@@ -78,7 +79,7 @@ export class FaultyCluster {
     this.#chance = this.#world.faults
     this.#nodes = this.#world.pool(MEMBERS)
     this.#visitors = this.#isEncrypted ? undefined : new Visitors(this.#world, this.#nodes)
-    for (const node of this.#nodes) node.queries.answer = () => new TextEncoder().encode(node.name)
+    for (const node of this.#nodes) node.queries.answer = () => utf8(node.name)
     this.#world.run(5_000)
     const fault = (node: SimulatedNode) => ({ node, isDone: false, until: this.#world.now + 1_000 })
     this.#frozen = this.#nodes.slice(-4, -2).map(fault)

@@ -10,12 +10,12 @@ import { writeLeave } from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
 import type { SimulatedNode, World } from '../../harness/simulated/simulator.ts'
+import { utf8 } from '../../harness/text.ts'
 
 const VISITORS = 60
 const SILENT = 8
 const RECEIVERS = 3
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 /**
  * Simulated members at one address. Three real members are told of each change. They never gossip.

@@ -10,6 +10,7 @@ import { parentPort } from 'node:worker_threads'
 import { checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { DetectorRuntime } from '../../../workers/runtime/detector-runtime.ts'
+import { utf8 } from '../../harness/text.ts'
 import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
 import { statsIn } from '../../helpers/stats.ts'
 
@@ -62,7 +63,7 @@ for (const row of [1, 2, 3]) {
     state: 'alive',
     protocolMax: 5,
     address: Uint8Array.of(127, 0, 0, 1),
-    name: new TextEncoder().encode(`silent-${row}`),
+    name: utf8(`silent-${row}`),
   })
 }
 body.receive({ type: 'peers', bytes: pack.take(), expected: 0 })

@@ -8,9 +8,9 @@ import { makeCompound } from '../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing, writeNack, writePing } from '../../../src/wire/messages/pings.ts'
 import { aliveMessage } from '../../harness/messages.ts'
+import { utf8 } from '../../harness/text.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const NO_SOURCE = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
 
 /** One wake, after the thread was busy. */

@@ -16,6 +16,7 @@ import { PacketReader, writePacket } from '../../../src/wire/framing/packet.ts'
 import { writeStream } from '../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writeAck, writePing } from '../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../harness/text.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 import { addPeerUpdate } from '../../helpers/actors/peer-update.ts'
 import fc from '../../helpers/fast-check.ts'
@@ -24,7 +25,7 @@ import { fromHex, memberlistVectors } from '../../helpers/vectors.ts'
 const keyOf = (number: number) => new Uint8Array(32).fill(number)
 const PING = writePing({
   seqNo: 7,
-  node: new TextEncoder().encode('self'),
+  node: utf8('self'),
   sourceAddress: null,
   sourcePort: 0,
   sourceNode: new Uint8Array(0),
@@ -194,7 +195,7 @@ test('never sends a packet above udpBufferSize', () => {
 test('pings a suspect whose name leaves no room for the suspicion', () => {
   const lone = new LoneDetector({ udpBufferSize: 576, label: 'l'.repeat(120) })
   const pack = new ByteBuffer()
-  const name = new TextEncoder().encode('s'.repeat(200))
+  const name = utf8('s'.repeat(200))
   const entry = { row: 1, instance: 1, incarnation: 5, port: 7946, protocolMax: 5, name }
   addPeerUpdate(pack, { ...entry, state: 'suspect', address: Uint8Array.of(10, 0, 0, 1) })
   lone.mail({ type: 'peers', bytes: pack.take(), expected: 0 })

@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import ts from 'typescript'
 import { writePing } from '../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../harness/text.ts'
 import { checkout, modulePath } from '../../helpers/checkout.ts'
 
 const ENTRY = 'workers/detector.ts'
@@ -197,7 +198,7 @@ test('uses no thread pool under load', async (t) => {
   socket.on('message', () => {
     acks += 1
   })
-  const node = new TextEncoder().encode('counted')
+  const node = utf8('counted')
   const source = { sourceAddress: null, sourcePort: 0, sourceNode: new Uint8Array(0) }
   const PINGS = 5_000
   for (let seqNo = 1; seqNo <= PINGS; seqNo++) {

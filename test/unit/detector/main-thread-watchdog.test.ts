@@ -10,6 +10,7 @@ import type { SimulatedNode } from '../../../src/simulator/node/node.ts'
 import { MESSAGE } from '../../../src/wire/message-types.ts'
 import { writePing } from '../../../src/wire/messages/pings.ts'
 import { World } from '../../harness/simulated/simulator.ts'
+import { utf8 } from '../../harness/text.ts'
 import { LoneDetector } from '../../helpers/actors/detector-alone.ts'
 
 const AFTER = 2_000
@@ -80,7 +81,7 @@ test('takes a late look for a stall when it runs in the main thread', () => {
 })
 
 function ping(lone: LoneDetector, seqNo: number): number[] {
-  const node = new TextEncoder().encode('self')
+  const node = utf8('self')
   lone.packets.length = 0
   lone.receive(writePing({ seqNo, node, sourceAddress: null, sourcePort: 0, sourceNode: new Uint8Array(0) }))
   return lone.sent().map(({ type }) => type)

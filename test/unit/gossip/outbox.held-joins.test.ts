@@ -10,6 +10,7 @@ import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
 import { LocalNode } from '../../../src/mail/local-node.ts'
 import type { ToDispatch } from '../../../src/mail/mail.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
+import { utf8 } from '../../harness/text.ts'
 
 /** Two members that have just joined while join events are held. */
 function merging() {
@@ -21,7 +22,7 @@ function merging() {
     { members: table, self: new LocalNode(), clock },
     { detector: { send: () => undefined, backlog: () => 0 }, dispatch, reply: () => undefined },
   )
-  const rows = ['one', 'other'].map((name) => table.add(new TextEncoder().encode(name), 0, name.length))
+  const rows = ['one', 'other'].map((name) => table.add(utf8(name), 0, name.length))
   outbox.holdsJoins = true
   for (const row of rows) {
     table.setVersions(row, Uint8Array.of(1, 5, 2, 2, 5, 5), 0)

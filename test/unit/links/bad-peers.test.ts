@@ -6,6 +6,7 @@ import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/l
 import { addMessage } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
+import { utf8 } from '../../harness/text.ts'
 import { alive } from '../../helpers/actors/gossip-alone.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { SEED, scaled } from '../../helpers/scale.ts'
@@ -270,7 +271,7 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
       reader.stop()
     }
     const note = ({ text, textBytes: _, ...frame }: Frame) =>
-      seen.push(text === undefined ? frame : { ...frame, payload: new TextEncoder().encode(text) })
+      seen.push(text === undefined ? frame : { ...frame, payload: utf8(text) })
     const reader: FrameReader = new FrameReader(
       { onFrame: note, onSkipped: note, hasRoomFor: (bytes) => bytes % 2 === 0, onViolation: close },
       memory,

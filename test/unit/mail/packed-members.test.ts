@@ -8,6 +8,7 @@ import { EVENT, EventReader, writeMemberRecord } from '../../../src/mail/event-r
 import { type MemberRecords, PackedMembers } from '../../../src/mail/packed-members.ts'
 import { SharedMembers, SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../harness/text.ts'
 import fc from '../../helpers/fast-check.ts'
 
 function add(pack: ByteBuffer, row: number, incarnation: number, name = `member-${row}`): void {
@@ -20,7 +21,7 @@ function add(pack: ByteBuffer, row: number, incarnation: number, name = `member-
     port: 7946,
     versions: new Uint8Array(6),
     address: Uint8Array.of(127, 0, 0, 1),
-    name: new TextEncoder().encode(name),
+    name: utf8(name),
     meta: new Uint8Array(0),
   })
 }

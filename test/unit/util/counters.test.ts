@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CappedNames, Counters, MAX_COUNTED_NAMES } from '../../../src/util/counters.ts'
+import { utf8 } from '../../harness/text.ts'
 
 test('counts the first hundred names separately, and all others together', () => {
   const counters = new Counters()
   const names = new CappedNames(counters, 'serf.events.name')
   const count = (name: string) => {
-    const bytes = new TextEncoder().encode(`..${name}..`)
+    const bytes = utf8(`..${name}..`)
     names.count(bytes, 2, bytes.length - 2)
   }
   for (const name of ['a', 'b', 'a', 'a', '', 'ab', 'b', '']) count(name)

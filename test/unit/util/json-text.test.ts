@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeText, parseJson } from '../../../src/util/json-text.ts'
+import { utf8 } from '../../harness/text.ts'
 import fc from '../../helpers/fast-check.ts'
 
 const TEXT = '{\r\n  "city": "Zürich",\r\n  "sign": "🦉"\r\n}\r\n'
@@ -17,8 +18,7 @@ test('reads UTF-8 and UTF-16, with or without a byte order mark', () => {
     assert.equal(decodeText(utf16(mark + TEXT, 'little')), TEXT)
     assert.equal(decodeText(utf16(mark + TEXT, 'big')), TEXT)
   }
-  for (const text of ['', '1', '\ufffd', 'a\ufffdb\ufffd'])
-    assert.equal(decodeText(new TextEncoder().encode(text)), text)
+  for (const text of ['', '1', '\ufffd', 'a\ufffdb\ufffd']) assert.equal(decodeText(utf8(text)), text)
 })
 
 test('names line and byte of other encodings', () => {

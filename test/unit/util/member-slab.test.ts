@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { SharedSlab } from '../../../src/simulator/shared-members.ts'
 import { NumberColumn } from '../../../src/util/columns.ts'
 import { MemberSlab } from '../../../src/util/member-slab.ts'
+import { utf8 } from '../../harness/text.ts'
 import fc from '../../helpers/fast-check.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -54,7 +55,7 @@ function renew(records: MemberSlab, at: number, address: Uint8Array, meta: Uint8
 
 test('gives equal records of a simulation the same number', () => {
   const records = new SharedSlab()
-  const names = Array.from({ length: 5_000 }, (_, i) => new TextEncoder().encode(`n${i}`))
+  const names = Array.from({ length: 5_000 }, (_, i) => utf8(`n${i}`))
   const address = Uint8Array.of(10, 0, 0, 1)
   const first = names.map((name) => add(records, name, address, NOTHING))
   const bytes = records.bytes

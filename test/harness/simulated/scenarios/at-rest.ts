@@ -11,6 +11,7 @@ import { nameOf } from '../../../../src/simulator/checks/member-table.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'
 import type { World } from '../../../../src/simulator/world.ts'
 import { toLatin } from '../../../../src/util/bytes.ts'
+import { utf8 } from '../../text.ts'
 
 /** Each check returns the error of a running node; empty if there is none. */
 export const REST_RULES: Readonly<Record<string, (world: World, node: SimulatedNode) => string>> = {
@@ -59,7 +60,7 @@ export function firstBroken(
 }
 
 function ringAgrees(world: World, node: SimulatedNode): string {
-  const own = toLatin(new TextEncoder().encode(node.name))
+  const own = toLatin(utf8(node.name))
   const held = (world.checks.life(node)?.table.holdings ?? [])
     .filter(({ held, name }) => isActive(held) && name !== own)
     .map(({ name }) => name)

@@ -12,6 +12,7 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeAlive, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writeKeyRequest } from '../../../../src/wire/messages/internal-queries.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { utf8 } from '../../text.ts'
 import type { Applications } from './applications.ts'
 import type { FalseFailures } from './false-failures.ts'
 import type { Fault, Scenario, What } from './scenario.ts'
@@ -372,7 +373,7 @@ export class Faults {
   }
 
   #answer(node: SimulatedNode): void {
-    node.queries.answer = () => new TextEncoder().encode(node.name)
+    node.queries.answer = () => utf8(node.name)
   }
 
   /** Keeps the metrics of a process before it ends. */
@@ -392,7 +393,6 @@ export const FORGER = { ip: '10.99.0.1', port: 7946 }
  * message about a running one. A cluster with keys must ignore both.
  */
 export function forgedPackets(victim: string): Uint8Array[] {
-  const utf8 = (text: string) => new TextEncoder().encode(text)
   const [alive, dead] = [new Writer(), new Writer()]
   writeAlive(alive, {
     incarnation: 1,

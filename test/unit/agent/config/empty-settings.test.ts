@@ -8,6 +8,7 @@ import { configure } from '../../../../src/agent/config/config.ts'
 import { agentFlags } from '../../../../src/agent/config/settings.ts'
 import { parseFlags } from '../../../../src/agent/go/flags.ts'
 import { readTags } from '../../../../src/dispatch/files/tags-file.ts'
+import { utf8 } from '../../../harness/text.ts'
 
 const config = (args: string[], text = '{}') =>
   configure(
@@ -45,7 +46,7 @@ test('takes null in lists and tags for an empty text', () => {
   const found = config([], '{"tags":{"role":"web","rack":null},"retry_join":[null],"event_handlers":[null]}')
   assert.deepEqual({ ...found.cluster.tags }, { role: 'web', rack: '' })
   assert.deepEqual(found.retryJoin, [''])
-  assert.deepEqual(readTags(new TextEncoder().encode('{"role":"web","rack":null}'), 5), {
+  assert.deepEqual(readTags(utf8('{"role":"web","rack":null}'), 5), {
     role: 'web',
     rack: '',
   })

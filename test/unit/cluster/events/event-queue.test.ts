@@ -10,6 +10,7 @@ import { Mirror } from '../../../../src/cluster/members/mirror.ts'
 import { EVENT, STATUS, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../../harness/text.ts'
 
 const REST = { type: 'events', told: 'all', lagged: 0, folded: 0 } as const
 
@@ -20,7 +21,7 @@ function joinOf(row: number): EventDelivery {
     ...{ row, incarnation: 1, status: STATUS.alive, instance: 1, statusTime: 1, port: 7946 },
     versions: Uint8Array.of(1, 5, 2, 2, 5, 5),
     address: Uint8Array.of(10, 0, 0, row),
-    name: new TextEncoder().encode(`member-${row}`),
+    name: utf8(`member-${row}`),
     meta: new Uint8Array(0),
   })
   return {

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { RowOverlay } from '../../../../src/cluster/members/delivered-members.ts'
 import { EVENT, EventReader, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 function record(row: number, incarnation: number, memory: 'plain' | 'shared'): EventReader {
@@ -12,7 +13,7 @@ function record(row: number, incarnation: number, memory: 'plain' | 'shared'): E
     ...{ row, incarnation, status: 1, instance: 1, statusTime: 3, port: 7946 },
     versions: Uint8Array.of(1, 5, 2, 2, 5, 4),
     address: Uint8Array.of(10, 0, 0, 1),
-    name: new TextEncoder().encode(`member-${row}`),
+    name: utf8(`member-${row}`),
     meta: new Uint8Array(0),
   })
   return new EventReader(memory === 'shared' ? pack.takeShared() : pack.take())

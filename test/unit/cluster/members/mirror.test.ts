@@ -5,6 +5,7 @@ import { Mirror } from '../../../../src/cluster/members/mirror.ts'
 import { EVENT, type MemberEventKind, writeMemberRecord } from '../../../../src/mail/event-records.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 function record(
@@ -24,7 +25,7 @@ function record(
     port: 7946,
     versions: Uint8Array.of(1, 5, 2, 2, 5, 4),
     address: Uint8Array.of(10, 0, 0, row),
-    name: new TextEncoder().encode(name),
+    name: utf8(name),
     meta: encodeTags(tags, 5),
   })
   return pack.take()

@@ -8,9 +8,9 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
 import { readAck, writeAck, writePing } from '../../../../src/wire/messages/pings.ts'
 import { World } from '../../../harness/simulated/simulator.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const PLACE = { vector: [0.01, 0, 0, 0, 0, 0, 0, 0], error: 0.5, adjustment: 0, height: 1e-5 }
 
 /** The payload of the ack that a ping gets now. */

@@ -9,9 +9,8 @@ import { completedPings } from '../../../../src/cluster/network.ts'
 import { ActorExited, ClusterClosed } from '../../../../src/errors/errors.ts'
 import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/mail/commands.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
-
-const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
 
 /** The next answer to a command. */
 function told(lone: LoneDetector): CompletedPingBatch | undefined {
@@ -39,7 +38,7 @@ test('gives a reader each acknowledged ping', () => {
   acknowledge(lone, Uint8Array.of(1, 2, 3), 7)
   const first = told(lone)
   assert.deepEqual(
-    first?.pings.map(({ name, payload }) => [text(name), payload]),
+    first?.pings.map(({ name, payload }) => [textOf(name), payload]),
     [['p1', Uint8Array.of(1, 2, 3)]],
   )
   // The probe began up to 10 ms before the ping was seen here.
@@ -118,7 +117,7 @@ function answering(answers: (CompletedPingBatch | Error)[]): {
   return { ask, commands }
 }
 
-const ping = (name: string) => ({ name: new TextEncoder().encode(name), rtt: 1, payload: null })
+const ping = (name: string) => ({ name: utf8(name), rtt: 1, payload: null })
 
 test('continues the iterator after a crash', async () => {
   const { ask, commands } = answering([

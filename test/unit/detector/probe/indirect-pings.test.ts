@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeAck, writeIndirectPing } from '../../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const NO_SOURCE = { sourceAddress: null, sourcePort: 0, sourceNode: utf8('') }
 
 /** A request to ping 10.0.0.7 for 10.0.0.1. */

@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { writeAck, writePing } from '../../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
-
-const utf8 = (text: string) => new TextEncoder().encode(text)
 
 /** Answers the next probe after so many milliseconds. */
 function answer(lone: LoneDetector, after = 5): void {

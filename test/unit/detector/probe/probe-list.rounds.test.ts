@@ -4,12 +4,13 @@ import { test } from 'node:test'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
 import type { PeerState } from '../../../../src/mail/message-batches.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 const ADDRESS = Uint8Array.of(10, 0, 0, 1)
 
 function tell(ring: ProbeList, row: number, standing: PeerState, instance = 1): void {
-  const name = new TextEncoder().encode(`p${row}`)
+  const name = utf8(`p${row}`)
   const entry = {
     row,
     instance,

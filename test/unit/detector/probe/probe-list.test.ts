@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProbeList } from '../../../../src/detector/probe/probe-list.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { utf8 } from '../../../harness/text.ts'
 
 function ringOf(count: number, seed = 1): ProbeList {
   const ring = new ProbeList(new SeededRandom(seed))
@@ -15,7 +16,7 @@ function ringOf(count: number, seed = 1): ProbeList {
       state: 'alive',
       protocolMax: 5,
       address: Uint8Array.of(10, 0, 0, row),
-      name: new TextEncoder().encode(`p${row}`),
+      name: utf8(`p${row}`),
     })
   }
   return ring

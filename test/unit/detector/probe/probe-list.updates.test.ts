@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PeerUpdateQueue, UPDATES_PER_SLICE } from '../../../../src/detector/probe/probe-list.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { addPeerUpdate } from '../../../helpers/actors/peer-update.ts'
 
 function roster(from: number, count: number): Uint8Array {
@@ -14,7 +15,7 @@ function roster(from: number, count: number): Uint8Array {
       ...{
         state: 'alive',
         address: Uint8Array.of(10, 0, 0, 1),
-        name: new TextEncoder().encode(`m${row}`),
+        name: utf8(`m${row}`),
       },
     })
   }

@@ -6,9 +6,9 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writeAck, writeNack } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const FRAMING = { compression: false, label: new Uint8Array(0) }
 
 /** A detector during a probe of its only peer. */

@@ -18,10 +18,10 @@ import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { checkOptions } from '../../../../src/options/options.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import { userEvent } from '../../../helpers/actors/user-event.ts'
 import fc from '../../../helpers/fast-check.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const KINDS: Record<string, MemberEventKind> = {
   join: EVENT.memberJoin,
   leave: EVENT.memberLeave,
@@ -145,7 +145,7 @@ class Pool {
     const buffers = news.type === 'mirror' ? [news.bytes] : news.buffers.slice(0, 1)
     for (const buffer of buffers) {
       for (const reader = new EventReader(buffer); !reader.atEnd; reader.next()) {
-        if (reader.isMember) this.mirror.set(new TextDecoder().decode(reader.name), reader.kind)
+        if (reader.isMember) this.mirror.set(textOf(reader.name), reader.kind)
       }
     }
     if (news.type === 'mirror') return this.gate.delivery.mirrorApplied(news.number)
@@ -156,7 +156,7 @@ class Pool {
 
   #hear(event: ClusterEvent): void {
     if (event.type === 'user-event') {
-      this.heard.push(`${event.name}@${event.lamportTime} ${new TextDecoder().decode(event.payload)}`.trim())
+      this.heard.push(`${event.name}@${event.lamportTime} ${textOf(event.payload)}`.trim())
     } else if ('members' in event) {
       const members = event.members.map(({ name, tags }) => `${name}${tags.role ? `:${tags.role}` : ''}`)
       this.heard.push(`${event.type.slice('member-'.length)} ${members.join(' ')}`)

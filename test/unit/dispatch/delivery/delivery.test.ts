@@ -17,10 +17,9 @@ import {
 } from '../../../../src/mail/event-records.ts'
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { userEvent } from '../../../helpers/actors/user-event.ts'
 import fc from '../../../helpers/fast-check.ts'
-
-const utf8 = (text: string) => new TextEncoder().encode(text)
 
 const STATUS_AFTER: Partial<Record<number, number>> = { [EVENT.memberFailed]: 4, [EVENT.memberLeave]: 3 }
 

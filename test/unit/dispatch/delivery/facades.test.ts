@@ -13,9 +13,9 @@ import {
 import type { EventDelivery, MirrorUpdate } from '../../../../src/mail/mail.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
 import { ReceivedEvents } from '../../../../workers/share/received-events.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { type Sender, userEvent } from '../../../helpers/actors/user-event.ts'
 
-const utf8 = (text: string) => new TextEncoder().encode(text)
 const NO_COALESCING = {
   coalescePeriod: 0,
   quiescentPeriod: 0,

@@ -6,10 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readKeyring, writeKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { readTags, writeTags } from '../../../../src/dispatch/files/tags-file.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
-
-const utf8 = (text: string) => new TextEncoder().encode(text)
-const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
 
 test('writes tags as Go does', () => {
   const tags = { role: 'web', 'a<b': '>&', b: 'Gruß\u2028', '': '', z: '"\\\n' }

@@ -8,10 +8,9 @@ import {
   SnapshotContent,
 } from '../../../../src/dispatch/files/snapshot-format.ts'
 import { fromLatin } from '../../../../src/util/bytes.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 import { serfVectors } from '../../../helpers/vectors.ts'
-
-const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 function vector(name: string): string {
   const { text } = serfVectors.find((one) => one.name === name)?.decoded ?? {}
@@ -24,7 +23,7 @@ function plain({ alive, failed, clocks }: SnapshotContent) {
 }
 
 test('reads the snapshot of a running agent', () => {
-  const { content, damaged } = SnapshotContent.read(bytesOf(vector('snapshot-running')), 'forget')
+  const { content, damaged } = SnapshotContent.read(utf8(vector('snapshot-running')), 'forget')
   assert.equal(damaged, 0)
   const lines = vector('snapshot-running').split('\n')
   const last = (prefix: string) =>
@@ -39,7 +38,7 @@ test('reads the snapshot of a running agent', () => {
 })
 
 test('reads the snapshot of an agent that has left', () => {
-  const file = bytesOf(vector('snapshot-after-leave'))
+  const file = utf8(vector('snapshot-after-leave'))
   const forgotten = plain(SnapshotContent.read(file, 'forget').content)
   assert.deepEqual(forgotten.alive, {})
   assert.equal(forgotten.clocks.event, 0)
@@ -50,7 +49,7 @@ test('reads the snapshot of an agent that has left', () => {
 
 test('writes the same bytes as a compacting agent', () => {
   const text = vector('snapshot-compacted')
-  assert.equal(SnapshotContent.read(bytesOf(text), 'forget').content.lines(), text)
+  assert.equal(SnapshotContent.read(utf8(text), 'forget').content.lines(), text)
 })
 
 const name = fc.oneof(

@@ -5,10 +5,10 @@ import { NameConflictVote } from '../../../../src/dispatch/queries/name-conflict
 import type { QueryHandlers } from '../../../../src/dispatch/queries/outgoing-queries.ts'
 import type { Notice } from '../../../../src/mail/notices.ts'
 import { writeConflictResponse } from '../../../../src/wire/messages/internal-queries.ts'
+import { utf8 } from '../../../harness/text.ts'
 
 const OWN = { ip: '10.0.0.1', port: 7946 }
 const RIVAL = { ip: '10.0.0.2', port: 7946 }
-const utf8 = (text: string) => new TextEncoder().encode(text)
 
 function seen(address: Uint8Array, port = 7946): Uint8Array {
   const versions = Uint8Array.of(1, 5, 2, 2, 5, 5)

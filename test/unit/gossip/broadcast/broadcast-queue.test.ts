@@ -3,23 +3,22 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BroadcastQueue } from '../../../../src/gossip/broadcast/broadcast-queue.ts'
 import { ByteArena } from '../../../../src/util/bytes.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
-const text = (message: Uint8Array): string => new TextDecoder().decode(message)
 const MANY = 1_000_000
 
 function round(queue: BroadcastQueue, room: number, limit: number): string {
   const taken: string[] = []
   queue.take(room, 2, limit, (message) => {
-    taken.push(text(message))
+    taken.push(textOf(message))
   })
   return taken.join(' ')
 }
 
 test('takes the least sent message first, then the longest, then the newest', () => {
   const queue = new BroadcastQueue()
-  for (const message of ['aa', 'bbbb', 'cc', 'dddddd', 'e']) queue.add(bytes(message), -1, MANY)
+  for (const message of ['aa', 'bbbb', 'cc', 'dddddd', 'e']) queue.add(utf8(message), -1, MANY)
   const rounds = [1, 2, 3, 4].map(() => round(queue, 14, 2))
   assert.deepEqual(rounds, ['dddddd bbbb', 'cc aa e', 'dddddd bbbb', 'cc aa e'])
   assert.equal(queue.size, 0)
@@ -28,11 +27,11 @@ test('takes the least sent message first, then the longest, then the newest', ()
 test('replaces a message with the same key, and finishes the old one', () => {
   const queue = new BroadcastQueue()
   let finished = 0
-  queue.add(bytes('old'), 7, MANY, () => {
+  queue.add(utf8('old'), 7, MANY, () => {
     finished += 1
   })
-  queue.add(bytes('new'), 7, MANY)
-  queue.add(bytes('else'), 8, MANY)
+  queue.add(utf8('new'), 7, MANY)
+  queue.add(utf8('else'), 8, MANY)
   assert.equal(finished, 1)
   assert.equal(round(queue, 100, 9), 'else new')
 })
@@ -40,7 +39,7 @@ test('replaces a message with the same key, and finishes the old one', () => {
 test('finishes a message once, when its last send is used', () => {
   const queue = new BroadcastQueue()
   let finished = 0
-  queue.add(bytes('m'), -1, MANY, () => {
+  queue.add(utf8('m'), -1, MANY, () => {
     finished += 1
   })
   round(queue, 10, 2)
@@ -55,7 +54,7 @@ test('drops the most sent, then the shortest, then the oldest when full', () => 
   const queue = new BroadcastQueue()
   const gone: string[] = []
   const add = (message: string) => {
-    queue.add(bytes(message), -1, 3, () => {
+    queue.add(utf8(message), -1, 3, () => {
       gone.push(message)
     })
   }
@@ -84,7 +83,7 @@ test('keeps the order of a sorted list for any additions and packets', () => {
         if ('add' in one) {
           number += 1
           const message = String(number % 10).repeat(one.add)
-          queue.add(bytes(message), one.key, MANY)
+          queue.add(utf8(message), one.key, MANY)
           if (one.key >= 0) model = model.filter(({ key }) => key !== one.key)
           model.push({ message, key: one.key, number, sends: 0 })
         } else {

@@ -4,10 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SeenEvents } from '../../../../src/gossip/events/event-buffer.ts'
 import type { SeenEvent } from '../../../../src/mail/event-records.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 function event(name: string, payload: string | null): SeenEvent {
-  const bytes = new TextEncoder().encode(name + (payload ?? ''))
+  const bytes = utf8(name + (payload ?? ''))
   return {
     bytes,
     nameStart: 0,

@@ -11,6 +11,7 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { textOf } from '../../../harness/text.ts'
 import {
   alive,
   dead,
@@ -498,7 +499,7 @@ test('checks a member that it begins to watch, but not again each time that the 
   const { lone } = largeCluster()
   const { members, self } = lone.gossip.context
   const [watched] = watchedBy(members, self.row)
-  const name = new TextDecoder().decode(members.name(watched))
+  const name = textOf(members.name(watched))
   const others = (incarnation: number) => {
     lone.receive(suspect(name, incarnation, 'm19'))
     lone.advance(100)

@@ -4,6 +4,7 @@ import { followers, RingNeighbors } from '../../../../src/gossip/failure/watch-r
 import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { isActive, NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { utf8 } from '../../../harness/text.ts'
 
 const STATES = [NODE_STATE.alive, NODE_STATE.alive, NODE_STATE.suspect, NODE_STATE.dead]
 
@@ -15,7 +16,7 @@ function ringOf(size: number, hosts: number) {
   const address = () => Uint8Array.of(127, 0, ...new Uint8Array(Uint16Array.of(random.below(hosts)).buffer))
   let names = 0
   const join = () => {
-    const name = new TextEncoder().encode(`web-${names++}`)
+    const name = utf8(`web-${names++}`)
     members.setState(members.add(name, 0, name.length, address()), NODE_STATE.alive, 0)
   }
   for (let i = 0; i < size; i++) join()

@@ -13,6 +13,7 @@ import type { Exchange, Findings } from '../../../../src/gossip/streams/exchange
 import type { PeerEntry } from '../../../../src/gossip/table/own-entry.ts'
 import { LocalNode } from '../../../../src/mail/local-node.ts'
 import type { ToDetector } from '../../../../src/mail/mail.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 
 const INTERVAL = 1_000
 const SEED = { ip: '10.0.0.1', port: 7946 }
@@ -69,7 +70,7 @@ class JoinFixture {
       return this.exchanges.length
     }
     const startWith = (name: Uint8Array, ip: string, port: number, exchange: Exchange) => {
-      this.asked.push(new TextDecoder().decode(name))
+      this.asked.push(textOf(name))
       return start(ip, port, exchange)
     }
     this.confirmations = new JoinConfirmation(context, { start, startWith }, pings, () => this.required)
@@ -319,7 +320,7 @@ test('ends a join whose push/pulls all time out', () => {
 function awaitingServers(names: string[], later: Partial<JoinFixture['later']>): JoinFixture {
   const fixture = new JoinFixture(INTERVAL, { tags: { role: 'server' } })
   fixture.required = names.map((name, i) => ({
-    name: new TextEncoder().encode(name),
+    name: utf8(name),
     address: { ip: `10.0.1.${i}`, port: 7946 },
   }))
   fixture.later = { ...fixture.later, ...later }

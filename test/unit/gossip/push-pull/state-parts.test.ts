@@ -15,6 +15,7 @@ import {
 } from '../../../../src/wire/messages/claim.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { textOf } from '../../../harness/text.ts'
 import { LoneGossip, utf8, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
 
 const META = 505
@@ -78,7 +79,7 @@ for (const { compression, members } of [
       const part = new Set<string>()
       for (let i = 0; i < step.nodes; i++) {
         readPushPullNode(claim, reader)
-        part.add(new TextDecoder().decode(claim.bytes.subarray(claim.nodeStart, claim.nodeEnd)))
+        part.add(textOf(claim.bytes.subarray(claim.nodeStart, claim.nodeEnd)))
       }
       assert.equal(part.size, step.nodes, 'a member is in it twice')
       assert.ok(part.has('self') && part.has('member-9'), 'the two that exchange it are in every part')

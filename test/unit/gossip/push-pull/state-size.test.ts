@@ -12,6 +12,7 @@ import { Compressor } from '../../../../src/wire/framing/lzw.ts'
 import { writePushPullNode } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { checkout } from '../../../helpers/checkout.ts'
 
 const MEBIBYTE = 2 ** 20
@@ -74,7 +75,7 @@ function bytesPerMember(
   const random = new SeededRandom(1)
   const writer = new Writer()
   const members = 4_000
-  const names = Array.from({ length: members }, () => new TextEncoder().encode(`node-${hex(random, 8)}`))
+  const names = Array.from({ length: members }, () => utf8(`node-${hex(random, 8)}`))
   for (const name of names) {
     // The address of a member that is bound to all addresses.
     const address = Uint8Array.of(

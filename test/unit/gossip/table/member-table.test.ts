@@ -5,21 +5,21 @@ import { MemberTable } from '../../../../src/gossip/table/member-table.ts'
 import { chooseRows, NodeList } from '../../../../src/gossip/table/node-list.ts'
 import { NODE_STATE } from '../../../../src/gossip/table/protocol-rules.ts'
 import { SeededRandom } from '../../../../src/util/random.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
 const ADDRESS = Uint8Array.of(127, 0, 0, 1)
 
 function find(table: MemberTable, name: string): number {
-  const raw = bytes(`..${name}.`)
+  const raw = utf8(`..${name}.`)
   return table.find(raw, 2, raw.length - 1)
 }
 
 function add(table: MemberTable, name: string, meta = ''): number {
-  const raw = bytes(name)
+  const raw = utf8(name)
   const row = table.add(raw, 0, raw.length)
-  table.setAddressAndMeta(row, Uint8Array.of(127, 0, 0, 1), bytes(meta))
+  table.setAddressAndMeta(row, Uint8Array.of(127, 0, 0, 1), utf8(meta))
   table.setVersions(row, VERSIONS, 0)
   return row
 }
@@ -45,7 +45,7 @@ test('equals a plain map after any additions, changes and removals', () => {
           table.remove(row)
           model.delete(name)
         } else if (action === 'meta' && row >= 0) {
-          table.setAddressAndMeta(row, table.address(row).slice(), bytes(meta))
+          table.setAddressAndMeta(row, table.address(row).slice(), utf8(meta))
           model.set(name, meta)
         }
       }
@@ -53,8 +53,8 @@ test('equals a plain map after any additions, changes and removals', () => {
       for (const [name, meta] of model) {
         const row = find(table, name)
         assert.ok(row >= 0, name)
-        assert.equal(new TextDecoder().decode(table.name(row)), name)
-        assert.equal(new TextDecoder().decode(table.meta(row)), new TextDecoder().decode(bytes(meta)))
+        assert.equal(textOf(table.name(row)), name)
+        assert.equal(textOf(table.meta(row)), textOf(utf8(meta)))
         assert.deepEqual([...table.address(row)], [127, 0, 0, 1])
       }
     }),
@@ -90,7 +90,7 @@ test('does not grow while as many members come as were reserved', () => {
   const names = Array.from({ length: 5_000 }, (_, i) => `member-${i}`)
   table.reserve(names.length, names.join('').length)
   const { state, slabBytes } = table
-  for (const name of names) table.add(bytes(name), 0, name.length)
+  for (const name of names) table.add(utf8(name), 0, name.length)
   assert.equal(table.state, state)
   assert.equal(table.slabBytes, slabBytes)
   for (const name of names) assert.ok(find(table, name) >= 0)
@@ -156,7 +156,7 @@ test('keeps exactly the listed rows in the node list', () => {
 test('needs no more memory after 100,000 members came and went', () => {
   const random = new SeededRandom(3)
   const table = new MemberTable(random)
-  const names = Array.from({ length: 100_000 }, (_, i) => bytes(`guest-${i}`))
+  const names = Array.from({ length: 100_000 }, (_, i) => utf8(`guest-${i}`))
   for (let i = 0; i < names.length; i++) {
     const row = table.add(names[i], 0, names[i].length, ADDRESS, ADDRESS)
     table.setState(row, NODE_STATE.alive, i)

@@ -19,12 +19,13 @@ import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { decodePacket, decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTree } from '../../../../src/wire/objects/encode.ts'
 import type { Tree } from '../../../../src/wire/objects/types.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 import { framingOf, sideOf, unsealed } from '../../../helpers/sealed-vectors.ts'
 import { fromHex, memberlistVectors, toHex } from '../../../helpers/vectors.ts'
 
 const NACK = fromHex('0b81a55365714e6f01')
-const EAST = new TextEncoder().encode('east')
+const EAST = utf8('east')
 const NO_LABEL = new Uint8Array(0)
 
 interface Opened {
@@ -214,7 +215,7 @@ const ACK = fromHex('0282a75061796c6f6164c0a55365714e6f05')
 test('rejects a message with another label under the same key', () => {
   for (const version of [0, 1] as const) {
     const east = framingWith({ label: EAST, version })
-    const west = framingWith({ label: new TextEncoder().encode('west'), version })
+    const west = framingWith({ label: utf8('west'), version })
     const sealed = writePacket(NACK, 'crc', east)
     assert.deepEqual(open(sealed, west).refusals, ['label'])
     // A peer without the key replaces the label.

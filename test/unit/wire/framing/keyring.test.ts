@@ -12,6 +12,7 @@ import {
   type SealVersion,
   sealedLength,
 } from '../../../../src/wire/framing/keyring.ts'
+import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
 import { fromHex, toHex } from '../../../helpers/vectors.ts'
 
@@ -56,7 +57,7 @@ test('encrypts the worked examples to the recorded bytes', () => {
   }
   const ring = new Keyring([fromHex('000102030405060708090a0b0c0d0e0f')], givenNonces)
   const plain = fromHex('0b81a55365714e6f01')
-  const blue = new TextEncoder().encode('blue')
+  const blue = utf8('blue')
   const worked: [version: SealVersion, extra: Uint8Array, hex: string][] = [
     [1, NOTHING, '01101112131415161718191a1bcfafa6fc6a3ef8801685cc745e4095634076cae7b01920effe'],
     [1, blue, '01101112131415161718191a1bcfafa6fc6a3ef880163c571be863027c4276d6c0f869e56853'],
@@ -74,7 +75,7 @@ test('encrypts the worked examples to the recorded bytes', () => {
   for (const [version, extra, hex] of worked) {
     assert.equal(toHex(seal(ring, plain, version, extra)), hex)
     assert.equal(toHex(ring.open(fromHex(hex), extra) ?? NOTHING), toHex(plain))
-    assert.equal(ring.open(fromHex(hex), new TextEncoder().encode('green')), undefined)
+    assert.equal(ring.open(fromHex(hex), utf8('green')), undefined)
   }
 })
 

@@ -7,6 +7,7 @@ import { makeCompound, PacketReader, writePacket } from '../../../../src/wire/fr
 import { StreamReader, type StreamSide, type StreamStep } from '../../../../src/wire/framing/stream-reader.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { readAck, readPing } from '../../../../src/wire/messages/pings.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
 import { framingOf, sideOf } from '../../../helpers/sealed-vectors.ts'
 import { fromHex, inputVectors, memberlistVectors, toHex } from '../../../helpers/vectors.ts'
 
@@ -39,7 +40,7 @@ function assemble(stream: Uint8Array, framing = FRAMING, side: StreamSide = 'ope
 function answered({ messages }: Opened): number {
   return messages.filter(({ type, bytes }) => {
     const ping = type === MESSAGE.ping ? readPing(bytes, 0, bytes.length) : undefined
-    return ping !== undefined && (ping.node.length === 0 || new TextDecoder().decode(ping.node) === 'alpha')
+    return ping !== undefined && (ping.node.length === 0 || textOf(ping.node) === 'alpha')
   }).length
 }
 
@@ -114,7 +115,7 @@ test('limits the depth of nested framing', () => {
 
 test('fits a packet with its framing into any buffer size', () => {
   for (const label of ['', 'east-cluster']) {
-    const framing: Framing = { compression: true, label: new TextEncoder().encode(label) }
+    const framing: Framing = { compression: true, label: utf8(label) }
     const room = compoundRoom(1_400, framing)
     // Bytes that do not compress.
     const part = Uint8Array.from(
@@ -130,8 +131,8 @@ test('fits a packet with its framing into any buffer size', () => {
 
 test('drops a packet with a wrong or missing label', () => {
   const ping = fromHex(inputVectors[0].hex)
-  const east: Framing = { compression: false, label: new TextEncoder().encode('east') }
-  const west: Framing = { compression: false, label: new TextEncoder().encode('west') }
+  const east: Framing = { compression: false, label: utf8('east') }
+  const west: Framing = { compression: false, label: utf8('west') }
   assert.equal(answered(open(writePacket(ping, 'crc', east), east)), 1)
   for (const [packet, framing] of [
     [writePacket(ping, 'crc', east), west],

@@ -55,6 +55,7 @@ import { decodePacket, decodeSerf, decodeStream } from '../../../../src/wire/obj
 import { encodeSerf, encodeTree } from '../../../../src/wire/objects/encode.ts'
 import { type SerfTree, stopsIn, type Tree, toJson } from '../../../../src/wire/objects/types.ts'
 import { decodeTags, encodeTags } from '../../../../src/wire/tags.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { fromHex, memberlistVectors, serfVectors, toHex } from '../../../helpers/vectors.ts'
 
 /** Recordings that are not messages, with the test that covers them. */
@@ -355,7 +356,7 @@ function rewriteConflict(bytes: Uint8Array): Uint8Array {
   const order = ['ProtocolMin', 'ProtocolMax', 'ProtocolCur', 'DelegateMin', 'DelegateMax', 'DelegateCur']
   return writeConflictResponse({
     address: Addr,
-    name: new TextEncoder().encode(String(Name)),
+    name: utf8(String(Name)),
     port: Number(Port),
     status: Number(Status),
     versions: Uint8Array.from(order, (name) => Number(versions[name])),

@@ -16,10 +16,9 @@ import { type TestContext, test } from 'node:test'
 import { FileRequests } from '../../../../src/dispatch/files/file-requests.ts'
 import type { FileOutcome } from '../../../../src/mail/mail.ts'
 import { DiskFiles } from '../../../../workers/runtime/disk-files.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
 import { onWindows, withoutMounts } from '../../../helpers/platform.ts'
-
-const utf8 = (text: string) => new TextEncoder().encode(text)
 
 function createFiles(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
