@@ -18,6 +18,9 @@ import {
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 
+/** Options of a query whose deadline does not pass during a test, even on a busy machine. */
+const NO_DEADLINE = { timeout: 120_000 }
+
 async function lone(t: TestContext, options: ClusterOptions = {}, logs: 'logs' | 'silent' = 'logs') {
   const log: string[] = []
   const keep = (message: string) => log.push(message)
@@ -64,7 +67,7 @@ test('logs responses that are late, too long or repeated', async (t) => {
     ['twice', 'already sent'],
     ['late', 'deadline'],
   ]) {
-    cluster.query(name, '', { timeout: 300 })
+    cluster.query(name, '', name === 'late' ? { timeout: 300 } : NO_DEADLINE)
     await logged(name, 'lone', reason)
   }
   assert.equal(log.filter((line) => line.startsWith('query ')).length, 3, log.join('\n'))
@@ -78,7 +81,7 @@ test('rejects respond() for a caller that awaits it, without a report', async (t
     caught = await query.respond('x'.repeat(2_000)).catch((error: unknown) => error)
     await query.respond('x'.repeat(2_000))
   })
-  cluster.query('long', '', { timeout: 30_000 })
+  cluster.query('long', '', NO_DEADLINE)
   await logged('long', 'lone')
   const lines = () => log.filter((line) => line.includes('query "long"')).length
   await eventually('it was rejected', () => caught instanceof Error && lines() === 2, { every: 10 })
@@ -94,7 +97,7 @@ test('reports a query listener that throws as handler-failed', async (t) => {
     throw broken
   })
   const seen = failures(cluster, 2)
-  cluster.query('rows', '', { timeout: 300 })
+  cluster.query('rows', '', NO_DEADLINE)
   for (const { lamportTime, ...failure } of await seen) {
     assert.deepEqual(failure, {
       type: 'handler-failed',
@@ -130,7 +133,7 @@ test('logs a failed listener when handler-failed has no listener', async (t) => 
   cluster.on('member-update', async () => {
     throw new Error('no member')
   })
-  cluster.query('rows', '', { timeout: 300 })
+  cluster.query('rows', '', NO_DEADLINE)
   await cluster.userEvent('config')
   await cluster.setTags({ role: 'web' })
   await logged('query "rows"', 'at once')
@@ -144,7 +147,7 @@ test('emits a process warning when there is no logger', async (t) => {
     throw new Error('nobody hears this')
   })
   const warned = once(process, 'warning')
-  cluster.query('rows', '', { timeout: 300 })
+  cluster.query('rows', '', NO_DEADLINE)
   const [warning] = await warned
   assert.match(String(warning), /FolkmootWarning: a listener of query "rows" failed: nobody hears this/)
 })
@@ -164,7 +167,7 @@ test('reports a typed handler that throws as handler-failed', async (t) => {
   pool.onQuery('load', () => JSON.parse('"much"'))
   pool.onQuery('text', () => 'x'.repeat(2_000))
   const seen = failures(cluster, 2)
-  for (const name of ['rows', 'load', 'text'] as const) await pool.query(name, undefined, { timeout: 300 })
+  for (const name of ['rows', 'load', 'text'] as const) await pool.query(name, undefined, NO_DEADLINE)
   const failed = await seen
   assert.deepEqual(
     failed.map(({ kind, name, reason }) => [kind, name, reason]),
