@@ -54,7 +54,7 @@ const LONG_RUNNING = [
   'simulator/planted-bugs/',
   'docs/',
   'examples/',
-  'cluster/drain-and-signals',
+  'cluster/lifecycle/drain-and-signals',
 ]
 
 export function isStage(name: string): name is Stage {
