@@ -6,11 +6,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import ts from 'typescript'
 import { killGroup } from '../harness/processes/child-process.ts'
+import { programFolder } from '../helpers/local.ts'
 import { type Block, blocksOf, pages, patternOf, root } from './pages.ts'
 
 const IS_WINDOWS = process.platform === 'win32'
@@ -23,8 +24,7 @@ const KNOWN =
   /^(js|ts|js fragment|js bundle|js recipe|ts recipe|sh|sh agent|text|json|yaml|ini|sql|dockerfile)$/
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
-  // In this folder the name `folkmoot` leads to the compiled sources.
-  const folder = mkdtempSync(join(root, 'dist', 'docs-'))
+  const folder = programFolder()
   const program =
     info === 'ts'
       ? ts.transpile(code, { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 })
@@ -57,7 +57,6 @@ async function run({ code, info, output, page, line }: Block): Promise<void> {
   clearTimeout(limit)
   process.off('exit', endGroup)
   endGroup()
-  rmSync(folder, { recursive: true, force: true })
   // Windows cannot send SIGINT to a child, and terminates it instead.
   assert.equal(status, isInterrupted && IS_WINDOWS ? null : 0, `${page}:${line}\n${printed}`)
   if (wanted !== undefined) assert.match(printed, wanted, `${page}:${line}`)

@@ -5,17 +5,17 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { after, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
-import { blocksOf, root } from './pages.ts'
+import { programFolder } from '../helpers/local.ts'
+import { blocksOf } from './pages.ts'
 
-const folder = mkdtempSync(join(root, 'dist', 'recipes-'))
-after(() => rmSync(folder, { recursive: true, force: true }))
+const folder = programFolder()
 
 const recipes = blocksOf(join('docs', 'guide', 'recipes.md')).filter(({ info }) => info === 'js recipe')
 for (const { code } of recipes) {

@@ -2,21 +2,19 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
+import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
+import { programFolder } from '../helpers/local.ts'
 import { root } from './pages.ts'
 
 /** Runs the example in a folder in which the name `folkmoot` leads to the compiled sources. */
 async function demo(t: TestContext, ...args: string[]): Promise<{ status: number | null; output: string }> {
-  const folder = mkdtempSync(join(root, 'dist', 'demo-'))
+  const folder = programFolder()
   copyFileSync(join(root, 'docs', 'examples', 'start.mjs'), join(folder, 'start.mjs'))
   const child = spawn(process.execPath, [join(folder, 'start.mjs'), ...args])
-  t.after(() => {
-    child.kill('SIGKILL')
-    rmSync(folder, { recursive: true, force: true })
-  })
+  t.after(() => child.kill('SIGKILL'))
   let output = ''
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (text) => {

@@ -1,20 +1,19 @@
 /** The programs of the pages about Consul, etcd, PostgreSQL and leaders, with real servers. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
+import { programFolder } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { Running } from '../helpers/processes/serf-agent.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../helpers/servers/postgres-server.ts'
 import { type Scope, without } from '../helpers/servers/programs.ts'
-import { blocksOf, root } from './pages.ts'
+import { blocksOf } from './pages.ts'
 
-// Below the checkout, the programs find the package by its name.
-const folder = mkdtempSync(join(root, 'dist', 'recipes-'))
-after(() => rmSync(folder, { recursive: true, force: true }))
+const folder = programFolder()
 
 function start(t: Scope, page: string, args: readonly string[], env: Record<string, string> = {}): Running {
   const block = blocksOf(join('docs', 'guide', page)).find(({ info }) => info === 'js recipe')

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, describe, type TestContext, test } from 'node:test'
+import { describe, type TestContext, test } from 'node:test'
 import ts from 'typescript'
-import { blocksOf, root, textOf } from '../docs/pages.ts'
+import { blocksOf, textOf } from '../docs/pages.ts'
 import { kill, killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf } from '../helpers/local.ts'
+import { addressOf, programFolder } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { inNamespace, pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { startLocal } from '../share/local-members.ts'
@@ -18,9 +18,7 @@ import { http, skip } from './instances.ts'
 const GUIDE = 'docs/guide/deployment.md'
 const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
 
-// Below `dist/` the name `folkmoot` resolves to the compiled sources.
-const folder = mkdtempSync(join(root, 'dist', 'deployment-'))
-after(() => rmSync(folder, { recursive: true, force: true }))
+const folder = programFolder()
 
 function start(t: TestContext, code: string, { args = [''], env = {}, namespace = '' }) {
   const file = join(mkdtempSync(join(folder, 'app-')), 'main.mjs')

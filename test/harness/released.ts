@@ -1,11 +1,11 @@
 /**
  * Released versions, for clusters with several versions. They are built from the history of the
- * repository, and kept in a folder for temporary files.
+ * repository, and kept in the cache directory.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { cacheDirectory } from './cache.ts'
 
 /** The commits of 0.1.0 to 0.4.0. `last` is the last one without links. */
 export const RELEASES = {
@@ -26,7 +26,7 @@ export function releasedFolder(release: Release): string {
   const commit = RELEASES[release]
   if (MISSING_COMMITS.includes(commit))
     throw new Error(`commit ${commit} is not in this clone: fetch the whole history`)
-  const cache = join(tmpdir(), 'folkmoot-releases')
+  const cache = cacheDirectory('releases')
   const folder = join(cache, commit)
   const built = join(folder, 'dist', 'built')
   if (existsSync(built)) return folder

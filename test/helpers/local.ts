@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
+import { checkout } from './checkout.ts'
 
 /**
  * Options for tests that are not about timeouts. No suspicion expires during a test, so a starved
@@ -27,10 +28,15 @@ export function addressOf(cluster: Cluster): string {
 const folders: string[] = []
 
 /** A folder that is removed when this process exits. */
-export function temporaryFolder(prefix: string): string {
-  const folder = mkdtempSync(join(tmpdir(), prefix))
+export function temporaryFolder(prefix: string, parent = tmpdir()): string {
+  const folder = mkdtempSync(join(parent, prefix))
   folders.push(folder)
   return folder
+}
+
+/** A temporary folder for programs. Below `dist/`, the name `folkmoot` resolves to the compiled sources. */
+export function programFolder(): string {
+  return temporaryFolder('programs-', join(checkout, 'dist'))
 }
 
 /** A folder that is removed after the test, and again at the exit: members that stop later write to it. */

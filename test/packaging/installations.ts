@@ -1,13 +1,12 @@
 /**
  * The package as users get it: packed by `npm pack` from a copy of this tree, and installed into an
- * empty folder, with bundlers beside it. Each folder is created once and kept among the temporary
- * files under a hash of its sources, so that test files and later runs share it.
+ * empty folder, with bundlers beside it. Each folder is created once and kept in the cache
+ * directory under a hash of its sources, so that test files and later runs share it.
  */
 import assert from 'node:assert/strict'
 import { type ExecFileOptions, execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
-  chmodSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -21,14 +20,14 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, relative } from 'node:path'
 import type { TestContext } from 'node:test'
 import { promisify } from 'node:util'
+import { cacheDirectory } from '../harness/cache.ts'
 import { IS_CI } from '../helpers/scale.ts'
 
 export const root = join(import.meta.dirname, '..', '..', '..')
-const keptIn = join(tmpdir(), 'folkmoot-packaging')
+const keptIn = cacheDirectory('packaging')
 
 /** The sources of the tarball. */
 const SOURCES = [
@@ -116,8 +115,6 @@ async function makeWhole(folder: string, make: (folder: string) => Promise<void>
   }
   const part = mkdtempSync(`${folder}.part-`)
   await make(part)
-  // Some tests run these programs as another user.
-  chmodSync(part, 0o755)
   renameSync(part, folder)
 }
 

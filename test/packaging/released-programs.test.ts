@@ -5,9 +5,10 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { programFolder } from '../helpers/local.ts'
 import { RELEASES, withoutReleased } from '../helpers/released.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
@@ -34,9 +35,11 @@ const [first, ...programs] = [...readme.matchAll(/```js run\n(.*?)```/gs)].map((
 
 /** Runs a program with the compiled sources. A signal ends it once it has printed `until`. */
 async function outputOf(program: string, args: string[] = [], until?: RegExp): Promise<string> {
-  const folder = mkdtempSync(join(root, 'dist', 'released-'))
+  const folder = programFolder()
   writeFileSync(join(folder, 'program.mjs'), program)
-  const child = spawn(process.execPath, [join(folder, 'program.mjs'), ...args])
+  const child = spawn(process.execPath, [join(folder, 'program.mjs'), ...args], {
+    env: { ...process.env, TMPDIR: folder },
+  })
   let output = ''
   let isEnding = false
   for (const stream of [child.stdout, child.stderr])
@@ -47,7 +50,6 @@ async function outputOf(program: string, args: string[] = [], until?: RegExp): P
       child.kill('SIGTERM')
     })
   const [status] = await once(child, 'close')
-  rmSync(folder, { recursive: true, force: true })
   assert.equal(status, 0, output)
   return output
 }

@@ -21,7 +21,7 @@ export interface Scope {
 
 /** A folder in which processes find each other. It is removed after the test. */
 export function shareFolder(t: Scope): string {
-  return folderOf(t, 'share-')
+  return folderOf(t, 's-')
 }
 
 export class SharingProcess {

@@ -6,14 +6,15 @@
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { homedir, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { cacheDirectory } from '../../harness/cache.ts'
 import { isRunning, kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { checkout } from '../checkout.ts'
 import { IS_CI } from '../scale.ts'
 
-const folder = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'folkmoot', 'servers')
+const folder = cacheDirectory('servers')
 const script = join(checkout, 'test', 'helpers', 'servers', 'get-servers.sh')
 
 const { CONSUL = '', ETCD = '' } = process.env

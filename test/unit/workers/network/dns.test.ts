@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -11,6 +10,7 @@ import { promisify } from 'node:util'
 import { Dns, familiesOf } from '../../../../workers/network/dns.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
 import { FakeDns } from '../../../helpers/fake-dns.ts'
+import { folderOf } from '../../../helpers/local.ts'
 import { freshIp } from '../../../helpers/networks/addresses.ts'
 import { withoutMounts } from '../../../helpers/platform.ts'
 
@@ -94,8 +94,7 @@ test('uses the search domains of the system', {
     ip,
     53,
   )
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t)
   const file = join(folder, 'resolv.conf')
   writeFileSync(file, `nameserver ${ip}\nsearch example.net pool.example.org\noptions ndots:2 timeout:5\n`)
   const names = pathToFileURL(modulePath('workers/network/dns.ts')).href

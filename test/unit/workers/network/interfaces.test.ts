@@ -1,14 +1,14 @@
 /** Bridges inside a machine, recognised by made-up files as in /sys/class/net. */
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isInterface, isInternalBridge, stableAddress } from '../../../../workers/network/interfaces.ts'
+import { folderOf } from '../../../helpers/local.ts'
 
 test('recognises bridges whose ports all stay inside this machine', (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'interfaces-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t)
   for (const path of [
     ...['eth0/device', 'eth0.5/lower_eth0', 'veth1', 'vnet0', 'vxlan7/lower_eth0', 'wlan0/device'],
     // Bridges to containers, to virtual machines, and without ports.
@@ -38,8 +38,7 @@ test('recognises bridges by their usual names on other systems', () => {
 })
 
 test('finds the lasting address beside a temporary one', (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'interfaces-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t)
   const file = join(folder, 'if_inet6')
   const line = (start: string, end: string, flags: string, name = 'eth0') =>
     `${start.padEnd(32 - end.length, '0')}${end} 02 40 00 ${flags} ${name.padStart(8)}\n`

@@ -1,16 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { FileRequests } from '../../../../src/dispatch/files/file-requests.ts'
@@ -18,11 +8,11 @@ import type { FileOutcome } from '../../../../src/mail/mail.ts'
 import { DiskFiles } from '../../../../workers/runtime/disk-files.ts'
 import { utf8 } from '../../../harness/text.ts'
 import { modulePath } from '../../../helpers/checkout.ts'
+import { folderOf } from '../../../helpers/local.ts'
 import { onWindows, withoutMounts } from '../../../helpers/platform.ts'
 
 function createFiles(t: TestContext) {
-  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-'))
-  t.after(() => rmSync(folder, { recursive: true }))
+  const folder = folderOf(t)
   const files: FileRequests = new FileRequests((operation) => disk.run(operation))
   const disk = new DiskFiles((number, outcome) => files.finished(number, outcome))
   const done = (run: (done: (outcome: FileOutcome) => void) => void) => new Promise<FileOutcome>(run)
