@@ -1,74 +1,130 @@
 /**
  * The payload of a message between Socket.IO servers: the sender's ID, the message in plain
- * MessagePack, and for most broadcasts the packet as Socket.IO has encoded it. The ID comes first so
- * that a server can skip its own messages without decoding them.
+ * MessagePack, and for most broadcasts the packet as Socket.IO has encoded it.
  */
 import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
+import { MessageTooLarge } from '../errors/links.ts'
 import { Reader } from '../wire/msgpack/reader.ts'
+import { ID_BYTES, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
 
-export const SERVER_ID_BYTES = 16
-/** Far beyond real data, and far below a stack overflow. */
+const MiB = 2 ** 20
+/** The limit of `publish()`, which would report it too late for an error response. */
+const MAX_MESSAGE_BYTES = 16 * MiB
+/** MessagePack is processed by recursion. An array or object at this depth travels as `[json]`. */
 const MAX_DEPTH = 500
+const MAX_JSON_LENGTH = 2 * MiB
+/** One byte can encode an object, so the memory of a decoded message is estimated and limited. */
+const MEMORY = { maxBytes: 64 * MiB, objectBytes: 64, primitiveBytes: 16 } as const
 /** A buffer up to this size is kept for the next message. */
-const MAX_SCRATCH_BYTES = 1024 * 1024
+const MAX_SCRATCH_BYTES = MiB
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 const reader = new Reader()
 let scratch = Buffer.alloc(0)
 
+/** The length of the JSON texts in one message. */
+interface Tally {
+  jsonLength: number
+}
+
 /**
- * The result is valid until the next call, which suffices because `publish()` copies it. Throws
- * InvalidArgument for a circular value.
+ * The result is valid until the next call, which suffices because `publish()` copies it. Throws if
+ * the message is circular, or beyond a limit of its receivers.
  */
-export function encode(serverId: string, message: object, text = ''): Uint8Array {
-  const packed = packr.pack(plain(message, 1))
-  const textAt = SERVER_ID_BYTES + packed.length
+export function encode(id: string, message: WireMessage, text = ''): Buffer {
+  const tally = { jsonLength: 0 }
+  const reduced = plain(message, 1, tally)
+  if (tally.jsonLength > 0 && reduced instanceof Map) reduced.set('hasJson', true)
+  const packed = packr.pack(reduced)
+  const textAt = ID_BYTES + packed.length
   const length = textAt + Buffer.byteLength(text)
+  if (length > MAX_MESSAGE_BYTES) throw new MessageTooLarge('publish', length, MAX_MESSAGE_BYTES)
+  checkMemory(packed)
   const target = length <= scratch.length ? scratch : Buffer.allocUnsafeSlow(length)
   if (length <= MAX_SCRATCH_BYTES) scratch = target
-  target.write(serverId, 'latin1')
-  target.set(packed, SERVER_ID_BYTES)
+  target.write(id, 'latin1')
+  target.set(packed, ID_BYTES)
   target.write(text, textAt)
   return target.subarray(0, length)
 }
 
 export function senderOf(payload: Uint8Array): string {
-  return bufferOf(payload).toString('latin1', 0, SERVER_ID_BYTES)
+  return bufferOf(payload).toString('latin1', 0, ID_BYTES)
 }
 
-/** Binary values become Buffers, as they do between a client and a server. */
-export function decode<Message>(payload: Uint8Array): { message: Message; text: Buffer } {
-  const body = bufferOf(payload).subarray(SERVER_ID_BYTES)
+/** Binary values become Buffers, as they do between a client and a server. Throws for any other payload. */
+export function decode(payload: Uint8Array): { message: WireMessage; text: Buffer } {
+  const body = bufferOf(payload).subarray(ID_BYTES)
   // msgpackr trusts every length, and compiles code for some extensions. This check rejects both.
   reader.reset(body).skip('timestamps', MAX_DEPTH + 1)
-  return { message: packr.unpack(body.subarray(0, reader.at)), text: body.subarray(reader.at) }
+  const packed = body.subarray(0, reader.at)
+  const text = body.subarray(reader.at)
+  reader.release()
+  checkMemory(packed)
+  const message: unknown = packr.unpack(packed)
+  if (isRecord(message) && message.hasJson === true) parseJson(message, 1, { jsonLength: 0 })
+  if (!isWireMessage(message, text.length > 0)) throw new InvalidArgument('unknown type or fields')
+  return { message, text }
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength)
 }
 
+function checkMemory(packed: Uint8Array): void {
+  if (packed.length * MEMORY.objectBytes <= MEMORY.maxBytes) return
+  let bytes = 0
+  reader.reset(packed)
+  while (reader.at < packed.length && bytes <= MEMORY.maxBytes) {
+    const type = packed[reader.at]
+    if (type >> 4 === 0x8 || type === 0xde || type === 0xdf) reader.map()
+    else if (type >> 4 === 0x9 || type === 0xdc || type === 0xdd) reader.array()
+    else reader.skip()
+    // Maps and arrays, binary data and dates.
+    const isObject = type >> 5 === 4 || (type >= 0xc4 && type <= 0xc9) || (type >= 0xd4 && type <= 0xd8)
+    bytes += isObject || (type >= 0xdc && type <= 0xdf) ? MEMORY.objectBytes : MEMORY.primitiveBytes
+  }
+  reader.release()
+  if (bytes > MEMORY.maxBytes) throw new InvalidArgument('the message has too many values')
+}
+
+function counted(json: string, tally: Tally): string {
+  tally.jsonLength += json.length
+  if (tally.jsonLength > MAX_JSON_LENGTH) throw new InvalidArgument('the message has too many nested values')
+  return json
+}
+
 /**
- * Reduces a value to what Socket.IO's parser sends: JSON and binary data. A client then receives
- * the same value whichever server it is connected to. Valid dates are kept for `serverSideEmit()`.
+ * Reduces a value to what Socket.IO's parser sends: JSON and binary data. Valid dates are kept for
+ * `serverSideEmit()`.
  */
-function plain(value: unknown, depth: number): unknown {
+function plain(value: unknown, depth: number, tally: Tally): unknown {
   if (typeof value === 'function' || typeof value === 'symbol') return undefined
+  // Applications with large integers define `BigInt.prototype.toJSON`.
+  if (typeof value === 'bigint' && 'toJSON' in BigInt.prototype) return JSON.parse(JSON.stringify(value))
   if (typeof value !== 'object' || value === null) return value
-  if (depth > MAX_DEPTH)
-    throw new InvalidArgument(`socket.io: a value is circular, or nested ${MAX_DEPTH} levels deep`)
-  if (Array.isArray(value)) return value.map((item) => plain(item, depth + 1))
+  if (depth === MAX_DEPTH) return [counted(JSON.stringify(value) ?? 'null', tally)]
+  if (Array.isArray(value)) return value.map((item) => plain(item, depth + 1, tally))
   if (ArrayBuffer.isView(value)) return bufferOf(value)
   if (value instanceof ArrayBuffer) return Buffer.from(value)
   if (value instanceof Date && !Number.isNaN(value.getTime())) return value
   const json: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : value
-  if (json !== value) return plain(json, depth + 1)
+  if (json !== value) return plain(json, depth, tally)
   // A Map, because msgpackr gives keys such as `constructor` a meaning in an object.
   const properties = new Map<string, unknown>()
   for (const [name, inner] of Object.entries(value)) {
-    const reduced = plain(inner, depth + 1)
+    const reduced = plain(inner, depth + 1, tally)
     if (reduced !== undefined) properties.set(name, reduced)
   }
   return properties
+}
+
+/** Replaces each `[json]` inside a decoded value. */
+function parseJson(value: Record<string, unknown>, depth: number, tally: Tally): void {
+  for (const [name, inner] of Object.entries(value)) {
+    if (!isRecord(inner) || Buffer.isBuffer(inner)) continue
+    if (depth + 1 < MAX_DEPTH) parseJson(inner, depth + 1, tally)
+    else value[name] = JSON.parse(counted(String(inner[0]), tally))
+  }
 }

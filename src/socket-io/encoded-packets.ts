@@ -11,7 +11,7 @@ export interface Encoder {
 export interface Parser {
   readonly Decoder: new () => {
     on(event: 'decoded', listener: (packet: { data?: unknown }) => void): unknown
-    add(text: string): void
+    add(part: unknown): void
   }
 }
 
@@ -27,16 +27,16 @@ export class EncodedPacket {
     this.#data = data
   }
 
-  /** A packet of another server. It is decoded only for listeners of `onAnyOutgoing()`. */
-  static fromText(text: string, parser: Parser): EncodedPacket {
+  /** A packet of another server. It is decoded only for acknowledgements and `onAnyOutgoing()`. */
+  static fromParts(parts: unknown[], parser: Parser): EncodedPacket {
     let data: unknown
-    return new EncodedPacket([text], () => {
+    return new EncodedPacket(parts, () => {
       if (data !== undefined) return data
       const decoder = new parser.Decoder()
       decoder.on('decoded', (packet) => {
         data = packet.data
       })
-      decoder.add(text)
+      for (const part of parts) decoder.add(part)
       return data
     })
   }

@@ -1,12 +1,17 @@
 /** The adapter while servers close, crash or freeze. */
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import type { ClusterOptions } from 'folkmoot'
+import { startBroker } from '../../bench/messaging/brokers.ts'
 import { freeze, kill } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { shareFolder } from '../helpers/processes/sharing-process.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
+import { withoutRedis } from './local-servers.ts'
 import { connect, startServer, type TestServer, usersSeenBy } from './servers.ts'
 
 /** Starts a server with one client, which is named `user`. */
@@ -56,16 +61,69 @@ test('finds a server again after its member was declared failed', async (t) => {
     await eventually('both users', async () => (await usersSeenBy(server)).length === 2)
 })
 
-test('logs and emits messages-lost', async (t) => {
+test('logs and emits messages-lost beyond the limit of the backlog', async (t) => {
   const ann = await serve(t, 'ann', LOAD_TOLERANT)
   const bob = await serve(t, 'bob', { ...LOAD_TOLERANT, seeds: [ann.seed] })
   await freeze(bob.child)
-  // More than a link queues.
-  await ann.call('flood', 48, 2 ** 20)
+  // More than the backlog and a link hold.
+  await ann.call('flood', 300, 2 ** 20)
   bob.child.kill('SIGCONT')
   for (const wanted of ['messages-lost,ann', 'resync,messages-lost'])
     await eventually(wanted, async () => (await bob.call('log')).some((entry) => entry.join() === wanted))
   assert.match(String(await bob.call('log')), /socket.io: messages from ann may have been lost/)
+})
+
+for (const kind of ['Folkmoot', 'Redis']) {
+  test(`${kind}: a burst of broadcasts arrives whole`, {
+    skip: kind === 'Redis' && withoutRedis,
+  }, async (t) => {
+    const redis = kind === 'Redis' ? await startBroker('Redis') : undefined
+    if (redis !== undefined) t.after(() => kill(redis.child))
+    const ann = await startServer(t, LOAD_TOLERANT, { redisPort: redis?.port })
+    const bob = await startServer(
+      t,
+      { ...LOAD_TOLERANT, nodeName: 'bob', seeds: [ann.seed] },
+      { redisPort: redis?.port },
+    )
+    await eventually('two servers', async () => (await ann.call('serverCount')) === 2)
+    const client = await connect(t, bob.url, 'bob')
+    // Redis disconnects a subscriber that falls 32 MB behind, as can happen on a busy machine.
+    const bytes = kind === 'Redis' && !IS_RELEASE ? 30e6 : 200e6
+    const count = IS_RELEASE ? 200_000 : 20_000
+    await ann.call('burst', count, bytes / count, 'bob')
+    const expected = Array.from({ length: count / 100 }, (_, i) => i * 100)
+    assert.deepEqual(await client.newsBefore('end'), expected)
+  })
+}
+
+test('does not wait for a blocked emitter', async (t) => {
+  const ann = await serve(t, 'ann', LOAD_TOLERANT)
+  const worker = await startServer(
+    t,
+    { ...LOAD_TOLERANT, nodeName: 'worker', seeds: [ann.seed] },
+    { emitOnly: true },
+  )
+  await worker.call('emit', {}, 'done')
+  await ann.client.newsBefore('done')
+  await usersSeenBy(ann)
+  await freeze(worker.child)
+  assert.deepEqual(await usersSeenBy(ann), ['ann'])
+  assert.deepEqual(await ann.call('serverSideEmitWithAck', 'who'), [])
+})
+
+test('lists the users of a server that was killed and restarted while this one was blocked', async (t) => {
+  const patient = { ...LOAD_TOLERANT, restartGrace: 3_600_000 }
+  const ann = await serve(t, 'ann', patient)
+  const ip = freshIp()
+  const options = { ...patient, nodeName: 'web', bind: `${ip}:${await freePort(ip)}`, seeds: [ann.seed] }
+  const bob = await serve(t, 'bob', options)
+  assert.deepEqual(await usersSeenBy(ann), ['ann', 'bob'])
+  const release = join(folderOf(t), 'release')
+  const listed = ann.call('fetchAfterBlock', release)
+  await kill(bob.child)
+  await serve(t, 'cay', options)
+  writeFileSync(release, '')
+  assert.deepEqual(await listed, ['ann', 'cay'])
 })
 
 test('serves each process of a share, also after one is killed', async (t) => {

@@ -7,6 +7,7 @@ import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { Deployment, serverCount, TIMEOUT_MS, users } from './local-servers.ts'
 
 const INVALID = { code: 'ERR_INVALID_ARGUMENT' }
 
@@ -20,8 +21,6 @@ async function server(cluster: Cluster, options?: AdapterOptions): Promise<Serve
   return new Server(createServer(), { adapter: await createAdapter(cluster, options) })
 }
 
-const serverCount = (io: Server) => io.of('/').adapter.serverCount()
-
 test('rejects invalid arguments', async (t) => {
   const cluster = await member(t)
   const options = [
@@ -31,17 +30,80 @@ test('rejects invalid arguments', async (t) => {
     { requestsTimeout: 0 },
     { requestsTimeout: '5' },
     { tags: { role: 'missing' } },
+    { emitOnly: 'yes' },
   ]
   for (const args of [[], [{}], ...options.map((one) => [cluster, one])])
     await assert.rejects(Reflect.apply(createAdapter, undefined, args), INVALID)
 })
 
-test('rejects connection state recovery, and a second server', async (t) => {
-  const cluster = await member(t)
-  const [adapter, other] = [await createAdapter(cluster), await createAdapter(cluster)]
-  assert.throws(() => new Server({ adapter, connectionStateRecovery: {} }), INVALID)
-  new Server({ adapter: other })
-  assert.throws(() => new Server({ adapter: other }), INVALID)
+test('rejects a version of Socket.IO before 4.6, whose server has no `_opts`', async (t) => {
+  const adapter = await createAdapter(await member(t))
+  const namespace = { name: '/', server: {} }
+  assert.throws(() => Reflect.construct(adapter, [namespace]), { ...INVALID, message: /4.6 or later/ })
+})
+
+test('warns once about connection state recovery, and connects clients as new sessions', async (t) => {
+  const deployment = new Deployment(t)
+  const [one, two] = [await deployment.server({ connectionStateRecovery: {} }), await deployment.server()]
+  one.io.of('/other')
+  const { socket, received } = await one.client('ann')
+  const { id } = socket
+  two.io.emit('news', 'end')
+  await received()
+  socket.io.engine.close()
+  await eventually('the disconnection', () => socket.disconnected)
+  await new Promise<void>((resolve) => socket.connect().once('connect', resolve))
+  assert.deepEqual([Boolean(socket.recovered), socket.id === id], [false, false])
+  assert.equal(deployment.warnings.filter((line) => line.includes('connectionStateRecovery')).length, 1)
+})
+
+test('serves several servers with one factory, as one Socket.IO cluster', async (t) => {
+  const deployment = new Deployment(t)
+  const remote = await deployment.server()
+  const adapter = await (await deployment.member()).adapter()
+  const servers = [
+    remote,
+    await deployment.serve({ adapter, path: '/a' }),
+    await deployment.serve({ adapter, path: '/b' }),
+  ]
+  const names = ['ann', 'bob', 'cay']
+  const clients = await Promise.all(servers.map(({ client }, i) => client(names[i])))
+  for (const [i, { io }] of servers.entries()) io.on('who', (ack) => ack(names[i]))
+  for (const [i, { io }] of servers.entries()) {
+    assert.deepEqual(await users(io), names)
+    assert.deepEqual((await io.serverSideEmitWithAck('who')).sort(), names.toSpliced(i, 1))
+    assert.deepEqual((await io.timeout(TIMEOUT_MS).emitWithAck('ask', i)).sort(), names)
+    io.emit('news', 'end')
+    for (const { received } of clients) assert.deepEqual(await received(), [i])
+  }
+  await servers[1].io.close()
+  assert.deepEqual(await users(remote.io), ['ann', 'cay'])
+})
+
+test('an emitter runs every operation, receives none, and needs no tags', async (t) => {
+  const deployment = new Deployment(t)
+  const tags = { role: 'web' }
+  const web = async () =>
+    deployment.serve({ adapter: await (await deployment.member({ tags })).adapter({ tags }) })
+  const [one, two] = [await web(), await web()]
+  const worker = await deployment.member()
+  const emitter = new Server(createServer(), { adapter: await worker.adapter({ tags, emitOnly: true }) })
+  const bob = await two.client('bob')
+  for (const { io } of [one, two]) io.on('who', (ack) => ack('web'))
+  emitter.in('bob').socketsJoin('room')
+  assert.deepEqual(await users(emitter.in('room')), ['bob'])
+  assert.deepEqual(await emitter.timeout(TIMEOUT_MS).emitWithAck('ask', 'question'), ['bob'])
+  assert.deepEqual(await emitter.serverSideEmitWithAck('who'), ['web', 'web'])
+  assert.deepEqual(await one.io.serverSideEmitWithAck('who'), ['web'])
+  assert.equal(await serverCount(one.io), 2)
+
+  // More than a link queues, from a job that ends right afterwards.
+  for (let i = 0; i < 40; i++) emitter.to('nobody').emit('news', Buffer.alloc(2 ** 20))
+  emitter.to('room').emit('news', 'end')
+  await emitter.close()
+  await worker.cluster.leave()
+  await worker.cluster.shutdown()
+  assert.deepEqual(await bob.received(), ['question'])
 })
 
 test('keeps topics apart, and opens no link to members without the tags', async (t) => {
@@ -64,9 +126,6 @@ test('times out with the responses so far, and leaves nothing behind at io.close
   const one = await server(cluster, { requestsTimeout: 50 })
   const two = await server(cluster)
   await assert.rejects(one.serverSideEmitWithAck('unheard'), { message: /timeout reached/, responses: [] })
-  const circular: unknown[] = []
-  circular.push(circular)
-  assert.throws(() => one.serverSideEmit('event', circular), INVALID)
   await two.close()
   await eventually('one server', async () => (await serverCount(one)) === 1)
   await one.close()

@@ -2,18 +2,17 @@
 import { fork } from 'node:child_process'
 import { join } from 'node:path'
 import type { ClusterOptions } from 'folkmoot'
-import type { AdapterOptions } from 'folkmoot/socket.io'
 import { io } from 'socket.io-client'
 import { Calls, kill, killAtExit } from '../harness/processes/child-process.ts'
 import type { Scope } from '../harness/processes/namespaces.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { DETECTING } from '../helpers/local.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import type { SocketIoFunctions } from '../helpers/programs/socket-io-server.ts'
+import type { AdapterChoice, SocketIoFunctions } from '../helpers/programs/socket-io-server.ts'
 
 const PROGRAM = join(import.meta.dirname, '../helpers/programs/socket-io-server.js')
 
-export async function startServer(t: Scope, options: ClusterOptions, adapterOptions: AdapterOptions = {}) {
+export async function startServer(t: Scope, options: ClusterOptions, adapterOptions: AdapterChoice = {}) {
   const child = fork(PROGRAM, [], { serialization: 'advanced' })
   killAtExit(child)
   t.after(() => kill(child))

@@ -1,5 +1,6 @@
 /** A Socket.IO server with the adapter, whose operations the test calls. */
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Cluster, type ClusterOptions } from 'folkmoot'
@@ -20,6 +21,9 @@ export interface Target {
   timeout?: number
 }
 
+/** With a port, the server uses the Redis adapter. */
+export type AdapterChoice = AdapterOptions & { redisPort?: number | undefined }
+
 let cluster: Cluster
 let io: Server
 const log: unknown[][] = []
@@ -33,8 +37,14 @@ function select({ nsp = '/', to, except, local, timeout = TIMEOUT_MS }: Target) 
   return local ? operator.local : operator
 }
 
+async function redisAdapter(port: number) {
+  const [redis, adapter] = await Promise.all([import('redis'), import('@socket.io/redis-adapter')])
+  const connect = () => redis.createClient({ socket: { host: '127.0.0.1', port } }).connect()
+  return adapter.createAdapter(await connect(), await connect())
+}
+
 const functions = {
-  async start(options: ClusterOptions, adapterOptions: AdapterOptions = {}) {
+  async start(options: ClusterOptions, { redisPort, ...adapterOptions }: AdapterChoice = {}) {
     const quiet = () => undefined
     const logger = {
       debug: quiet,
@@ -45,7 +55,8 @@ const functions = {
     cluster = await Cluster.create({ ...options, logger })
     const http = createServer()
     io = new Server(http)
-    io.adapter(await createAdapter(cluster, { requestsTimeout: TIMEOUT_MS, ...adapterOptions }))
+    if (redisPort !== undefined) io.adapter(await redisAdapter(redisPort))
+    else io.adapter(await createAdapter(cluster, { requestsTimeout: TIMEOUT_MS, ...adapterOptions }))
     for (const namespace of [io.of('/'), io.of('/admin'), io.of(/^\/team-\d+$/)]) {
       namespace.on('connection', (socket) => {
         socket.data = { user: socket.handshake.auth.user }
@@ -93,6 +104,17 @@ const functions = {
   flood(count: number, bytes: number) {
     const payload = Buffer.alloc(bytes)
     for (let i = 0; i < count; i++) io.to('nobody').emit('news', payload)
+  },
+  /** Every hundredth broadcast of one loop is for `user`. */
+  burst(count: number, bytes: number, user: string) {
+    const text = 'x'.repeat(bytes)
+    for (let i = 0; i < count; i++) io.to(i % 100 === 0 ? user : `user-${i}`).emit('news', i, text)
+    io.emit('news', 'end')
+  },
+  /** Blocks the event loop until the file exists, and fetches before anything else can run. */
+  async fetchAfterBlock(file: string) {
+    while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+    return (await io.fetchSockets()).map(({ data }) => data.user).sort()
   },
   async fetchSockets(target: Target) {
     const sockets = await select(target).fetchSockets()
