@@ -1,11 +1,11 @@
 /** One messaging system: its Node.js processes, and its broker if it has one. */
 import { type ChildProcess, fork } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
+import { HOST, isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { inNamespace, type Place } from '../../test/harness/processes/namespaces.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { releasedFolder } from '../../test/harness/released.ts'
-import { HOST, isBroker, startBroker } from './brokers.ts'
 import { isRelease, type SystemName } from './clients/all.ts'
 import type { Address } from './clients/client.ts'
 import type { BenchFunctions, Content } from './program.ts'

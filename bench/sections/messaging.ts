@@ -1,4 +1,6 @@
 /** `request()` and `publish()` beside NATS, Redis, HTTP, and bare TCP and TLS as the limits. */
+
+import { type BrokerName, brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
 import {
   type Aim,
   aim,
@@ -9,7 +11,6 @@ import {
   unmeasuredAim,
 } from '../../test/harness/report/report.ts'
 import { formatCell, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import { type BrokerName, brokerVersion, isBroker } from '../messaging/brokers.ts'
 import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts'
 import { canDelay } from '../messaging/long-path.ts'
 import { measure, type Sample, type Samples } from '../messaging/samples.ts'

@@ -3,6 +3,7 @@
  * size, so that other work on the machine affects both.
  */
 import { type ChildProcess, fork } from 'node:child_process'
+import { brokerVersion, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import {
@@ -14,7 +15,6 @@ import {
   unmeasuredAim,
 } from '../../test/harness/report/report.ts'
 import { formatCell, median, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import { brokerVersion, startBroker } from '../messaging/brokers.ts'
 import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
 
 const SIZES = { '100 bytes': 100, '2 kB': 2_000, '200 kB': 200_000 }

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { killAtExit } from '../../test/harness/processes/child-process.ts'
+import { killAtExit } from './child-process.ts'
 
 export const HOST = '127.0.0.1'
 
