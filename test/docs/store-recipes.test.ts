@@ -63,9 +63,9 @@ describe('recipes', { concurrency: 2 }, () => {
 
   test('one process leads, and the next one after a kill', { skip: without('etcd') }, async (t) => {
     const server = await EtcdServer.start(t)
-    const one = start(t, 'leader.md', ['one', server.url])
+    const one = start(t, 'leader-election.md', ['one', server.url])
     await one.prints('one leads')
-    const two = start(t, 'leader.md', ['two', server.url])
+    const two = start(t, 'leader-election.md', ['two', server.url])
     await eventually('it writes', async () => (await server.run('get', 'jobs/nightly')).includes('one at'))
     await one.kill()
     await two.prints('two leads')

@@ -273,7 +273,7 @@ export async function folderWithSocketIo(
 }
 
 /** The first code block of a language under a heading of the documentation. */
-export function blockUnder(heading: string, language: string, page = 'docs/guide/where-it-runs.md'): string {
+export function blockUnder(heading: string, language: string, page = 'docs/guide/platforms.md'): string {
   const [, section = ''] = readFileSync(join(root, page), 'utf8').split(
     new RegExp(`^#+ ${heading}\\b.*$`, 'm'),
   )
