@@ -45,6 +45,7 @@ function load(key) {
 // The handler serves any key, even if this member sees another owner. So requests never loop.
 cluster.subscribe('get', (message) => load(message.text()))
 cluster.on('user-event', (event) => event.name === 'invalidate' && entries.delete(event.text()))
+// A writer can crash between its write and its event. Any key may be affected, whichever members are named.
 cluster.on('resync', () => entries.clear())
 
 async function get(key) {

@@ -1,11 +1,13 @@
 /** docs/examples/cache.mjs through a rolling restart, a crash and a network partition. */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Calls, kill } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { folderOf } from '../helpers/local.ts'
 import {
   inNamespace,
   type NetworkNamespace,
@@ -44,6 +46,22 @@ test('reads each key once, and stays current through a rolling restart and a kil
   await update(instances, 'restarted')
   await instances[2].kill()
   await update(instances.slice(0, 2), 'killed')
+})
+
+test('drops an entry whose writer crashed before its event, and restarted at once', { skip }, async (t) => {
+  const DATABASE = folderOf(t)
+  const instances = await startInstances(t, 'cache', { env: { DATABASE } })
+  for (const value of ['first', 'second']) await update(instances, value)
+  const [writer, ...others] = instances
+  // Paused instances cannot detect the failure, however slow the restart is.
+  const resume = await Promise.all(others.map((other) => other.pause()))
+  for (const key of KEYS) writeFileSync(join(DATABASE, key), 'last')
+  await writer.kill()
+  await writer.start()
+  for (const one of resume) one()
+  const values = () =>
+    Promise.all(others.flatMap(({ url }) => KEYS.map((key) => http('GET', `${url}/${key}`))))
+  await eventually('the last value', async () => (await values()).every((value) => value === 'last'))
 })
 
 async function httpIn(t: TestContext, { namespace }: NetworkNamespace): Promise<typeof http> {

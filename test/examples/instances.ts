@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
+import { freeze, kill, killAtExit } from '../harness/processes/child-process.ts'
 import { inNamespace, type NetworkNamespace } from '../harness/processes/namespaces.ts'
 import { checkout } from '../helpers/checkout.ts'
 import { eventually } from '../helpers/eventually.ts'
@@ -48,6 +48,13 @@ export class Instance {
     assert.ok(this.#child?.kill('SIGTERM'), this.output)
     const [status] = await once(this.#child ?? assert.fail(), 'close')
     assert.equal(status, 0, this.output)
+  }
+
+  /** Stops the whole process. Resolves to a function that lets it go on. */
+  async pause(): Promise<() => void> {
+    const child = this.#child ?? assert.fail()
+    await freeze(child)
+    return () => child.kill('SIGCONT')
   }
 
   async kill(): Promise<void> {
