@@ -33,6 +33,8 @@ export interface FirewallRule {
   to?: Place
   /** Both if it is missing. */
   protocol?: 'udp' | 'tcp'
+  /** With `tcp`: only the connections that have this port at either end. */
+  port?: number
   /** The percentage of these packets, chosen at random; 100 if it is missing. */
   share?: number
 }
@@ -86,12 +88,16 @@ export class VirtualNetwork {
 
 /** The input for `nft` in the namespace of the bridge, so that it drops only these packets. */
 export function nftRules(rules: readonly FirewallRule[]): string {
-  const lines = rules.map(({ from, to, protocol, share = 100 }) =>
+  const ends = rules.flatMap((rule) =>
+    (rule.port === undefined ? [''] : ['sport', 'dport']).map((end) => ({ ...rule, end })),
+  )
+  const lines = ends.map(({ from, to, protocol, port, end, share = 100 }) =>
     [
       'ether type ip',
       from && `ip saddr ${from.ip}`,
       to && `ip daddr ${to.ip}`,
       protocol ? `meta l4proto ${protocol}` : 'meta l4proto { tcp, udp }',
+      end && `tcp ${end} ${port}`,
       share < 100 && `numgen random mod 100 < ${share}`,
       'drop',
     ]

@@ -5,8 +5,9 @@ import type { Scenario, StressPool } from '../pool.ts'
 import type { Reporting } from '../service/application.ts'
 import { RULES } from '../service/contract.ts'
 import { Customers } from '../service/customers.ts'
-import { FAULTS, MIB } from '../service/faults.ts'
+import { FAULTS, MIB, type Stage } from '../service/faults.ts'
 import { Instance } from '../service/instance.ts'
+import { OUTAGES } from '../service/outages.ts'
 import { installPacked } from '../service/packed.ts'
 import { type Count, Tally } from '../service/tally.ts'
 
@@ -23,7 +24,7 @@ export const service: Scenario = {
   name: 'service',
   title: 'A web service with tenants',
   about:
-    'Five Fastify processes keep a tenant in AsyncLocalStorage, send JSON to owners and publish on 2,000 topics. Some handlers are slow or throw. In turn, the processes are paused, blocked with a backlog, flooded and sent garbage. `--package` selects the build.',
+    'Five Fastify processes keep a tenant in AsyncLocalStorage, send JSON to owners and publish on 2,000 topics. Some handlers are slow or throw. In turn, the processes are paused, blocked with a backlog, flooded and sent garbage. Then two restart quickly. In network namespaces, a TCP flow is dropped and a process is partitioned too. `--package` selects the build.',
   places: REPORTING.length,
   needsFirewall: false,
   duration: 60_000,
@@ -34,6 +35,7 @@ export const service: Scenario = {
     } finally {
       const counts = new Map<string, Count>(tally.counts)
       for (const [rule, aim] of Object.entries(RULES)) {
+        if (Object.values(OUTAGES).some((outage) => outage.rule === rule && !canPlay(outage, pool))) continue
         const { observed = 0, broken = 0, example = '' } = counts.get(rule) ?? {}
         const measured = `${broken} violations in ${observed}${example === '' ? '' : `: ${example}`}`
         pool.record.check(aim, measured, observed > 0 && broken === 0 ? 'met' : 'not met')
@@ -41,6 +43,9 @@ export const service: Scenario = {
     }
   },
 }
+
+const canPlay = ({ needsFirewall }: { needsFirewall: boolean }, { places }: StressPool) =>
+  places.hasFirewall || !needsFirewall
 
 async function start(pool: StressPool, tally: Tally): Promise<Instance[]> {
   const library = pool.build === undefined ? 'folkmoot' : installPacked(pool.build, pool.folder)
@@ -71,16 +76,20 @@ async function playRounds(pool: StressPool, instances: Instance[], tally: Tally)
     }
   })
   let turn = pool.random.below(instances.length)
+  const nextStage = (name: string): Stage => {
+    const victim = instances[turn++ % instances.length]
+    const [sender, bystander] = pool.pickSome(
+      instances.filter((instance) => instance !== victim),
+      2,
+    )
+    pool.log(`${name}: ${victim.name}`)
+    return { victim, sender, bystander, instances, customers, tally }
+  }
   do {
     for (const [name, fault] of Object.entries(FAULTS)) {
-      const victim = instances[turn++ % instances.length]
-      const [sender, bystander] = pool.pickSome(
-        instances.filter((instance) => instance !== victim),
-        2,
-      )
-      pool.log(`${name}: ${victim.name}`)
+      const stage = nextStage(name)
       await customers.visit(async () => {
-        await fault({ victim, sender, bystander, instances, customers, tally })
+        await fault(stage)
         await sleep(calm)
       })
     }
@@ -88,7 +97,14 @@ async function playRounds(pool: StressPool, instances: Instance[], tally: Tally)
     await judgeMemory(pool, instances, heldAtStart, tally)
   } while (performance.now() < until)
   for (const instance of instances) await judgeProcess(instance, performance.now() - startedAt, tally)
+  for (const [name, outage] of Object.entries(OUTAGES)) {
+    if (!canPlay(outage, pool)) continue
+    await outage.play(nextStage(name), pool)
+    await customers.visit(() => sleep(calm))
+    await pool.recover(BOUND_MS, () => differing(instances))
+  }
   for (const instance of instances) {
+    for (const [rule, count] of await instance.call('tally')) tally.add(rule, count)
     const code = await instance.stop()
     tally.observe('exit', code === 0, () => `${instance.name} exited with ${code}`)
   }
@@ -133,5 +149,4 @@ async function judgeProcess(instance: Instance, elapsed: number, tally: Tally): 
     const { thrown, reported } = await instance.call('counts')
     tally.measure('reported', reported === thrown, `${name} reported ${reported} of ${thrown}`)
   }
-  for (const [rule, count] of await instance.call('tally')) tally.add(rule, count)
 }

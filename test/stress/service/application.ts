@@ -33,11 +33,12 @@ const SLOW_MS = 300
 const BATCH_MS = 20
 /** Longer than any fault, also on a busy machine, so that no order has a reason to time out. */
 const ORDER_TIMEOUT_MS = 120_000
+const PROBE_TIMEOUT_MS = 1_000
 const BURST_SLICE = 500
 /** Less than half of Node's Buffer pool, so that it is taken from there. */
 const POOLED_BYTES = 4_000
 
-const [library, name, ip, reporting] = process.argv.slice(2)
+const [library, name, ip, reporting, port] = process.argv.slice(2)
 const { Cluster, RequestFailed }: typeof import('folkmoot') = await import(library)
 
 const tenants = new AsyncLocalStorage<string>()
@@ -48,6 +49,7 @@ const hangingJobs: (() => void)[] = []
 const counts = { thrown: 0, reported: 0, archived: 0, jobs: 0, garbage: 0, lost: 0 }
 let servedOrders: number[] = []
 let holdsJobs = false
+const restarts: string[] = []
 let batch: Promise<void> | undefined
 
 process.on('uncaughtException', (error) => tally.observe('exit', false, () => `${name}: ${error.stack}`))
@@ -55,9 +57,11 @@ process.on('uncaughtException', (error) => tally.observe('exit', false, () => `$
 const log = (line: string) => console.log(line)
 const cluster = await Cluster.create({
   nodeName: name,
-  bind: `${ip}:0`,
+  bind: `${ip}:${port}`,
   // A paused process must stay a member, however long a busy machine takes to resume it.
   suspicionMult: 100,
+  // The same goes for the start of its next process.
+  restartGrace: 30_000,
   ...(reporting === 'logger' ? { logger: { debug() {}, info: log, warn: log, error: log } } : {}),
 })
 
@@ -70,6 +74,8 @@ function checkContext(where: string): void {
 
 function streamOf(source: string): Stream {
   const stream = streams.get(source) ?? new Stream(source, tally)
+  // A restarted process begins in the middle of each stream.
+  if (port !== '0' && !streams.has(source)) stream.lost()
   streams.set(source, stream)
   return stream
 }
@@ -144,6 +150,13 @@ cluster.on('messages-lost', ({ source }) => {
   streamOf(source).lost()
 })
 cluster.on('member-failed', ({ members }) => tally.observe('link', false, () => `${members[0].name} failed`))
+cluster.on('member-restart', (restart) => {
+  restarts.push(`restart ${restart.name} ${restart.process}`)
+  streams.delete(restart.name)
+})
+cluster.on('resync', ({ causes, members }) => {
+  if (causes.includes('member-restart')) restarts.push(`resync ${members}`)
+})
 if (reporting === 'listener') {
   cluster.on('handler-failed', ({ error }) => {
     checkContext('a handler-failed listener')
@@ -195,6 +208,13 @@ const CONTROLS = {
   },
   join: async (address: string) => void (await cluster.join([address])),
   alive: () => cluster.members({ status: 'alive' }).length,
+  processId: () => cluster.processId,
+  takeRestarts: () => restarts.splice(0),
+  isServedBy: (member: string) =>
+    cluster.request(member, 'archive', '', { timeout: PROBE_TIMEOUT_MS }).then(
+      () => true,
+      () => false,
+    ),
   heldBytes: ownHeldBytes,
   counts: () => ({ ...counts, hanging: hangingJobs.length }),
   queuedBytes: () => cluster.links().reduce((sum, { queuedBytes }) => sum + queuedBytes, 0),

@@ -1,8 +1,9 @@
 /** One process of the service as its judge sees it: HTTP routes, controls, signals and output. */
 import { type ChildProcess, fork } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { Pool } from 'undici'
-import { Calls, freeze, isRunning, killAtExit } from '../../harness/processes/child-process.ts'
+import { Calls, freeze, isRunning, kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { inNamespace, type Place } from '../../harness/processes/namespaces.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import type { Controls, Reporting } from './application.ts'
@@ -11,6 +12,7 @@ import type { Tally } from './tally.ts'
 
 const PROGRAM = new URL('./application.js', import.meta.url)
 const MAX_LINE_CHARACTERS = 4_096
+const ESTABLISHED = '01'
 const STACK_FRAME = /^ {4}at /
 
 export interface InstanceOptions {
@@ -30,24 +32,37 @@ export class Instance {
   logLines = 0
   /** Where its member listens. */
   address = ''
-  readonly #child: ChildProcess
-  readonly #calls: Calls<Controls>
+  readonly place: Place
+  readonly #options: InstanceOptions
+  #child: ChildProcess
+  #calls: Calls<Controls>
   #http: Pool | undefined
 
-  constructor({ library, name, place, reporting, tally }: InstanceOptions) {
-    this.name = name
-    this.reporting = reporting
+  constructor(options: InstanceOptions) {
+    this.name = options.name
+    this.reporting = options.reporting
+    this.place = options.place
+    this.#options = options
+    this.#child = this.#fork(0)
+    this.#calls = new Calls(this.#child, this.name)
+    this.call = (control, ...args) => this.#calls.call(control, ...args)
+  }
+
+  get #port(): number {
+    return Number(this.address.split(':')[1])
+  }
+
+  #fork(port: number): ChildProcess {
+    const { library, name, place, reporting, tally } = this.#options
     const [execPath, ...execArgv] = [...inNamespace(place.namespace), process.execPath]
-    this.#child = fork(PROGRAM, [library, name, place.ip, reporting], {
+    const child = fork(PROGRAM, [library, name, place.ip, reporting, String(port)], {
       execPath,
       execArgv,
       serialization: 'advanced',
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     })
-    killAtExit(this.#child)
-    this.#calls = new Calls(this.#child, name)
-    this.call = (control, ...args) => this.#calls.call(control, ...args)
-    for (const input of [this.#child.stdout, this.#child.stderr]) {
+    killAtExit(child)
+    for (const input of [child.stdout, child.stderr]) {
       if (input === null) continue
       createInterface({ input }).on('line', (line) => {
         if (!STACK_FRAME.test(line)) this.logLines += 1
@@ -56,6 +71,27 @@ export class Instance {
         tally.observe('logText', !isRaw && !isLong, () => `${name}, ${line.length} characters: ${line}`)
       })
     }
+    return child
+  }
+
+  /** Kills the process, and starts another one on the same port. Resolves to its `processId`. */
+  async restart(): Promise<number> {
+    await this.#http?.close()
+    await kill(this.#child)
+    this.#child = this.#fork(this.#port)
+    this.#calls = new Calls(this.#child, this.name)
+    await this.start()
+    return this.call('processId')
+  }
+
+  /** The local ports of the connections from its network namespace to the member of another process. */
+  portsConnectedTo(other: Instance): number[] {
+    const portOf = (address: string) => Number.parseInt(address.split(':')[1], 16)
+    return readFileSync(`/proc/${this.#child.pid}/net/tcp`, 'utf8')
+      .split('\n')
+      .map((line) => line.trim().split(/ +/))
+      .filter(([, , remote, state]) => state === ESTABLISHED && portOf(remote) === other.#port)
+      .map(([, local]) => portOf(local))
   }
 
   async start(): Promise<void> {
