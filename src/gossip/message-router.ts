@@ -6,7 +6,7 @@
 import { eachMessage, isFannedOut } from '../mail/message-batches.ts'
 import { MESSAGE, SERF } from '../wire/message-types.ts'
 import { Claim, readAlive, readSuspect } from '../wire/messages/claim.ts'
-import { IntentCursor, readIntent, readJoiningProcess } from '../wire/messages/user-events.ts'
+import { IntentCursor, readIntent, readJoin } from '../wire/messages/user-events.ts'
 import type { GossipContext } from './context.ts'
 import type { DirectMessages } from './events/direct-messages.ts'
 import { LamportOrder } from './events/lamport-order.ts'
@@ -165,15 +165,15 @@ export class MessageRouter {
     const { statuses, suspects, membership } = this.#handlers
     const { lamport, counters, broadcasts } = this.#context
     const intent = this.#intent
-    if (!readIntent(intent, bytes, start + 2, end) || !lamport.members.admits(intent.lamportTime)) {
+    const isLeave = bytes[start + 1] === SERF.leave
+    const read = isLeave ? readIntent : readJoin
+    if (!read(intent, bytes, start + 2, end) || !lamport.members.admits(intent.lamportTime)) {
       counters.add('drop.intent')
       return
     }
-    const { nodeStart, nodeEnd, lamportTime } = intent
+    const { nodeStart, nodeEnd, lamportTime, sender } = intent
     const leaveAction = intent.prune ? 'prune' : 'keep'
-    const isLeave = bytes[start + 1] === SERF.leave
     if (isLeave) suspects.onLeaveIntent(intent.bytes, nodeStart, nodeEnd)
-    const sender = isLeave ? undefined : readJoiningProcess(bytes, start + 2, end)
     if (sender) membership.restarts.onMarkedIntent(intent.bytes.subarray(nodeStart, nodeEnd), sender)
     const forward = isLeave
       ? statuses.applyLeaveIntent(intent.bytes, nodeStart, nodeEnd, lamportTime, leaveAction)

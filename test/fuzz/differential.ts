@@ -22,6 +22,7 @@ import type { Body, Value } from '../../src/wire/messages/table-codec.ts'
 import {
   IntentCursor,
   readIntent,
+  readJoin,
   readUserEvent,
   UserEventCursor,
 } from '../../src/wire/messages/user-events.ts'
@@ -169,7 +170,7 @@ function suspectFields(bytes: Uint8Array): Read {
 }
 
 function intentFields(bytes: Uint8Array, kind: 'join' | 'leave'): Read {
-  if (!readIntent(intent, bytes, 1, bytes.length)) return undefined
+  if (!(kind === 'join' ? readJoin : readIntent)(intent, bytes, 1, bytes.length)) return undefined
   const fields = { LTime: intent.lamportTime, Node: hex(intent.bytes, intent.nodeStart, intent.nodeEnd) }
   return kind === 'join' ? fields : { ...fields, Prune: intent.prune }
 }

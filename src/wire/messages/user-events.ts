@@ -28,17 +28,24 @@ export class IntentCursor {
   nodeEnd = 0
   /** Whether the member is removed immediately. Only in leave intents. */
   prune = false
+  /** Only in join intents that have a process mark. */
+  sender: JoiningProcess | undefined
+
+  reset(bytes: Uint8Array, start: number): void {
+    this.bytes = bytes
+    this.lamportTime = 0
+    this.nodeStart = this.nodeEnd = start
+    this.prune = false
+    this.sender = undefined
+  }
 }
 
 const INTENT = recordReader(SERF_MESSAGES.leave)
 const INTENT_FIELD = indexesOf(SERF_MESSAGES.leave)
 
-/** Reads the body of a join or leave intent; false if it is malformed. */
+/** Reads the body of a leave intent, or Serf's fields of a join intent; false if it is malformed. */
 export function readIntent(intent: IntentCursor, bytes: Uint8Array, start: number, end: number): boolean {
-  intent.bytes = bytes
-  intent.lamportTime = 0
-  intent.nodeStart = intent.nodeEnd = start
-  intent.prune = false
+  intent.reset(bytes, start)
   return readMessage(intent, bytes, start, end, intentFields)
 }
 
@@ -47,43 +54,45 @@ function intentFields(intent: IntentCursor, reader: Reader): void {
   for (let field = INTENT.next(reader); field >= 0; field = INTENT.next(reader)) {
     if (field === INTENT_FIELD.LTime) intent.lamportTime = reader.lamport()
     else if (field === INTENT_FIELD.Prune) intent.prune = reader.bool()
-    else {
-      reader.raw()
-      intent.bytes = reader.rawBytes
-      intent.nodeStart = reader.rawStart
-      intent.nodeEnd = reader.rawEnd
-    }
+    else nodeField(intent, reader)
   }
+}
+
+function nodeField(intent: IntentCursor, reader: Reader): void {
+  reader.raw()
+  intent.bytes = reader.rawBytes
+  intent.nodeStart = reader.rawStart
+  intent.nodeEnd = reader.rawEnd
 }
 
 const JOIN = recordReader(SERF_MESSAGES.join)
 const JOIN_FIELD = indexesOf(SERF_MESSAGES.join)
 
-type JoinFields = Omit<JoiningProcess, 'mark'> & { markAt: number }
-
-/** The process in the body of a join intent; undefined if it has none, or a malformed one. */
-export function readJoiningProcess(
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-): JoiningProcess | undefined {
-  const fields: JoinFields = { markAt: 0, address: EMPTY, port: 0 }
-  const mark = readMessage(fields, bytes, start, end, joinFields) ? markAt(bytes, fields.markAt) : undefined
-  return mark && { mark, address: fields.address, port: fields.port }
+/** Reads the body of a join intent with its sender; false if it is malformed. */
+export function readJoin(intent: IntentCursor, bytes: Uint8Array, start: number, end: number): boolean {
+  intent.reset(bytes, start)
+  return readMessage(intent, bytes, start, end, joinFields)
 }
 
-function joinFields(fields: JoinFields, reader: Reader): void {
+function joinFields(intent: IntentCursor, reader: Reader): void {
+  let [at, port, address] = [0, 0, EMPTY]
   JOIN.begin(reader)
   for (let field = JOIN.next(reader); field >= 0; field = JOIN.next(reader)) {
-    if (field === JOIN_FIELD.P) fields.markAt = skipMark(reader)
-    else if (field === JOIN_FIELD.Port) fields.port = reader.uint(U16)
-    else if (field === JOIN_FIELD.Addr) {
-      reader.raw()
-      const { rawBytes, rawStart, rawEnd } = reader
-      if (rawEnd - rawStart <= MAX_ADDRESS_BYTES)
-        fields.address = Uint8Array.from(rawBytes.subarray(rawStart, rawEnd))
-    } else reader.skip()
+    if (field === JOIN_FIELD.LTime) intent.lamportTime = reader.lamport()
+    else if (field === JOIN_FIELD.Node) nodeField(intent, reader)
+    else if (field === JOIN_FIELD.P) at = skipMark(reader)
+    else if (field === JOIN_FIELD.Port) port = reader.uint(U16)
+    else address = addressField(reader)
   }
+  const mark = markAt(reader.bytes, at)
+  intent.sender = mark && { mark, address, port }
+}
+
+/** A copy, since the intent may wait for its alive message. Empty if it is too long for an address. */
+function addressField(reader: Reader) {
+  reader.raw()
+  const { rawBytes, rawStart, rawEnd } = reader
+  return rawEnd - rawStart > MAX_ADDRESS_BYTES ? EMPTY : Uint8Array.from(rawBytes.subarray(rawStart, rawEnd))
 }
 
 export class UserEventCursor {
