@@ -8,27 +8,22 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import type { ClusterOptions } from 'folkmoot'
 import { type ServeOptions, serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { folkmoot } from '../cli/in-process.ts'
 import { textOf } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { type Program, Running, run, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const KEY = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s='
 
-async function memberOf(t: TestContext, nodeName: string, options?: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 /** A member and the command lines that control it. */
 async function served(t: TestContext, options: ServeOptions = {}, own?: ClusterOptions) {
-  const cluster = await memberOf(t, 'web', own)
+  const cluster = await startMember(t, { nodeName: 'web', ...own })
   const agent = await serveAgent(cluster, { address: '127.0.0.1:0', ...options })
   const command = async (program: Program, name: string, ...args: string[]) => {
     const words = [name, `-rpc-addr=${agent.address}`, ...args]
@@ -51,7 +46,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
     const skip = program === 'serf' && withoutSerf
     test(`obeys the command line of ${program}`, { skip }, async (t) => {
       const { cluster, agent, command } = await served(t, {}, { encryptionKeys: [KEY], threads: 'per-actor' })
-      const other = await memberOf(t, 'db', { encryptionKeys: [KEY] })
+      const other = await startMember(t, { nodeName: 'db', encryptionKeys: [KEY] })
       const succeeds = async (name: string, ...args: string[]) => {
         const { text, exit } = await command(program, name, ...args)
         assert.equal(exit, 0, `${name}: ${text}`)
@@ -89,7 +84,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
 
   test('tells why members changed, and what doctor finds', async (t) => {
     const { cluster, command } = await served(t)
-    await cluster.join([addressOf(await memberOf(t, 'db'))])
+    await cluster.join([addressOf(await startMember(t, { nodeName: 'db' }))])
     assert.match((await command('folkmoot', 'why', 'db')).text, /db +alive/)
     await eventually('doctor finds no problem', async () => (await command('folkmoot', 'doctor')).exit === 0)
   })
@@ -110,7 +105,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
     const seen: string[] = []
     for (const type of ['member-join', 'member-leave'] as const)
       client.on(type, ({ members }) => seen.push(`${type} ${members.map(({ name }) => name)}`))
-    const other = await memberOf(t, 'db')
+    const other = await startMember(t, { nodeName: 'db' })
     await other.join([addressOf(cluster)])
     await other.leave()
     await eventually('both events', () => seen.length === 2)
@@ -118,7 +113,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
   })
 
   test('ends as its program does when a client asks it to leave', async (t) => {
-    const peer = await memberOf(t, 'peer')
+    const peer = await startMember(t, { nodeName: 'peer' })
     const socket = join(folderOf(t), 'service.sock')
     const program = join(import.meta.dirname, '..', 'helpers', 'programs', 'served-member.js')
     const service = new Running({ path: program }, [socket, addressOf(peer)])
@@ -147,7 +142,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
 
   test('does not hold up a drain', async (t) => {
     const { cluster } = await served(t)
-    const asker = await memberOf(t, 'asker')
+    const asker = await startMember(t, { nodeName: 'asker' })
     await asker.join([addressOf(cluster)])
     // A listener that returns no promise would hold it up.
     const asked = new Promise<void>((resolve) => cluster.on('query', async () => resolve()))
@@ -160,7 +155,7 @@ describe('the member of a program', { concurrency: 2 }, () => {
     // No other process takes a port of this address while it is free.
     const ip = freshIp()
     const { cluster, agent } = await served(t, { address: `${ip}:0` })
-    const before = await memberOf(t, 'plain')
+    const before = await startMember(t, { nodeName: 'plain' })
     const client = await connect(agent.address)
     t.after(() => client.shutdown())
     await agent.close()
@@ -189,7 +184,7 @@ describe('its address', { concurrency: 2 }, () => {
   })
 
   test('refuses wrong options, and other machines without a token', async (t) => {
-    const cluster = await memberOf(t, 'web')
+    const cluster = await startMember(t, { nodeName: 'web' })
     const wrong: [unknown, string][] = [
       [{ address: 7373 }, 'ERR_INVALID_OPTION'],
       [{ address: '127.0.0.1:99999' }, 'ERR_INVALID_OPTION'],
@@ -231,7 +226,7 @@ describe('its address', { concurrency: 2 }, () => {
   })
 
   test('does not replace a file that is no socket', async (t) => {
-    const cluster = await memberOf(t, 'web')
+    const cluster = await startMember(t, { nodeName: 'web' })
     const address = join(folderOf(t), 'notes')
     writeFileSync(address, 'mine')
     await assert.rejects(serveAgent(cluster, { address }), { code: 'ERR_BIND_FAILED' })

@@ -10,6 +10,7 @@ import { Cluster } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
 import { checkout } from '../helpers/checkout.ts'
+import { startMember } from '../helpers/members.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 async function program(cluster: Cluster | Client): Promise<unknown[]> {
@@ -54,8 +55,7 @@ test('gives a program the same results as a cluster', { skip: withoutSerf }, asy
 })
 
 test('lacks exactly the methods and properties that the guide lists', async (t) => {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t)
   const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
   t.after(() => client.shutdown())
   for (const call of [

@@ -6,11 +6,12 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { type ConsulNode, type ConsulOptions, consul, StoreRefused } from 'folkmoot/consul'
 import { blocksOf, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { isDefaultVersion, without } from '../helpers/servers/programs.ts'
 import { startNode } from './start-node.ts'
@@ -119,8 +120,7 @@ describe('with ACLs', { concurrency: 2, skip: without('consul') }, () => {
 
   test('a process that is no node leads with the rights for the agent that it asks', async (t) => {
     const server = await GuardedConsul.start(t)
-    const cluster = await Cluster.create({ nodeName: 'web-1', bind: '127.0.0.1:0', threads: 'none' })
-    t.after(() => cluster.shutdown())
+    const cluster = await startMember(t, { nodeName: 'web-1' })
     const { SecretID: token } = await server.tokenFor('web', OTHER)
     assert.equal(await consul(cluster, { url: server.agent.url, token }).lead('job', () => 'led'), 'led')
   })

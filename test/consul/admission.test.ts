@@ -4,22 +4,15 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { consul, consulPool } from 'folkmoot/consul'
 import { addressOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 
 test('lets in members without tags of Consul, but no node of another datacenter or with the id of another', async (t) => {
-  const start = async (options: Parameters<typeof Cluster.create>[0]) => {
-    const cluster = await Cluster.create({
-      ...options,
-      bind: `${freshIp()}:0`,
-      threads: 'none',
-      hostStall: {},
-    })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
+  const start = (options: Parameters<typeof Cluster.create>[0]) =>
+    startMember(t, { ...options, bind: `${freshIp()}:0`, threads: 'none', hostStall: {} })
   // No Consul server is here to confirm a join.
   const node = await start({ ...consulPool({ datacenter: 'dc1', nodeName: 'web-1' }), confirmedBy: {} })
   const seed = addressOf(node)

@@ -6,16 +6,16 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster, InvalidOption } from 'folkmoot'
+import { InvalidOption } from 'folkmoot'
 import { type ConsulOptions, consul } from 'folkmoot/consul'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { type Asked, keptLog, standIn } from '../helpers/servers/fake-store.ts'
 import { ConsulModel } from '../simulator/leaders/consul-model.ts'
 
 async function nodeOf(t: TestContext, options: ConsulOptions) {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t)
   return consul(cluster, options)
 }
 

@@ -1,5 +1,6 @@
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import type { ClusterOptions } from 'folkmoot'
 import { consulPool } from 'folkmoot/consul'
+import { startMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import type { Scope } from '../helpers/servers/programs.ts'
 
@@ -7,18 +8,15 @@ import type { Scope } from '../helpers/servers/programs.ts'
 const SLOW_PROBES = { probeInterval: 3_000, probeTimeout: 2_000 }
 
 /** Starts a member for Consul's pool in the process of the test. It has not joined yet. */
-export async function startNode(
+export const startNode = (
   t: Scope,
   nodeName: string,
   { datacenter = 'dc1', ...options }: ClusterOptions & { datacenter?: string } = {},
-): Promise<Cluster> {
-  const cluster = await Cluster.create({
+) =>
+  startMember(t, {
     ...consulPool({ datacenter, nodeName }),
     ...SLOW_PROBES,
     bind: `${freshIp()}:8301`,
     threads: 'one',
     ...options,
   })
-  t.after(() => cluster.shutdown())
-  return cluster
-}

@@ -5,13 +5,13 @@ import { createServer, get, type IncomingMessage, type OutgoingHttpHeaders, requ
 import type { AddressInfo } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { dashboard, type HttpHandler, health } from 'folkmoot/dashboard'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 
 async function member(t: TestContext, nodeName: string, seed?: Cluster): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t, { nodeName })
   if (seed !== undefined) await cluster.join([`127.0.0.1:${seed.localMember().port}`])
   return cluster
 }

@@ -3,12 +3,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:http2'
 import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { dashboard } from 'folkmoot/dashboard'
+import { startMember } from '../helpers/members.ts'
 
 test('takes a sign-in over HTTP/2, and still none from a page of another site', async (t) => {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t)
   const handler = dashboard(cluster, { token: 'secret' })
   const server = createServer((request, response) => {
     Reflect.apply(handler, undefined, [request, response])

@@ -11,12 +11,13 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { dashboard } from 'folkmoot/dashboard'
 import type { Page } from 'playwright-core'
 import { withMethods } from '../../src/mail/payload.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 import { open, withoutBrowser } from './browser.ts'
@@ -70,11 +71,7 @@ function places(count: number) {
 
 describe('the page', { skip: withoutBrowser }, () => {
   test('shows members that join, leave and fail', async (t) => {
-    const start = async (nodeName: string, seeds: string[] = []) => {
-      const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', seeds })
-      t.after(() => cluster.shutdown())
-      return cluster
-    }
+    const start = (nodeName: string, seeds: string[] = []) => startMember(t, { nodeName, seeds })
     const one = await start('one')
     const page = await open(t, (await serve(t, one)).url)
     await seen(page, 'one', 'alive')

@@ -10,9 +10,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { programFolder } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { blocksOf } from './pages.ts'
 
 const folder = programFolder()
@@ -76,8 +76,7 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
       ports.push((server.address() as AddressInfo).port)
     }
     const tags = { role: 'web', http: ports.join() }
-    const host = await Cluster.create({ nodeName: 'host', bind: '127.0.0.1:0', threads: 'none', tags })
-    t.after(() => host.shutdown())
+    const host = await startMember(t, { nodeName: 'host', tags })
     const seed = `127.0.0.1:${host.localMember().port}`
     await new Program(t, 'service.mjs', 'web-1', seed).address()
     const client = new Program(t, 'client.mjs', seed)

@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { programFolder } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { root } from './pages.ts'
 
 /** Runs the example in a folder in which the name `folkmoot` leads to the compiled sources. */
@@ -32,8 +32,7 @@ test('starts three members that leave after the given time', async (t) => {
 })
 
 test('joins a cluster with one member that leaves after the given time', async (t) => {
-  const seed = await Cluster.create({ nodeName: 'seed', bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => seed.shutdown())
+  const seed = await startMember(t, { nodeName: 'seed' })
   const { status, output } = await demo(t, '--join', `127.0.0.1:${seed.localMember().port}`, '--for', '3')
   assert.equal(status, 0, output)
   await seed.waitFor({ name: 'newcomer', status: 'left' }, 1, { signal: AbortSignal.timeout(20_000) })

@@ -3,28 +3,22 @@
  * else than their status.
  */
 import assert from 'node:assert/strict'
-import { describe, type TestContext, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster } from 'folkmoot'
 import { etcd } from 'folkmoot/etcd'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { keptLog, standIn } from '../helpers/servers/fake-store.ts'
 import { without } from '../helpers/servers/programs.ts'
 
 const PAGE = { status: 200, body: '<html>We will be back soon</html>', index: 0 }
 
-async function member(t: TestContext): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 describe('answers at the address of etcd', { concurrency: 2 }, () => {
   test('nobody leads, and no cluster begins, while a web page answers', async (t) => {
     for (const answer of [PAGE, { ...PAGE, body: { status: 'ok' } }, { ...PAGE, body: '' }]) {
       // Its start blocks this thread, which would make a request time out.
-      const cluster = await member(t)
+      const cluster = await startMember(t)
       const { lines, logger } = keptLog()
       await using store = etcd({ url: await standIn(t, () => answer), logger })
       const came: string[] = []

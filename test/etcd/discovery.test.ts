@@ -1,18 +1,12 @@
 /** Members that know nothing but the address of a real etcd become one cluster. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { etcd, StoreRefused } from 'folkmoot/etcd'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
-import { type Scope, without } from '../helpers/servers/programs.ts'
+import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
-
-async function member(t: Scope, nodeName: string): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
 
 describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () => {
   test('five processes that start at the same time become one cluster', async (t) => {
@@ -37,11 +31,11 @@ describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () =
   test('a member that left is no seed, and one that was killed is given up', async (t) => {
     const server = await EtcdServer.start(t)
     await using store = etcd({ url: server.url })
-    const one = await member(t, 'one')
+    const one = await startMember(t, { nodeName: 'one' })
     await store.meet(one, 'shop')
     const seeds = store.seeds('shop')
     assert.deepEqual(await seeds(), [`127.0.0.1:${one.localMember().port}`])
-    const two = await member(t, 'two')
+    const two = await startMember(t, { nodeName: 'two' })
     await two.join([seeds])
     assert.equal(two.members({ status: 'alive' }).length, 2)
     await one.leave()
@@ -51,11 +45,11 @@ describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () =
     const lease = /lease (\w+) granted/.exec(await server.run('lease', 'grant', '2'))?.[1]
     await server.run('put', `--lease=${lease}`, '/folkmoot/members/shop/dead', '127.0.0.1:9')
     await using other = etcd({ url: server.url })
-    const three = await member(t, 'three')
+    const three = await startMember(t, { nodeName: 'three' })
     await other.meet(three, 'shop')
     // The second member has gone on asking the function that it was given.
     await three.waitFor({ name: 'two' }, 1)
-    const namesake = await member(t, 'three')
+    const namesake = await startMember(t, { nodeName: 'three' })
     await assert.rejects(store.meet(namesake, 'shop'), { code: 'ERR_JOIN_REFUSED', reason: 'name' })
   })
 
@@ -69,7 +63,7 @@ describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () =
     await server.run('user', 'grant-role', 'root', 'root')
     await server.run('user', 'grant-role', 'shop', 'shop')
     await server.run('auth', 'enable')
-    const cluster = await member(t, 'one')
+    const cluster = await startMember(t, { nodeName: 'one' })
     await using store = etcd({ url: server.url, user: { name: 'shop', password } })
     await store.meet(cluster, 'shop')
     // Tokens are kept in memory, and a restart forgets them.

@@ -8,11 +8,11 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster } from 'folkmoot'
 import { type Etcd, etcd } from 'folkmoot/etcd'
 import { blocksOf, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { keptLog } from '../helpers/servers/fake-store.ts'
@@ -24,12 +24,6 @@ const guide = join('docs', 'guide', 'etcd.md')
 const grants = blocksOf(guide).flatMap(({ code }) => [
   ...code.matchAll(/^etcdctl (role grant-permission .*)$/gm),
 ])
-
-async function member(t: TestContext, nodeName: string): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
 
 async function addUser(server: EtcdServer): Promise<{ name: string; password: string }> {
   for (const command of [
@@ -93,7 +87,7 @@ describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, ()
       assert.ok(version.includes(`"${/^\| ([\d.]+) \| CI runs/m.exec(textOf(guide))?.[1]}.`), version)
     const user = await addUser(server)
     await using store = etcd({ url: server.url, user })
-    const one = await member(t, 'one')
+    const one = await startMember(t, { nodeName: 'one' })
     await store.meet(one, 'shop')
     const seen = writing(t, store)
     await goesOn(seen)
@@ -102,7 +96,7 @@ describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, ()
       await goesOn(seen)
     }
     assert.equal(seen.terms, 1)
-    const two = await member(t, 'two')
+    const two = await startMember(t, { nodeName: 'two' })
     await store.meet(two, 'shop')
     assert.equal(two.members({ status: 'alive' }).length, 2)
   })
@@ -142,7 +136,7 @@ describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, ()
       why,
     )
     await assert.rejects(store.seeds('shop')(), why)
-    await assert.rejects(store.meet(await member(t, 'one'), 'shop'), why)
+    await assert.rejects(store.meet(await startMember(t, { nodeName: 'one' }), 'shop'), why)
   })
 
   test('a refusal has the words of etcd, also where they are no JSON', async (t) => {

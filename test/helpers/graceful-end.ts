@@ -11,11 +11,12 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster, type Member } from 'folkmoot'
+import type { Member } from 'folkmoot'
 import { killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from './eventually.ts'
 import { assertNoneLost, Gateway } from './gateway.ts'
 import { addressOf } from './local.ts'
+import { startMember } from './members.ts'
 
 /**
  * The program of the service. It takes a name, in which `PID` stands for the number of its
@@ -78,8 +79,7 @@ export async function assertEndsGracefully(
   t: TestContext,
   start: (seed: string) => Service | Promise<Service>,
 ): Promise<void> {
-  const gateway = await Cluster.create({ nodeName: 'gateway', bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => gateway.shutdown())
+  const gateway = await startMember(t, { nodeName: 'gateway' })
   const seen: string[] = []
   for (const type of ['member-leave', 'member-failed'] as const)
     gateway.on(type, ({ members }) => seen.push(...members.map(({ name }) => `${type} ${name}`)))

@@ -8,6 +8,7 @@ import os from 'node:os'
 import { test } from 'node:test'
 import { Cluster, InvalidOption } from '../../src/index.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import { VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
@@ -51,14 +52,11 @@ test('goes on without multicast, and names the cause', async (t) => {
   })
   const lines: string[] = []
   const log = (message: string) => lines.push(message)
-  const cluster = await Cluster.create({
+  await startMember(t, {
     nodeName: 'one',
-    bind: '127.0.0.1:0',
-    threads: 'none',
     discover: { name: 'clu', interface: 'eth0' },
     logger: { debug: log, info: log, warn: log, error: log },
   })
-  t.after(() => cluster.shutdown())
   await eventually('a line', () => lines.some((line) => line.includes('AF_NETLINK')))
   assert.match(lines.join('\n'), /^seeds: discover\(\): multicast DNS does not work on eth0: .* AF_NETLINK/m)
 })

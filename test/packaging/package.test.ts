@@ -9,11 +9,11 @@ import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { blocksOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import {
   consumer,
   folderIn,
@@ -181,8 +181,7 @@ describe('the first program of the README', { concurrency: 2, skip }, () => {
     ['program.cjs', COMMON_JS],
   ]) {
     test(`runs as ${file}`, async (t) => {
-      const seed = await Cluster.create({ nodeName: 'seed', bind: '127.0.0.1:0', threads: 'none' })
-      t.after(() => seed.shutdown())
+      const seed = await startMember(t, { nodeName: 'seed' })
       const folder = folderIn(t, await consumer(), { [file]: program })
       const { port } = seed.localMember()
       const { child, output } = start(t, process.execPath, [file, 'newcomer', `127.0.0.1:${port}`], folder)

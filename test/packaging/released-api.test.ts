@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster, type ClusterEvents, type ClusterOptions, InvalidOption } from 'folkmoot'
+import { startMember } from '../helpers/members.ts'
 
 // These lines compile only if the types exist.
 export type {
@@ -347,8 +348,7 @@ for (const [entry, names] of Object.entries(EXPORTS)) {
 }
 
 test('has all released methods of a cluster', async (t) => {
-  const cluster = await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t, { nodeName: 'one' })
   assert.deepEqual(
     METHODS.filter((name) => !(name in cluster)),
     [],

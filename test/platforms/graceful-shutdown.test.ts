@@ -5,20 +5,16 @@
  */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type DrainOptions, handleSignals, type SignalOptions } from 'folkmoot'
+import { type DrainOptions, handleSignals, type SignalOptions } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
 import { pages, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { addressOf } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { imitate } from '../helpers/platform.ts'
 
-async function start(t: TestContext, nodeName: string): Promise<Cluster> {
-  const options = { bind: '127.0.0.1:0', threads: 'none', leavePropagateDelay: 0 } as const
-  const cluster = await Cluster.create({ nodeName, ...LOAD_TOLERANT, ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, nodeName: string) => tolerantMember(t, { nodeName, leavePropagateDelay: 0 })
 
 /** Handles signals for a stand-in that records its calls, and whose drain ends on request. */
 function handled(t: TestContext, options: SignalOptions = { drain: {} }) {

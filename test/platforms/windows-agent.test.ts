@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { Cluster } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { modulePath } from '../helpers/checkout.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { imitate } from '../helpers/platform.ts'
 import { Running } from '../helpers/processes/serf-agent.ts'
@@ -94,8 +94,7 @@ describe('the agent on Windows', {
 
 // Node.js listens on named pipes only there ("Identifying paths for IPC connections" in `node:net`).
 test('serveAgent() on Windows rejects a path that is not a named pipe', async (t) => {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t)
   const address = join(folderOf(t), 'serf.sock')
   imitate(t, 'win32')
   await assert.rejects(serveAgent(cluster, { address }), {

@@ -14,7 +14,7 @@ import type { ActorName } from '../../src/errors/errors.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { type Fault, type Faults, plant } from '../helpers/faults/faults.ts'
 import { folderOf } from '../helpers/local.ts'
-import { addressOf, REPEATING, startMember } from '../helpers/processes/pool.ts'
+import { addressOf, REPEATING, threadedMember } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 
@@ -43,7 +43,7 @@ interface Subject {
 
 async function start(t: TestContext, options: ClusterOptions & { nodeName: string }): Promise<Subject> {
   const faults = plant(options.nodeName, { limits: MEMORY_LIMITS })
-  const cluster = await startMember(t, {
+  const cluster = await threadedMember(t, {
     suspicionMult: 100,
     queryTimeoutMult: 100,
     ...REPEATING,

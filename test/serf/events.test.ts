@@ -12,7 +12,7 @@ import {
   lightMember,
   memberEvents,
   PLACEMENTS,
-  startMember,
+  threadedMember,
   twoAgents,
   WITH_SERF,
 } from '../helpers/processes/pool.ts'
@@ -86,7 +86,7 @@ describe('events and tags', WITH_SERF, () => {
 
   test('reaches Serf agents by a fan-out, about whose mark they log nothing', async (t) => {
     const agents = await Promise.all([1, 2, 3, 4].map((i) => SerfAgent.start(t, { name: `agent-${i}` })))
-    const member = await startMember(t, { nodeName: 'folk', threads: 'one', suspicionMult: 100 })
+    const member = await threadedMember(t, { nodeName: 'folk', threads: 'one', suspicionMult: 100 })
     await member.join(agents.map(({ address }) => address))
     const fanOuts = async () => (await member.stats()).gossip['gossip.fan-outs'] ?? 0
     // The news of the join may still fill the packets.

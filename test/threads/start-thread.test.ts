@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { Cluster, type ThreadName } from '../../src/index.ts'
 import { modulePath } from '../helpers/checkout.ts'
 import { folderOf } from '../helpers/local.ts'
+import { startMember } from '../helpers/members.ts'
 
 const original = (name: ThreadName) => pathToFileURL(modulePath(`workers/${name}.ts`))
 
@@ -27,8 +28,7 @@ for (const threads of ['per-actor', 'one'] as const) {
     const files = names.map((name) => threadFileWithMark(t, name))
     const forms = [(file: string) => file, (file: string) => pathToFileURL(file).href, pathToFileURL]
     const workers = Object.fromEntries(names.map((name, i) => [name, forms[i](files[i].file)]))
-    const cluster = await Cluster.create({ nodeName: 'moved', bind: '127.0.0.1:0', threads, workers })
-    t.after(() => cluster.shutdown())
+    const cluster = await startMember(t, { nodeName: 'moved', threads, workers })
     assert.deepEqual(
       files.map(({ mark }) => readFileSync(mark, 'utf8')),
       names,

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { Cluster } from '../../src/index.ts'
 import { LAN } from '../../src/options/defaults.ts'
 import { dropsIn, kernelDrops } from '../../workers/runtime/kernel-drops.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 
 const isLinux = process.platform === 'linux'
@@ -55,8 +55,7 @@ for (const threads of ['per-actor', 'none'] as const) {
     const ip = freshIp()
     const port = await freePort(ip)
     const small = { udpReceiveBuffer: 65_536, udpSendBuffer: 65_536 }
-    const member = await Cluster.create({ nodeName: 'bound', bind: `${ip}:${port}`, threads, ...small })
-    t.after(() => member.shutdown())
+    const member = await startMember(t, { nodeName: 'bound', bind: `${ip}:${port}`, threads, ...small })
     const { gossip } = await member.stats()
     assert.equal(gossip['udp.kernel-drops'], 0)
     const flood = createSocket('udp4')

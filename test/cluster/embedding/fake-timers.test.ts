@@ -4,16 +4,14 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type Threads } from '../../../src/index.ts'
+import type { Cluster, Threads } from '../../../src/index.ts'
 import { textOf } from '../../harness/text.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import { addressOf } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 async function pair(t: TestContext, threads: Threads): Promise<[Cluster, Cluster]> {
-  const create = (nodeName: string) =>
-    Cluster.create({ nodeName, bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads })
-  const members: [Cluster, Cluster] = [await create('one'), await create('two')]
-  t.after(() => Promise.all(members.map((member) => member.shutdown())))
-  return members
+  const create = (nodeName: string) => tolerantMember(t, { nodeName, threads })
+  return [await create('one'), await create('two')]
 }
 
 for (const threads of ['one', 'none'] as const)

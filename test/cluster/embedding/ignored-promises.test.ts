@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import { z } from 'zod'
 import {
-  Cluster,
+  type Cluster,
   ClusterClosed,
   type ClusterOptions,
   EventTooLarge,
@@ -17,6 +17,7 @@ import {
 } from '../../../src/index.ts'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { startMember } from '../../helpers/members.ts'
 
 /** Options of a query whose deadline does not pass during a test, even on a busy machine. */
 const NO_DEADLINE = { timeout: 120_000 }
@@ -25,14 +26,7 @@ async function lone(t: TestContext, options: ClusterOptions = {}, logs: 'logs' |
   const log: string[] = []
   const keep = (message: string) => log.push(message)
   const logger = { debug: () => undefined, info: () => undefined, warn: keep, error: keep }
-  const cluster = await Cluster.create({
-    nodeName: 'lone',
-    bind: '127.0.0.1:0',
-    threads: 'none',
-    ...(logs === 'logs' && { logger }),
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t, { nodeName: 'lone', ...(logs === 'logs' && { logger }), ...options })
   /** The first log line that contains all of these. */
   const logged = (...parts: string[]) =>
     eventually(

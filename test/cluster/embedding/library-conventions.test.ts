@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { z } from 'zod'
@@ -13,16 +13,11 @@ import { Cluster, type ClusterOptions, InvalidArgument, typed } from '../../../s
 import { mainThread } from '../../../workers/main-thread/main-thread.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+import { tolerantMember } from '../../helpers/members.ts'
 
 for (const threads of ['one', 'none'] as const)
   test(`names the line of the program in each error (threads: ${threads})`, async (t) => {
-    const cluster = await start(t, { nodeName: 'one', threads })
+    const cluster = await tolerantMember(t, { nodeName: 'one', threads })
     const long = 'x'.repeat(5_000)
     const calls: Record<string, () => Promise<unknown>> = {
       create: () => Cluster.create({ nodeName: 'two', bind: addressOf(cluster), threads }),
@@ -79,21 +74,21 @@ test('keeps its files where they were after process.chdir()', async (t) => {
     snapshotPath: 'snapshot',
   }
   const encryptionKeys = ['AAAAAAAAAAAAAAAAAAAAAA==']
-  const first = await start(t, { ...options, encryptionKeys })
+  const first = await tolerantMember(t, { ...options, encryptionKeys })
   process.chdir('elsewhere')
   await first.setTags({ role: 'web' })
   await first.keys.setLocal({ encryptionKeys: ['AQEBAQEBAQEBAQEBAQEBAQ=='] })
   const fingerprints = await first.keys.fingerprints()
   await first.shutdown()
   process.chdir(folder)
-  const again = await start(t, { ...options, encryptionKeys })
+  const again = await tolerantMember(t, { ...options, encryptionKeys })
   assert.deepEqual({ ...again.localMember().tags }, { role: 'web' })
   assert.deepEqual(await again.keys.fingerprints(), fingerprints)
   assert.match(readFileSync(join(folder, 'snapshot'), 'utf8'), /alive: one/)
 })
 
 test('says which signal is wrong, and takes those of polyfills', async (t) => {
-  const cluster = await start(t, { nodeName: 'one' })
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
   const wrong = JSON.parse('{ "signal": {} }')
   for (const call of [
     () => cluster.join(['127.0.0.1:1'], wrong),
@@ -121,7 +116,7 @@ test('gives no warning of a leak for many typed events, or for a signal of many 
   const onWarning = ({ message }: Error) => warnings.push(message)
   process.on('warning', onWarning)
   t.after(() => process.off('warning', onWarning))
-  const cluster = await start(t, { nodeName: 'one' })
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
   const most = cluster.getMaxListeners()
   const names = Array.from({ length: 30 }, (_, i) => `event-${i}`)
   const schema = z.string()
@@ -198,10 +193,12 @@ for (const [options, remedy] of [
 }
 
 test('picks members that take work in turns, for each filter', async (t) => {
-  const one = await start(t, { nodeName: 'one' })
+  const one = await tolerantMember(t, { nodeName: 'one' })
   assert.equal(one.pick({ tags: { role: 'web' } }), undefined)
   const members = await Promise.all(
-    ['a', 'b', 'c'].map((nodeName) => start(t, { nodeName, tags: { role: 'web' }, seeds: [addressOf(one)] })),
+    ['a', 'b', 'c'].map((nodeName) =>
+      tolerantMember(t, { nodeName, tags: { role: 'web' }, seeds: [addressOf(one)] }),
+    ),
   )
   await one.waitFor({ ready: true, tags: { role: 'web' } }, 3)
   await one.waitFor({ ready: true }, 4)

@@ -1,18 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Cluster } from '../../../src/index.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const EVENTS = 5_000
 
 test("delivers every event of a loop that awaits each call, with threads: 'none'", async (t) => {
-  const start = async (nodeName: string) => {
-    const cluster = await Cluster.create({ ...LOAD_TOLERANT, nodeName, bind: '127.0.0.1:0', threads: 'none' })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
-  const [sender, receiver] = [await start('sender'), await start('receiver')]
+  const [sender, receiver] = [
+    await tolerantMember(t, { nodeName: 'sender' }),
+    await tolerantMember(t, { nodeName: 'receiver' }),
+  ]
   const received: number[] = []
   let lost = 0
   receiver.on('user-event', (event) => received.push(Number(event.text())))

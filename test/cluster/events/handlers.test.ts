@@ -16,15 +16,13 @@ import {
 } from '../../../src/index.ts'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { startMember } from '../../helpers/members.ts'
 import { THREADS } from '../../helpers/scale.ts'
 
 const MODULE = new URL('../../helpers/programs/handlers.js', import.meta.url)
 
-async function lone(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName: 'lone', bind: '127.0.0.1:0', threads: 'one', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const lone = (t: TestContext, options: ClusterOptions = {}) =>
+  startMember(t, { nodeName: 'lone', threads: 'one', ...options })
 
 function handle(cluster: Cluster, name: string, options: Omit<HandlerOptions, 'module'> = {}): void {
   cluster.handle('query', name, { module: MODULE, export: name, ...options })

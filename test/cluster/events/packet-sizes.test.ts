@@ -5,14 +5,14 @@ import { type TestContext, test } from 'node:test'
 import { type Cluster, type ClusterOptions, PacketTooLarge } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
-import { listed, startMember } from '../../helpers/processes/pool.ts'
+import { listed, threadedMember } from '../../helpers/processes/pool.ts'
 import { WireTap } from '../../helpers/processes/wire-tap.ts'
 
 /** A member behind a tap that records all that is sent to it. */
 async function tapped(t: TestContext, options: ClusterOptions): Promise<[Cluster, WireTap]> {
   const ip = freshIp()
   const tap = await WireTap.start(t, `${ip}:7946`)
-  const member = await startMember(t, {
+  const member = await threadedMember(t, {
     bind: `${ip}:7946`,
     advertise: tap.address,
     threads: 'none',
@@ -68,8 +68,8 @@ for (const [what, options] of CASES) {
 
 test('rejects a response that fits its limit but no packet', async (t) => {
   const options = { threads: 'none', queryResponseSizeLimit: 20_000, encryptionKeys: [KEY] } as const
-  const asker = await startMember(t, { nodeName: 'asker', ...options })
-  const answerer = await startMember(t, { nodeName: 'answerer', ...options })
+  const asker = await threadedMember(t, { nodeName: 'asker', ...options })
+  const answerer = await threadedMember(t, { nodeName: 'answerer', ...options })
   const refused = new Promise<unknown>((resolve) => {
     answerer.on('query', (query) => query.respond(new Uint8Array(10_240)).catch(resolve))
   })

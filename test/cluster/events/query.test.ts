@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type TestContext, test } from 'node:test'
 import {
-  Cluster,
+  type Cluster,
   ClusterClosed,
   ClusterLeft,
   type ClusterOptions,
@@ -18,7 +18,7 @@ import {
 } from '../../../src/index.ts'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 import { THREADS } from '../../helpers/scale.ts'
 
 async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
@@ -27,25 +27,13 @@ async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   return read
 }
 
-async function member(t: TestContext, nodeName: string, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    nodeName,
-    bind: '127.0.0.1:0',
-    threads: 'none',
-    ...LOAD_TOLERANT,
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 /** A cluster of these members. Each answers every query with its name. */
 async function pool(
   t: TestContext,
   names: readonly string[],
   options: ClusterOptions = {},
 ): Promise<Cluster[]> {
-  const members = await Promise.all(names.map((name) => member(t, name, options)))
+  const members = await Promise.all(names.map((name) => tolerantMember(t, { nodeName: name, ...options })))
   const [first, ...others] = members
   for (const other of others) await other.join([`127.0.0.1:${first.localMember().port}`])
   for (const one of members) {
@@ -69,7 +57,7 @@ for (const threads of THREADS) {
 }
 
 test('gives listeners the sender and the deadline of a query', async (t) => {
-  const asking = await member(t, 'asking')
+  const asking = await tolerantMember(t, { nodeName: 'asking' })
   const received = once(asking, 'query')
   const before = Date.now()
   const query = asking.query('load', Uint8Array.of(1, 2, 3), { timeout: 60_000, nodes: ['asking'] })
@@ -143,7 +131,7 @@ test('logs the late response of a listener', async (t) => {
   const warnings: string[] = []
   const log = (message: string) => warnings.push(message)
   const logger = { debug: () => undefined, info: () => undefined, warn: log, error: log }
-  const alone = await member(t, 'alone', { logger })
+  const alone = await tolerantMember(t, { nodeName: 'alone', logger })
   alone.on('query', async (query) => {
     await query.respond('one')
     await query.respond('two')
@@ -173,7 +161,7 @@ test('ends a query by signal, by close() or by shutdown()', async (t) => {
 })
 
 test('rejects invalid queries by name', async (t) => {
-  const alone = await member(t, 'alone', { querySizeLimit: 200 })
+  const alone = await tolerantMember(t, { nodeName: 'alone', querySizeLimit: 200 })
   const refused: [string, Parameters<Cluster['query']>[2]][] = [
     ['_serf_list-keys', {}],
     ['_serf_', {}],
@@ -192,14 +180,14 @@ test('rejects invalid queries by name', async (t) => {
   )
   await assert.rejects(all(large.responses()), QueryTooLarge)
   await assert.rejects(alone.query('x', '', { tags: { role: '(?=web)' } }).finished, InvalidArgument)
-  const old = await member(t, 'old', { protocolVersion: 3 })
+  const old = await tolerantMember(t, { nodeName: 'old', protocolVersion: 3 })
   assert.throws(() => old.query('x'), FeatureNotSupported)
   await alone.leave()
   assert.throws(() => alone.query('x'), ClusterLeft)
 })
 
 test('delivers queries among the events', async (t) => {
-  const alone = await member(t, 'alone')
+  const alone = await tolerantMember(t, { nodeName: 'alone' })
   const events = alone.events({ types: ['query'] })
   const query = alone.query('status', 'now', { timeout: 2_000 })
   const { value } = await events.next()

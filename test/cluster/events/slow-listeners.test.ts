@@ -9,18 +9,16 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { SnapshotContent } from '../../../src/dispatch/files/snapshot-format.ts'
-import { Cluster, type ClusterOptions } from '../../../src/index.ts'
-import { addressOf, DETECTING, folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import type { ClusterOptions } from '../../../src/index.ts'
+import { addressOf, DETECTING, folderOf } from '../../helpers/local.ts'
 import { until } from '../../helpers/malformed-input.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const EVENTS = 10_000
 const KILLED_AFTER = 500
 
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, bind: '127.0.0.1:0', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, options: ClusterOptions) =>
+  tolerantMember(t, { threads: 'per-actor', ...options })
 
 function block(milliseconds: number): void {
   for (const endsAt = performance.now() + milliseconds; performance.now() < endsAt; );

@@ -9,7 +9,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { z } from 'zod'
 import {
-  Cluster,
+  type Cluster,
   ClusterClosed,
   EventTooLarge,
   type Invalid,
@@ -22,7 +22,7 @@ import {
 import { withMethods } from '../../../src/mail/payload.ts'
 import { textOf, utf8 } from '../../harness/text.ts'
 import fc from '../../helpers/fast-check.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { startMember, tolerantMember } from '../../helpers/members.ts'
 
 /** Compiles only for equal types. */
 type Same<One, Other> =
@@ -74,23 +74,9 @@ function resolvers<Value>() {
   return { promise, resolve }
 }
 
-async function lone(t: TestContext, nodeName: string, tags: Record<string, string> = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    nodeName,
-    bind: '127.0.0.1:0',
-    ...LOAD_TOLERANT,
-    threads: 'none',
-    tags,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 async function pair(t: TestContext): Promise<[Cluster, Cluster]> {
-  const create = (nodeName: string) =>
-    Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', tags: { role: 'web', weight: '7' } })
+  const create = (nodeName: string) => startMember(t, { nodeName, tags: { role: 'web', weight: '7' } })
   const [one, two] = await Promise.all([create('one'), create('two')])
-  t.after(() => Promise.all([one.shutdown(), two.shutdown()]))
   await two.join([`127.0.0.1:${one.localMember().port}`])
   while (one.memberCount < 2) await once(one, 'member-join')
   return [one, two]
@@ -251,8 +237,7 @@ test('reports a response that does not fit its schema', async (t) => {
 })
 
 test('reports any bytes that do not fit as invalid, and never throws', async (t) => {
-  const cluster = await Cluster.create({ nodeName: 'lone', bind: '127.0.0.1:0', threads: 'none' })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t, { nodeName: 'lone' })
   for (const { events } of [ZOD, VALIBOT, ARKTYPE] as const) {
     const schemas = typed(cluster, {
       events: { deploy: events.deploy as StandardSchema<unknown, { version: string }> },
@@ -322,8 +307,8 @@ test('accepts asynchronous schemas and own codecs', async (t) => {
 
 test('reports invalid tags of a member that joins', async (t) => {
   const [one, guest] = await Promise.all([
-    lone(t, 'one', { role: 'web' }),
-    lone(t, 'guest', { role: 'elephant' }),
+    tolerantMember(t, { nodeName: 'one', tags: { role: 'web' } }),
+    tolerantMember(t, { nodeName: 'guest', tags: { role: 'elephant' } }),
   ])
   const here = typed(one, ZOD)
   const wrong = nextInvalid(one, 'tags')
@@ -337,7 +322,7 @@ test('reports invalid tags of a member that joins', async (t) => {
 })
 
 test('checks and answers only queries of its name', async (t) => {
-  const one = await lone(t, 'one', { role: 'web' })
+  const one = await tolerantMember(t, { nodeName: 'one', tags: { role: 'web' } })
   const here = typed(one, ZOD)
   const asked: unknown[] = []
   here.onQuery('load', ({ value }) => {
@@ -364,7 +349,7 @@ test('checks and answers only queries of its name', async (t) => {
 })
 
 test('reports text that is not UTF-8 as invalid', async (t) => {
-  const one = await lone(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const here = typed(one, { events: { deploy: z.object({ version: z.string() }), any: z.any() } })
   here.onEvent('deploy', () => assert.fail('it is no text'))
   const broken = nextInvalid(one, 'user-event')
@@ -381,7 +366,7 @@ test('reports text that is not UTF-8 as invalid', async (t) => {
 })
 
 test('rejects a value that would arrive as another one', async (t) => {
-  const one = await lone(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const events = {
     date: z.object({ when: z.date() }),
     set: z.object({ hosts: z.set(z.string()) }),
@@ -428,7 +413,7 @@ test('rejects a value that would arrive as another one', async (t) => {
 })
 
 test('needs no argument for a value that may be undefined', async (t) => {
-  const one = await lone(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const here = typed(one, {
     events: { reload: z.void(), deploy: z.string() },
     queries: { ping: {}, load: { request: z.number().optional() }, free: { request: z.number() } },
@@ -449,8 +434,8 @@ test('needs no argument for a value that may be undefined', async (t) => {
 
 test('reports invalid tags of existing members once', async (t) => {
   const [one, guest] = await Promise.all([
-    lone(t, 'one', { role: 'web' }),
-    lone(t, 'guest', { role: 'elephant' }),
+    tolerantMember(t, { nodeName: 'one', tags: { role: 'web' } }),
+    tolerantMember(t, { nodeName: 'guest', tags: { role: 'elephant' } }),
   ])
   await guest.join([`127.0.0.1:${one.localMember().port}`])
   while (one.member('guest') === undefined) await once(one, 'member-join')
@@ -471,7 +456,7 @@ test('reports invalid tags of existing members once', async (t) => {
 })
 
 test('reports a failed query only to its reader', async (t) => {
-  const one = await lone(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const here = typed(one, ZOD)
   const unheard: unknown[] = []
   const hear = (error: unknown) => unheard.push(error)
@@ -488,7 +473,7 @@ test('reports a failed query only to its reader', async (t) => {
 })
 
 test('rejects an asynchronous schema for tags', async (t) => {
-  const one = await lone(t, 'one', { role: 'web' })
+  const one = await tolerantMember(t, { nodeName: 'one', tags: { role: 'web' } })
   typed(one, { tags: z.object({ role: z.string() }).refine(async () => true) })
   const wrong = nextInvalid(one, 'tags')
   await one.setTags({ role: 'db' })
@@ -497,7 +482,7 @@ test('rejects an asynchronous schema for tags', async (t) => {
 })
 
 test('leaves no listeners on the cluster when it is stopped', async (t) => {
-  const cluster = await lone(t, 'one')
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
   const count = () => cluster.listenerCount('member-join') + cluster.listenerCount('member-update')
   const before = count()
   for (let i = 0; i < 3; i++) {

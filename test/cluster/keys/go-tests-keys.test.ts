@@ -6,24 +6,22 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { Cluster, type ClusterOptions, KeyOperationFailed } from '../../../src/index.ts'
+import { type Cluster, type ClusterOptions, KeyOperationFailed } from '../../../src/index.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import { addressOf, folderOf } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const [OLD, NEW, EXTRA] = [1, 2, 3].map((byte) => Buffer.alloc(32, byte).toString('base64'))
-
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
 
 const until = (what: string, holds: () => boolean | Promise<boolean>) =>
   eventually(what, holds, { within: 40_000, every: 25 })
 
 /** Two members of one cluster with these keyrings. */
 async function sealed(t: TestContext, one: ClusterOptions, two: ClusterOptions): Promise<Cluster[]> {
-  const members = [await start(t, { nodeName: 's1', ...one }), await start(t, { nodeName: 's2', ...two })]
+  const members = [
+    await tolerantMember(t, { nodeName: 's1', ...one }),
+    await tolerantMember(t, { nodeName: 's2', ...two }),
+  ]
   await members[1].join([addressOf(members[0])])
   await until('both know both', () => members.every((member) => member.memberCount === 2))
   return members
@@ -63,7 +61,7 @@ test('TestSerf_ListKeys: a key that one of two members has is listed with 1, and
 test('TestSerf_WriteKeyringFile: a key a line, the primary on the second, after install, use and remove', async (t) => {
   const keyringFile = join(folderOf(t), 'ring')
   writeFileSync(keyringFile, JSON.stringify([OLD]))
-  const s1 = await start(t, { nodeName: 's1', keyringFile })
+  const s1 = await tolerantMember(t, { nodeName: 's1', keyringFile })
   const lines = () => readFileSync(keyringFile, 'utf8').split('\n')
   await s1.keys.install(NEW)
   assert.deepEqual(lines(), ['[', `  "${OLD}",`, `  "${NEW}"`, ']'])
@@ -84,7 +82,10 @@ test('TestSerf_Join_Cancel: where both modules refuse every cluster the join fai
   )
   const { href: url } = pathToFileURL(file)
   const admit = { module: { url, export: 'rules' } }
-  const [s1, s2] = [await start(t, { nodeName: 's1', admit }), await start(t, { nodeName: 's2', admit })]
+  const [s1, s2] = [
+    await tolerantMember(t, { nodeName: 's1', admit }),
+    await tolerantMember(t, { nodeName: 's2', admit }),
+  ]
   await assert.rejects(s2.join([addressOf(s1)]), { code: 'ERR_JOIN_REFUSED', message: /Merge canceled/ })
   const { asked }: { asked: string[] } = await import(url)
   assert.deepEqual([...new Set(asked)].sort(), ['s1', 's2'])
@@ -93,8 +94,8 @@ test('TestSerf_Join_Cancel: where both modules refuse every cluster the join fai
 
 test('TestSerf_Coordinates: members know each other after some probes, forget who was erased, and one without coordinates knows none', async (t) => {
   const options = { probeInterval: 50, probeTimeout: 25, reapInterval: 100, tombstoneTimeout: 0 }
-  const s1 = await start(t, { nodeName: 's1', ...options })
-  const s2 = await start(t, { nodeName: 's2', ...options })
+  const s1 = await tolerantMember(t, { nodeName: 's1', ...options })
+  const s2 = await tolerantMember(t, { nodeName: 's2', ...options })
   const start1 = await s1.coordinate()
   assert.deepEqual(start1?.vector, new Array(8).fill(0), 'where everybody begins')
   await s2.join([addressOf(s1)])
@@ -107,7 +108,7 @@ test('TestSerf_Coordinates: members know each other after some probes, forget wh
   await s2.shutdown()
   await until('s2 is erased', () => s1.member('s2') === undefined)
   await until('its coordinate is forgotten', async () => (await s1.rtt('s2')) === undefined)
-  const s3 = await start(t, { nodeName: 's3', coordinates: false, ...options })
+  const s3 = await tolerantMember(t, { nodeName: 's3', coordinates: false, ...options })
   await s3.join([addressOf(s1)])
   await assert.rejects(s3.coordinate(), { code: 'ERR_COORDINATES_DISABLED' })
   await until('s3 was probed', async () =>
@@ -118,14 +119,14 @@ test('TestSerf_Coordinates: members know each other after some probes, forget wh
 
 test('TestSerf_Leave_SnapshotRecovery: who left stays left, and comes back alone', async (t) => {
   const snapshotPath = join(folderOf(t), 'snapshot')
-  const s1 = await start(t, { nodeName: 's1' })
-  const s2 = await start(t, { nodeName: 's2', snapshotPath })
+  const s1 = await tolerantMember(t, { nodeName: 's1' })
+  const s2 = await tolerantMember(t, { nodeName: 's2', snapshotPath })
   const bind = addressOf(s2)
   await s2.join([addressOf(s1)])
   await s2.leave()
   await s2.shutdown()
   await until('s1 sees it', () => s1.member('s2')?.status === 'left')
-  const again = await start(t, { nodeName: 's2', bind, snapshotPath })
+  const again = await tolerantMember(t, { nodeName: 's2', bind, snapshotPath })
   await new Promise((resolve) => setTimeout(resolve, 300))
   assert.deepEqual([again.memberCount, s1.member('s2')?.status], [1, 'left'])
 })
@@ -133,8 +134,8 @@ test('TestSerf_Leave_SnapshotRecovery: who left stays left, and comes back alone
 test('TestSerf_SnapshotRecovery: who died and was removed is back by itself after a restart, and hears no old event', async (t) => {
   const snapshotPath = join(folderOf(t), 'snapshot')
   const options = { probeInterval: 50, probeTimeout: 25, suspicionMult: 20 }
-  const s1 = await start(t, { nodeName: 's1', ...options })
-  const s2 = await start(t, { nodeName: 's2', snapshotPath, ...options })
+  const s1 = await tolerantMember(t, { nodeName: 's1', ...options })
+  const s2 = await tolerantMember(t, { nodeName: 's2', snapshotPath, ...options })
   const bind = addressOf(s2)
   const before = new Promise((resolve) => s2.once('user-event', resolve))
   await s2.join([addressOf(s1)])
@@ -145,7 +146,7 @@ test('TestSerf_SnapshotRecovery: who died and was removed is back by itself afte
   await until('s2 failed', () => s1.member('s2')?.status === 'failed')
   await s1.forceLeave('s2')
   assert.equal(s1.member('s2')?.status, 'left')
-  const again = await start(t, { nodeName: 's2', bind, snapshotPath, ...options })
+  const again = await tolerantMember(t, { nodeName: 's2', bind, snapshotPath, ...options })
   const received: string[] = []
   again.on('user-event', ({ name }) => received.push(name))
   await until(

@@ -6,20 +6,18 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster, type ClusterOptions, type LocalKeys, type Threads } from 'folkmoot'
+import type { Cluster, ClusterOptions, LocalKeys, Threads } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { plant } from '../../helpers/faults/faults.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import { addressOf } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
 
 const key = () => randomBytes(32).toString('base64')
 const THREADS: Threads[] = ['none', 'one', 'per-actor', 'none', 'one']
 
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: `${freshIp()}:0`, ...LOAD_TOLERANT, ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, options: ClusterOptions) =>
+  tolerantMember(t, { threads: 'per-actor', bind: `${freshIp()}:0`, ...options })
 
 let ticks = 0
 

@@ -6,19 +6,16 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions, isFolkmootError } from '../../../src/index.ts'
+import { type ClusterOptions, isFolkmootError } from '../../../src/index.ts'
 import { fingerprint } from '../../../src/wire/framing/keyring.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf, DETECTING, folderOf } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 
 const [OLD, NEW] = [1, 2].map((byte) => Buffer.alloc(32, byte))
 const text = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...DETECTING, threads: 'none', bind: '127.0.0.1:0', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, options: ClusterOptions) => startMember(t, { ...DETECTING, ...options })
 
 const until = (what: string, holds: () => boolean) => eventually(what, holds, { within: 40_000, every: 25 })
 

@@ -6,13 +6,13 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, type TestContext, test } from 'node:test'
-import { Cluster, type ClusterEvent, type ClusterOptions } from 'folkmoot'
+import type { Cluster, ClusterEvent, ClusterOptions } from 'folkmoot'
 import type { ActorName } from '../../../src/errors/errors.ts'
 import { ActorExited } from '../../../src/errors/errors.ts'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { type Fault, type Faults, plant } from '../../helpers/faults/faults.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 let last = 0
 
@@ -26,8 +26,7 @@ async function member(t: TestContext, options: ClusterOptions = {}): Promise<Sub
   last += 1
   const nodeName = options.nodeName ?? `crash-${process.pid}-${last}`
   const faults = plant(nodeName)
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, bind: '127.0.0.1:0', ...options, nodeName })
-  t.after(() => cluster.shutdown())
+  const cluster = await tolerantMember(t, { threads: 'per-actor', ...options, nodeName })
   const events: ClusterEvent[] = []
   const reading = (async () => {
     for await (const event of cluster.events()) events.push(event)
@@ -56,8 +55,7 @@ for (const threads of ['per-actor', 'none'] as const)
   test(`is created although an actor crashes at the start (threads: ${threads})`, async (t) => {
     const nodeName = `start-${threads}`
     plant(nodeName, { crashesAtStart: true })
-    const cluster = await Cluster.create({ nodeName, threads, bind: '127.0.0.1:0', ...LOAD_TOLERANT })
-    t.after(() => cluster.shutdown())
+    const cluster = await tolerantMember(t, { nodeName, threads })
     await once(cluster, 'restarted', { signal: AbortSignal.timeout(60_000) })
     assert.equal(cluster.localMember().name, nodeName)
     assert.equal((await cluster.userEvent('hello')).lamportTime > 0, true)

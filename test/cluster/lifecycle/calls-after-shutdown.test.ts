@@ -7,23 +7,16 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Cluster, type ClusterOptions, type Threads } from 'folkmoot'
+import type { Cluster, ClusterOptions, Threads } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { DETECTING } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 import { THREADS } from '../../helpers/scale.ts'
 
 const PLACEMENTS: Threads[] = ['none', 'one', 'per-actor']
 
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    bind: '127.0.0.1:0',
-    ...DETECTING,
-    nodeName: 'alone',
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, options: ClusterOptions) =>
+  startMember(t, { threads: 'per-actor', ...DETECTING, nodeName: 'alone', ...options })
 
 /** The address of a server that accepts connections and never answers. */
 async function startSilentServer(t: TestContext): Promise<string> {

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { Cluster, type ClusterOptions, type QueryEvent } from 'folkmoot'
+import type { Cluster, ClusterOptions, QueryEvent } from 'folkmoot'
 import { simulate } from 'folkmoot/simulator'
 import { plant } from '../../helpers/faults/faults.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 let last = 0
 
@@ -16,14 +16,7 @@ async function lone(t: TestContext, threads: 'per-actor' | 'one' | 'none', optio
   last += 1
   const nodeName = `commands-${process.pid}-${last}`
   const faults = plant(nodeName)
-  const cluster = await Cluster.create({
-    ...LOAD_TOLERANT,
-    bind: '127.0.0.1:0',
-    threads,
-    ...options,
-    nodeName,
-  })
-  t.after(() => cluster.shutdown())
+  const cluster = await tolerantMember(t, { threads, ...options, nodeName })
   return { cluster, faults }
 }
 

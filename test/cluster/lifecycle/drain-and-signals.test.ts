@@ -10,7 +10,7 @@ import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { HttpListener } from '../../../src/agent/process/http-server.ts'
 import {
-  Cluster,
+  type Cluster,
   ClusterClosed,
   ClusterLeft,
   type ClusterOptions,
@@ -18,25 +18,17 @@ import {
   InvalidArgument,
   type QueryEvent,
 } from '../../../src/index.ts'
-import { addressOf, folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import { addressOf, folderOf } from '../../helpers/local.ts'
 import { until } from '../../helpers/malformed-input.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 import { freePort } from '../../helpers/networks/addresses.ts'
 import { onWindows } from '../../helpers/platform.ts'
 
-async function start(t: TestContext, nodeName: string, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    nodeName,
-    bind: '127.0.0.1:0',
-    ...LOAD_TOLERANT,
-    threads: 'none',
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 async function pair(t: TestContext, options: ClusterOptions = {}): Promise<[Cluster, Cluster]> {
-  const [one, two] = [await start(t, 'one'), await start(t, 'two', options)]
+  const [one, two] = [
+    await tolerantMember(t, { nodeName: 'one' }),
+    await tolerantMember(t, { nodeName: 'two', ...options }),
+  ]
   await two.join([addressOf(one)])
   await one.waitFor({ name: 'two' }, 1)
   return [one, two]
@@ -67,7 +59,7 @@ test('leaves at the deadline of drain(), or after a failure', async (t) => {
   const { how } = await late.drain({ until: new Promise(() => undefined), deadline: 50 })
   assert.equal(how, 'deadline')
   await until(() => one.member('two')?.status === 'left', 'it has left')
-  const failing = await start(t, 'failing')
+  const failing = await tolerantMember(t, { nodeName: 'failing' })
   const broken = new Error('broken')
   const failed = await failing.drain({
     until: () => {
@@ -76,7 +68,7 @@ test('leaves at the deadline of drain(), or after a failure', async (t) => {
   })
   assert.deepEqual([failed.how, failed.error], ['failed', broken])
   assert.equal(failing.state, 'left')
-  const idle = await start(t, 'idle', { tags: { full: 'x'.repeat(495) } })
+  const idle = await tolerantMember(t, { nodeName: 'idle', tags: { full: 'x'.repeat(495) } })
   for (const deadline of [-1, Number.NaN, JSON.parse('"50"')]) {
     await assert.rejects(idle.drain({ deadline }), InvalidArgument)
   }
@@ -84,7 +76,7 @@ test('leaves at the deadline of drain(), or after a failure', async (t) => {
   const { how: done, isPublished } = await idle.drain()
   assert.deepEqual([done, isPublished], ['done', false], 'there was no room for the tag')
   await idle.shutdown()
-  const closed = await start(t, 'closed')
+  const closed = await tolerantMember(t, { nodeName: 'closed' })
   await closed.shutdown()
   await assert.rejects(closed.drain(), ClusterClosed)
 })
@@ -98,7 +90,7 @@ test('leaves although the tag of drain() was not spread in time', async (t) => {
 
 test('waits in drain() until every member has acknowledged the tag', async (t) => {
   const [one, two] = await pair(t)
-  const third = await start(t, 'three')
+  const third = await tolerantMember(t, { nodeName: 'three' })
   await third.join([addressOf(one)])
   await two.waitFor({ name: 'three' }, 1)
   let seen: unknown[] = []
@@ -134,8 +126,8 @@ test('waits for acknowledgements of the drain tag for one second at most', async
 test('counts members as ready that are alive and neither drain nor stall', async (t) => {
   const [one, two] = await pair(t)
   const names = (cluster: Cluster, ready: boolean) => cluster.members({ ready }).map(({ name }) => name)
-  const three = await start(t, 'three', { tags: { full: 'x'.repeat(495) } })
-  const four = await start(t, 'four', { tags: { 'host-stalled': 'true' } })
+  const three = await tolerantMember(t, { nodeName: 'three', tags: { full: 'x'.repeat(495) } })
+  const four = await tolerantMember(t, { nodeName: 'four', tags: { 'host-stalled': 'true' } })
   for (const member of [three, four]) await member.join([addressOf(one)])
   assert.deepEqual(
     (await one.waitFor({ ready: true }, 3)).map(({ name }) => name),
@@ -164,7 +156,7 @@ test('counts members as ready that are alive and neither drain nor stall', async
 })
 
 test('answers readiness over HTTP with 503 once a drain begins', async (t) => {
-  const cluster = await start(t, 'web')
+  const cluster = await tolerantMember(t, { nodeName: 'web' })
   const port = await freePort('127.0.0.1')
   const listener = await HttpListener.start({ host: '127.0.0.1', port }, cluster, () => cluster.metrics(), 1)
   t.after(() => listener.close())
@@ -237,7 +229,7 @@ test('keeps queries open after leave() until the process has ended', async (t) =
 const HANDLERS = new URL('../../helpers/programs/handlers.js', import.meta.url)
 
 test('lets a server accept the connections that wait before it calls until', async (t) => {
-  const cluster = await start(t, 'one')
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
   const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1')
   t.after(() => server.close())
   await once(server, 'listening')
@@ -256,7 +248,7 @@ test('waits in drain() for the handlers of handle()', async (t) => {
   const file = join(folder, 'done')
   const failures: string[] = []
   const busy = async (name: string) => {
-    const cluster = await start(t, name)
+    const cluster = await tolerantMember(t, { nodeName: name })
     cluster.on('handler-failed', ({ kind, name: what, reason }) =>
       failures.push(`${name} ${kind} ${what} ${reason}`),
     )
@@ -291,7 +283,7 @@ test('waits in drain() for the handlers of handle()', async (t) => {
 })
 
 test('resolves waitFor() by filter or function, and rejects it by signal', async (t) => {
-  const one = await start(t, 'one', { tags: { role: 'web' } })
+  const one = await tolerantMember(t, { nodeName: 'one', tags: { role: 'web' } })
   const [only] = await one.waitFor({ tags: { role: 'web' } }, 1)
   assert.equal(only.name, 'one')
   const three = one.waitFor({}, 3)
@@ -307,8 +299,8 @@ test('resolves waitFor() by filter or function, and rejects it by signal', async
     return false
   }, 1)
   const thrown = assert.rejects(throwsLater, /the host threw later/)
-  const two = await start(t, 'two')
-  const other = await start(t, 'three')
+  const two = await tolerantMember(t, { nodeName: 'two' })
+  const other = await tolerantMember(t, { nodeName: 'three' })
   for (const member of [two, other]) await member.join([addressOf(one)])
   assert.deepEqual(
     (await three).map(({ name }) => name),
@@ -346,7 +338,7 @@ test('resolves waitFor() by filter or function, and rejects it by signal', async
 })
 
 test('allows 1,024 calls of waitFor() at a time, and removes their listeners', async (t) => {
-  const one = await start(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const { signal } = new AbortController()
   for (let i = 0; i < 1_100; i++) await one.waitFor({}, 1, { signal })
   assert.equal(getEventListeners(signal, 'abort').length, 0)
@@ -363,7 +355,7 @@ for (const [how, signal] of [
   test(`${how === 'leave' ? 'leaves' : 'drains and leaves'} on ${signal} with handleSignals()`, {
     skip: onWindows('POSIX signals'),
   }, async (t) => {
-    const seed = await start(t, 'seed')
+    const seed = await tolerantMember(t, { nodeName: 'seed' })
     const { child, output } = await signalled(t, seed, how)
     child.kill(signal)
     if (how !== 'leave') await seed.waitFor({ name: 'signalled', tags: { draining: 'true' } }, 1)
@@ -377,7 +369,7 @@ for (const [how, signal] of [
 test('ends the process at a second signal', {
   skip: onWindows('POSIX signals'),
 }, async (t) => {
-  const seed = await start(t, 'seed')
+  const seed = await tolerantMember(t, { nodeName: 'seed' })
   const { child } = await signalled(t, seed, '60000')
   child.kill('SIGTERM')
   await seed.waitFor({ name: 'signalled', tags: { draining: 'true' } }, 1)

@@ -11,6 +11,7 @@ import { type TestContext, test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
 import { listed } from '../../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../../helpers/processes/serf-agent.ts'
@@ -57,8 +58,7 @@ test('binds to a host name or an interface of this machine', async (t) => {
     const logged: string[] = []
     const say = (line: string) => logged.push(line)
     const logger = { debug: say, info: say, warn: say, error: say }
-    const cluster = await Cluster.create({ nodeName: 'named', bind, threads: 'none', logger })
-    t.after(() => cluster.shutdown())
+    const cluster = await startMember(t, { nodeName: 'named', bind, logger })
     assert.equal(cluster.localMember().address, '127.0.0.1')
     assert.ok(
       logged.some((line) => line.includes('binding 127.0.0.1: an address of the')),

@@ -15,19 +15,12 @@ import {
 } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const PLACEMENTS: Threads[] = ['per-actor', 'one', 'none']
 
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    bind: '127.0.0.1:0',
-    ...LOAD_TOLERANT,
-    leavePropagateDelay: 100,
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const start = (t: TestContext, options: ClusterOptions) =>
+  tolerantMember(t, { threads: 'per-actor', leavePropagateDelay: 100, ...options })
 
 const until = (what: string, holds: () => boolean) => eventually(what, holds, { every: 20 })
 

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Cluster, FileUnreadable } from 'folkmoot'
 import { folderOf, temporaryFolder } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 
 test('rejects create() if the folder of a file is missing', async () => {
   const folder = temporaryFolder('folkmoot-files-')
@@ -58,13 +59,7 @@ test('reports once that the keyring file cannot be written', async (t) => {
   const folder = folderOf(t)
   const keyringFile = join(folder, 'keyring')
   writeFileSync(keyringFile, JSON.stringify([Buffer.alloc(32, 1).toString('base64')]))
-  const cluster = await Cluster.create({
-    bind: '127.0.0.1:0',
-    nodeName: 'keeper',
-    threads: 'none',
-    keyringFile,
-  })
-  t.after(() => cluster.shutdown())
+  const cluster = await startMember(t, { nodeName: 'keeper', keyringFile })
   await assert.rejects(cluster.keys.setLocal({ encryptionKeys: [] }), {
     message: `the keyring file ${keyringFile} could not be written: it would contain no keys`,
   })

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { Cluster, type Threads } from 'folkmoot'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
 import { ask, assertAnswersPing, listener, until } from '../../helpers/malformed-input.ts'
+import { startMember } from '../../helpers/members.ts'
 import { fromHex, inputVectors } from '../../helpers/vectors.ts'
 
 /** Shorter than `tcpTimeout`, so a stream that waits for more input counts as open. */
@@ -15,14 +16,12 @@ const STREAM_CLOSE_TIMEOUT_MS = 20_000
 
 for (const threads of ['per-actor', 'none'] satisfies Threads[]) {
   test(`treats recorded malformed input as memberlist does (threads: ${threads})`, async (t) => {
-    const cluster = await Cluster.create({
+    const cluster = await startMember(t, {
       nodeName: 'alpha',
-      bind: '127.0.0.1:0',
       threads,
       compression: false,
       tcpTimeout: 60_000,
     })
-    t.after(() => cluster.shutdown())
     const { address, port } = cluster.localMember()
     for (const { name, transport, hex, effect } of inputVectors) {
       const expected = effect['memberlist-newest']

@@ -5,20 +5,15 @@
  */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { type Body, encodeTree, type Tree } from 'folkmoot/wire'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
 import { listener, until } from '../../helpers/malformed-input.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const NAMES = ['alpha', 'beta', 'gamma']
 
 async function pool(t: TestContext): Promise<Cluster[]> {
-  const members = await Promise.all(
-    NAMES.map((nodeName) =>
-      Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'one', ...LOAD_TOLERANT }),
-    ),
-  )
-  t.after(() => Promise.all(members.map((member) => member.shutdown())))
+  const members = await Promise.all(NAMES.map((nodeName) => tolerantMember(t, { nodeName, threads: 'one' })))
   const [first, ...others] = members
   const { address, port } = first.localMember()
   for (const other of others) await other.join([`${address}:${port}`])

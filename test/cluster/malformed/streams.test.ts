@@ -6,22 +6,20 @@
 import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import type { Cluster } from 'folkmoot'
 import { encodeTree } from 'folkmoot/wire'
 import { MAX_INBOUND_STREAMS } from '../../../src/gossip/streams/stream-limits.ts'
 import { compress } from '../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../src/wire/framing/packet.ts'
 import { ask, assertAnswersPing, type Place, until } from '../../helpers/malformed-input.ts'
+import { startMember } from '../../helpers/members.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 import { fromHex } from '../../helpers/vectors.ts'
 
 const MEBIBYTE = 1024 * 1024
 
-async function member(t: TestContext, nodeName: string, tcpTimeout = 1_500): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', compression: false, tcpTimeout })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const member = (t: TestContext, nodeName: string, tcpTimeout = 1_500) =>
+  startMember(t, { threads: 'per-actor', nodeName, compression: false, tcpTimeout })
 
 const dropped = async (cluster: Cluster, reason: string) =>
   (await cluster.stats()).gossip[`drop.stream-${reason}`] ?? 0

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, listed, startMember } from '../../helpers/processes/pool.ts'
+import { addressOf, listed, threadedMember } from '../../helpers/processes/pool.ts'
 
 test('lets the others wait for a member that has announced its restart', async (t) => {
   // No suspicion times out during the test, so only the watchers can report the failure.
   const options = { profile: 'lan', threads: 'one', suspicionMult: 100 } as const
   const [web, ...others] = await Promise.all(
-    ['web', 'a', 'b', 'c'].map((nodeName) => startMember(t, { nodeName, ...options })),
+    ['web', 'a', 'b', 'c'].map((nodeName) => threadedMember(t, { nodeName, ...options })),
   )
   for (const other of others) await other.join([addressOf(web)])
   for (const member of [web, ...others])

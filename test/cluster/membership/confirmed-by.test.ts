@@ -6,18 +6,10 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { Cluster, type ClusterOptions } from 'folkmoot'
 import { addressOf } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 
-async function member(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    bind: '127.0.0.1:0',
-    threads: 'none',
-    tcpTimeout: 10_000,
-    confirmedBy: { tags: { role: 'server' } },
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const member = (t: TestContext, options: ClusterOptions) =>
+  startMember(t, { tcpTimeout: 10_000, confirmedBy: { tags: { role: 'server' } }, ...options })
 
 test('rejects join() if the members that count refuse it', async (t) => {
   const server = await member(t, {

@@ -6,17 +6,15 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions, JoinFailed } from 'folkmoot'
+import { type ClusterOptions, JoinFailed } from 'folkmoot'
 import { eventually } from '../../helpers/eventually.ts'
 import { FakeDns } from '../../helpers/fake-dns.ts'
 import { addressOf, DETECTING } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
 
-async function member(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: `${freshIp()}:0`, threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const member = (t: TestContext, options: ClusterOptions = {}) =>
+  startMember(t, { bind: `${freshIp()}:0`, ...options })
 
 /** A server that accepts connections and never answers. */
 async function startSilentServer(t: TestContext): Promise<{ place: string; sockets: Set<Socket> }> {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
-import { listed, startMember } from '../../helpers/processes/pool.ts'
+import { listed, threadedMember } from '../../helpers/processes/pool.ts'
 
 test('reports a killed process with the connections that ended as evidence', async (t) => {
   // No suspicion times out during the test, so only the watchers can report the failure.
@@ -11,7 +11,7 @@ test('reports a killed process with the connections that ended as evidence', asy
   const web = await MemberProcess.start(t, { nodeName: 'web', ...options })
   const watchers = []
   for (const nodeName of ['a', 'b', 'c']) {
-    const watcher = await startMember(t, { nodeName, ...options })
+    const watcher = await threadedMember(t, { nodeName, ...options })
     await watcher.join([web.address])
     watchers.push(watcher)
   }

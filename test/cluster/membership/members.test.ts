@@ -3,21 +3,15 @@
  * joined events, and calls inside listeners.
  */
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import { test } from 'node:test'
 import { eventually } from '../../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-
-async function start(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, threads: 'none', bind: '127.0.0.1:0', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+import { addressOf } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 const until = (what: string, holds: () => boolean) => eventually(what, holds, { within: 30_000, every: 25 })
 
 test("TestSerfStats, TestSerfState, TestSerf_NumNodes: a lone node under Serf's names, from alive to shutdown", async (t) => {
-  const alone = await start(t, { nodeName: 'alone' })
+  const alone = await tolerantMember(t, { nodeName: 'alone' })
   const { serf } = await alone.stats()
   const { coordinate_resets: resets, ...others } = serf
   assert.deepEqual(others, {
@@ -36,7 +30,7 @@ test("TestSerfStats, TestSerfState, TestSerf_NumNodes: a lone node under Serf's 
   assert.equal(resets, 0)
   assert.equal(alone.memberCount, 1)
   assert.equal(alone.state, 'alive')
-  const other = await start(t, { nodeName: 'other' })
+  const other = await tolerantMember(t, { nodeName: 'other' })
   await other.join([addressOf(alone)])
   assert.equal(other.memberCount, 2)
   await other.shutdown()
@@ -48,7 +42,7 @@ test("TestSerfStats, TestSerfState, TestSerf_NumNodes: a lone node under Serf's 
 })
 
 test('TestSerf_LocalMember, TestSerfProtocolVersion: own name, tags and version, and new tags at once', async (t) => {
-  const cluster = await start(t, { nodeName: 'me', tags: { role: 'a' }, protocolVersion: 5 })
+  const cluster = await tolerantMember(t, { nodeName: 'me', tags: { role: 'a' }, protocolVersion: 5 })
   const { name, tags, status, delegate } = cluster.localMember()
   assert.deepEqual({ name, tags: { ...tags }, status }, { name: 'me', tags: { role: 'a' }, status: 'alive' })
   assert.deepEqual({ ...delegate }, { min: 1, max: 5, current: 5 })
@@ -59,16 +53,16 @@ test('TestSerf_LocalMember, TestSerfProtocolVersion: own name, tags and version,
 test('TestSerf_reconnect_sameIP: who comes back on the same port of the same address is found without joining', async (t) => {
   const received: string[] = []
   const options = { probeInterval: 100, probeTimeout: 50, suspicionMult: 20, reconnectInterval: 200 }
-  const one = await start(t, { nodeName: 'one', ...options })
+  const one = await tolerantMember(t, { nodeName: 'one', ...options })
   for (const type of ['member-join', 'member-failed', 'member-leave'] as const) {
     one.on(type, ({ members }) => received.push(...members.map(({ name }) => `${type} ${name}`)))
   }
-  const two = await start(t, { nodeName: 'two', ...options })
+  const two = await tolerantMember(t, { nodeName: 'two', ...options })
   const bind = addressOf(two)
   await two.join([addressOf(one)])
   await two.shutdown()
   await until('it failed', () => one.member('two')?.status === 'failed')
-  await start(t, { nodeName: 'two', bind, ...options })
+  await tolerantMember(t, { nodeName: 'two', bind, ...options })
   const ofTwo = () => received.filter((event) => event.endsWith('two'))
   await until('its return is announced', () => ofTwo().length === 3)
   assert.deepEqual(ofTwo(), ['member-join two', 'member-failed two', 'member-join two'])
@@ -76,7 +70,7 @@ test('TestSerf_reconnect_sameIP: who comes back on the same port of the same add
 })
 
 test('reports a restart too fast to be noticed as an update', async (t) => {
-  const one = await start(t, { nodeName: 'one' })
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const updates: unknown[] = []
   const others: string[] = []
   const restarts: unknown[] = []
@@ -92,13 +86,13 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
   })
   one.on('member-failed', () => others.push('failed'))
   one.on('member-leave', () => others.push('leave'))
-  const two = await start(t, { nodeName: 'two', tags: { version: '1' } })
+  const two = await tolerantMember(t, { nodeName: 'two', tags: { version: '1' } })
   const bind = addressOf(two)
   await two.join([addressOf(one)])
   await until('its join is announced', () => (one.member('two')?.statusTime ?? 0) > 0)
   // As after a crash, no member is told.
   await two.shutdown()
-  const again = await start(t, { nodeName: 'two', bind, tags: { version: '2' } })
+  const again = await tolerantMember(t, { nodeName: 'two', bind, tags: { version: '2' } })
   await again.join([addressOf(one)])
   await until('the update', () => updates.length > 0)
   const { address, port } = again.localMember()
@@ -116,8 +110,13 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
 })
 
 test('resolves forceLeave() with the new status of the member', async (t) => {
-  const one = await start(t, { nodeName: 'one', probeInterval: 100, probeTimeout: 50, suspicionMult: 20 })
-  const two = await start(t, { nodeName: 'two' })
+  const one = await tolerantMember(t, {
+    nodeName: 'one',
+    probeInterval: 100,
+    probeTimeout: 50,
+    suspicionMult: 20,
+  })
+  const two = await tolerantMember(t, { nodeName: 'two' })
   await two.join([addressOf(one)])
   await assert.rejects(one.forceLeave('nobody'), { code: 'ERR_UNKNOWN_MEMBER', member: 'nobody' })
   await assert.rejects(one.forceLeave('one'), { code: 'ERR_INVALID_ARGUMENT' })
@@ -132,10 +131,12 @@ test('resolves forceLeave() with the new status of the member', async (t) => {
 })
 
 test('reports members that join together in one event', async (t) => {
-  const one = await start(t, { nodeName: 'one', coalescePeriod: 3_000, quiescentPeriod: 400 })
+  const one = await tolerantMember(t, { nodeName: 'one', coalescePeriod: 3_000, quiescentPeriod: 400 })
   const joins: string[][] = []
   one.on('member-join', ({ members }) => joins.push(members.map(({ name }) => name)))
-  const others = await Promise.all(['two', 'three', 'four'].map((nodeName) => start(t, { nodeName })))
+  const others = await Promise.all(
+    ['two', 'three', 'four'].map((nodeName) => tolerantMember(t, { nodeName })),
+  )
   await Promise.all(others.map((other) => other.join([addressOf(one)])))
   await until('the mirror knows them', () => one.memberCount === 4)
   await until('they are told', () => joins.flat().length >= 4)
@@ -144,7 +145,7 @@ test('reports members that join together in one event', async (t) => {
 })
 
 test('answers stats() and members() inside every listener', async (t) => {
-  const one = await start(t, { nodeName: 'one', threads: 'per-actor' })
+  const one = await tolerantMember(t, { nodeName: 'one', threads: 'per-actor' })
   const answers: Promise<unknown>[] = []
   const seen: number[] = []
   const ask = () => {
@@ -160,7 +161,7 @@ test('answers stats() and members() inside every listener', async (t) => {
   ] as const)
     one.on(type, ask)
   one.on('user-event', ask)
-  const two = await start(t, { nodeName: 'two', tags: { role: 'a' } })
+  const two = await tolerantMember(t, { nodeName: 'two', tags: { role: 'a' } })
   await two.join([addressOf(one)])
   await two.setTags({ role: 'b' })
   await one.userEvent('deploy')

@@ -5,16 +5,10 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions } from '../../../src/index.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { assertNoneLost, Gateway } from '../../helpers/gateway.ts'
-import { addressOf, LOAD_TOLERANT } from '../../helpers/local.ts'
-
-async function member(t: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+import { addressOf } from '../../helpers/local.ts'
+import { tolerantMember } from '../../helpers/members.ts'
 
 /** Starts a service, and returns a function that ends it as `handleSignals` does. */
 async function start(t: TestContext, nodeName: string, seed: string): Promise<() => Promise<void>> {
@@ -26,7 +20,7 @@ async function start(t: TestContext, nodeName: string, seed: string): Promise<()
   await once(server, 'listening')
   const address = server.address()
   const http = typeof address === 'object' ? String(address?.port) : ''
-  const cluster = await member(t, { nodeName, tags: { role: 'web', http } })
+  const cluster = await tolerantMember(t, { nodeName, tags: { role: 'web', http } })
   await cluster.join([seed])
   return async () => {
     await cluster.drain({ until: () => new Promise((resolve) => server.close(resolve)) })
@@ -35,7 +29,7 @@ async function start(t: TestContext, nodeName: string, seed: string): Promise<()
 }
 
 test('loses no request when services drain before they stop', async (t) => {
-  const cluster = await member(t, { nodeName: 'gateway' })
+  const cluster = await tolerantMember(t, { nodeName: 'gateway' })
   const seed = addressOf(cluster)
   const names = ['web-0', 'web-1', 'web-2']
   const ends = await Promise.all(names.map((name) => start(t, name, seed)))

@@ -10,15 +10,13 @@ import { z } from 'zod'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { addressOf } from '../../helpers/local.ts'
+import { startMember } from '../../helpers/members.ts'
 import { freshIp } from '../../helpers/networks/addresses.ts'
 
 const KEYS = ['AAECAwQFBgcICQoLDA0ODw==', 'Dw4NDAsKCQgHBgUEAwIBAA==']
 
-async function member(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ bind: `${freshIp()}:0`, threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const member = (t: TestContext, options: ClusterOptions = {}) =>
+  startMember(t, { bind: `${freshIp()}:0`, ...options })
 
 /** A logger that keeps its warnings. */
 function warned() {

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from 'folkmoot'
 import { freePort, freshIp } from '../../helpers/networks/addresses.ts'
-import { addressOf, listed, startMember } from '../../helpers/processes/pool.ts'
+import { addressOf, listed, threadedMember } from '../../helpers/processes/pool.ts'
 import { WireTap } from '../../helpers/processes/wire-tap.ts'
 
 const quick = {
@@ -21,8 +21,8 @@ test('declares a member dead behind a proxy that accepts connections', async (t)
   const ip = freshIp()
   const bind = `${ip}:${await freePort(ip)}`
   const proxy = await WireTap.start(t, bind)
-  const one = await startMember(t, { nodeName: 'one', ...quick })
-  const two = await startMember(t, { nodeName: 'two', ...quick })
+  const one = await threadedMember(t, { nodeName: 'one', ...quick })
+  const two = await threadedMember(t, { nodeName: 'two', ...quick })
   // No push/pull, in which this member would read that it is a suspect.
   const behind = await Cluster.create({
     nodeName: 'behind',

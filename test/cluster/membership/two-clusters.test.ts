@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterEvent, type ClusterOptions, SubscriptionOverflow } from 'folkmoot'
+import { type Cluster, type ClusterEvent, type ClusterOptions, SubscriptionOverflow } from 'folkmoot'
 import { textOf } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { plant } from '../../helpers/faults/faults.ts'
-import { LOAD_TOLERANT } from '../../helpers/local.ts'
+import { startMember, tolerantMember } from '../../helpers/members.ts'
 import { THREADS } from '../../helpers/scale.ts'
 
 const LAN: ClusterOptions = { label: 'lan', profile: 'lan', encryptionKeys: [new Uint8Array(16).fill(1)] }
@@ -17,11 +17,7 @@ const WAN: ClusterOptions = { label: 'wan', profile: 'wan', encryptionKeys: [new
 
 for (const threads of THREADS) {
   test(`keeps two clusters in one process apart (threads: ${threads})`, async (t) => {
-    const create = async (nodeName: string, pool: ClusterOptions) => {
-      const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', threads, ...pool })
-      t.after(() => cluster.shutdown())
-      return cluster
-    }
+    const create = (nodeName: string, pool: ClusterOptions) => startMember(t, { nodeName, threads, ...pool })
     const lan = [await create('gate', LAN), await create('lan-2', LAN)]
     const wan = [await create('gate', WAN), await create('wan-2', WAN)]
     const place = (cluster: Cluster) => `127.0.0.1:${cluster.localMember().port}`
@@ -67,17 +63,8 @@ for (const threads of THREADS) {
  * injected into the member `gate`.
  */
 async function pool(t: TestContext, name: string, options: ClusterOptions) {
-  const create = async (nodeName: string, more: ClusterOptions = {}) => {
-    const cluster = await Cluster.create({
-      bind: '127.0.0.1:0',
-      ...LOAD_TOLERANT,
-      label: name,
-      nodeName,
-      ...more,
-    })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
+  const create = (nodeName: string, more: ClusterOptions = {}) =>
+    tolerantMember(t, { threads: 'per-actor', label: name, nodeName, ...more })
   const faults = plant(`${name}-gate`)
   const gate = await create(`${name}-gate`, options)
   const peer = await create(`${name}-peer`)

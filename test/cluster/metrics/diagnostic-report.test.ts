@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import { startMember } from '../../helpers/members.ts'
 
 interface Report {
   header: { networkInterfaces?: unknown }
@@ -16,8 +16,7 @@ for (const [threads, count] of [
   ['one', 1],
 ] as const) {
   test(`leaves the network out of the reports of threads with threads: '${threads}'`, async (t) => {
-    const cluster = await Cluster.create({ nodeName: 'reported', bind: '127.0.0.1:0', threads })
-    t.after(() => cluster.shutdown())
+    await startMember(t, { nodeName: 'reported', threads })
     const text = JSON.stringify(process.report.getReport())
     const { workers }: Report = JSON.parse(text)
     assert.equal(workers.length, count)

@@ -13,7 +13,7 @@ import {
   MeterProvider,
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics'
-import { Cluster, type ClusterOptions, type Metric } from 'folkmoot'
+import type { ClusterOptions, Metric } from 'folkmoot'
 import * as opentelemetry from 'folkmoot/metrics/opentelemetry'
 import * as prometheus from 'folkmoot/metrics/prometheus'
 import { pino } from 'pino'
@@ -21,6 +21,7 @@ import { Counter, type OpenMetricsContentType, type PrometheusContentType, Regis
 import { metricsOf } from '../../../src/metrics/metrics.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { eventually } from '../../helpers/eventually.ts'
+import { startMember } from '../../helpers/members.ts'
 import {
   checkOpenMetrics,
   checkPrometheusText,
@@ -28,11 +29,8 @@ import {
   withoutPromtool,
 } from '../../helpers/promtool.ts'
 
-async function lone(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ nodeName: 'lone', bind: '127.0.0.1:0', threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
+const lone = (t: TestContext, options: ClusterOptions = {}) =>
+  startMember(t, { nodeName: 'lone', ...options })
 
 test('exports all metrics to a registry of prom-client', async (t) => {
   const cluster = await lone(t, { metricLabels: { service: 'a "quoted" one' } })

@@ -9,10 +9,11 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Cluster, type Metric } from '../../../src/index.ts'
+import type { Cluster, Metric } from '../../../src/index.ts'
 import { LoneGossip } from '../../helpers/actors/gossip-alone.ts'
 import { folderOf, LOAD_TOLERANT } from '../../helpers/local.ts'
 import { until } from '../../helpers/malformed-input.ts'
+import { startMember } from '../../helpers/members.ts'
 
 /** The metrics of Serf. Its samples and timers are histograms here. */
 const SERF: Record<string, Metric['type']> = {
@@ -52,11 +53,7 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
     probeTimeout: 25,
     suspicionMult: 40,
   } as const
-  const start = async (nodeName: string, more: object = {}) => {
-    const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', ...options, ...more })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
+  const start = (nodeName: string, more: object = {}) => startMember(t, { nodeName, ...options, ...more })
   // A damaged snapshot is replaced, like one that has grown too long.
   writeFileSync(join(folder, 'snapshot'), 'clock: many\n')
   const one = await start('one', { snapshotPath: join(folder, 'snapshot') })

@@ -1,10 +1,11 @@
 /** A small mixed cluster: two Serf agents that know each other, and members to add to them. */
 
 import type { TestContext } from 'node:test'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import type { Cluster, ClusterOptions } from 'folkmoot'
 import { LINKS_MARK } from '../../../src/wire/messages/link-opener.ts'
 import { eventually } from '../eventually.ts'
 import { addressOf } from '../local.ts'
+import { startMember } from '../members.ts'
 import { freshIp } from '../networks/addresses.ts'
 import { IS_RELEASE } from '../scale.ts'
 import { SerfAgent, type SerfMember, withoutSerf } from './serf-agent.ts'
@@ -44,16 +45,14 @@ export async function twoAgents(t: Scope, profile: 'local' | 'lan' = 'lan'): Pro
   return [one, two]
 }
 
-/** A member in this process, with its own address. It is shut down after the test. */
-export async function startMember(t: Scope, options: ClusterOptions): Promise<Cluster> {
-  const member = await Cluster.create({ bind: `${freshIp()}:0`, ...options })
-  t.after(() => member.shutdown())
-  return member
+/** A member with its own IP address, which runs its actors in threads by default. */
+export function threadedMember(t: Scope, options: ClusterOptions): Promise<Cluster> {
+  return startMember(t, { bind: `${freshIp()}:0`, threads: 'per-actor', ...options })
 }
 
 /** A member that starts no threads, and declares no member failed because the machine is busy. */
 export function lightMember(t: Scope, options: ClusterOptions): Promise<Cluster> {
-  return startMember(t, { threads: 'none', suspicionMult: 100, ...options })
+  return threadedMember(t, { threads: 'none', suspicionMult: 100, ...options })
 }
 
 /** Joins the member to the first agent, and waits until it and all agents list each other. */

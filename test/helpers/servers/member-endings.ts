@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import type { Leading } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
+import { startMember } from '../members.ts'
 import type { Scope } from './programs.ts'
 
 /** So long that only a released lock lets the next one lead during the test. */
@@ -13,13 +13,8 @@ const ttl = 600_000
 export function testMemberEndings(start: (t: Scope) => Promise<Leading>): void {
   test('the term ends when its member drains, leaves or shuts down', async (t) => {
     const store = await start(t)
-    const member = async () => {
-      const cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
-      t.after(() => cluster.shutdown())
-      return cluster
-    }
     for (const end of ['drain', 'leave', 'shutdown'] as const) {
-      const cluster = await member()
+      const cluster = await startMember(t)
       let signal: AbortSignal | undefined
       const leading = store.lead(
         end,
@@ -34,7 +29,7 @@ export function testMemberEndings(start: (t: Scope) => Promise<Leading>): void {
       await Promise.race([leading, eventually('it leads', () => signal)])
       const lead = () => store.lead(end, () => assert.fail('it leads'), { cluster, ttl })
       const waiting = assert.rejects(lead(), { code: 'ERR_CLUSTER_LEFT' })
-      const next = store.lead(end, ({ token }) => token, { cluster: await member(), ttl })
+      const next = store.lead(end, ({ token }) => token, { cluster: await startMember(t), ttl })
       await cluster[end]()
       await eventually(`the signal aborts at ${end}()`, () => signal?.aborted)
       await waiting
@@ -43,7 +38,7 @@ export function testMemberEndings(start: (t: Scope) => Promise<Leading>): void {
     }
 
     // A member allows 1,024 waits, and each call would need three.
-    const cluster = await member()
+    const cluster = await startMember(t)
     const signal = AbortSignal.abort(new Error('not now'))
     for (let i = 0; i < 400; i++)
       await assert.rejects(
