@@ -23,3 +23,7 @@ export async function packedSimulate(): Promise<typeof import('folkmoot/simulato
 export function packedSocketIo(): Promise<typeof import('folkmoot/socket.io')> {
   return import(new URL('socket.io.js', LIBRARY).href)
 }
+
+export function packedPresence(): Promise<typeof import('folkmoot/presence')> {
+  return import(new URL('presence.js', LIBRARY).href)
+}

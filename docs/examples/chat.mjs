@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { Cluster, handleSignals } from 'folkmoot'
+import { presence } from 'folkmoot/presence'
 import { createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
 
@@ -13,46 +14,29 @@ const server = createServer((_request, response) => response.setHeader('content-
 // Without HTTP long-polling, a load balancer needs no sticky sessions.
 const io = new Server(server, { adapter: await createAdapter(cluster), transports: ['websocket'] })
 
-let isRefreshing = false
-let isOutdated = false
+// Each connection is an entry under the name of its user. The entries of a crashed instance vanish.
+const online = await presence(cluster, 'online')
+const users = () => [...online.keys()].sort()
 
-/** Sends the list of all users to the clients of this instance. No instance stores the list. */
-async function refreshOnline() {
-  isOutdated = true
-  if (isRefreshing) return
-  isRefreshing = true
-  while (isOutdated) {
-    isOutdated = false
-    try {
-      const sockets = await io.fetchSockets()
-      io.local.emit('online', sockets.map(({ data }) => data.user).sort())
-    } catch {
-      isOutdated = true // An instance has not responded for 5 s.
-    }
-  }
-  isRefreshing = false
-}
-
-function announcePresence() {
-  io.serverSideEmit('presence')
-  refreshOnline()
-}
-
-io.on('presence', refreshOnline)
-// An instance that crashes cannot announce that its users are gone.
-cluster.on('resync', refreshOnline)
+let timer
+online.on('change', () => {
+  // Every instance gets every change, so each notifies only its own clients.
+  timer ??= setTimeout(() => {
+    timer = undefined
+    io.local.emit('online', users())
+  }, 100)
+})
 
 io.on('connection', (socket) => {
   const name = socket.handshake.auth.user
   const user = typeof name === 'string' ? name.slice(0, 40) : 'anonymous'
-  socket.data.user = user
   socket.on('message', (text, ack) => {
     if (typeof text !== 'string') return
     io.emit('message', { user, text })
     if (typeof ack === 'function') ack()
   })
-  socket.on('disconnect', announcePresence)
-  announcePresence()
+  socket.on('disconnect', online.add(user, null).remove)
+  socket.emit('instance', NAME)
 })
 
 // Clients are disconnected before the member leaves, so they receive broadcasts until then.

@@ -3,7 +3,7 @@
 import { type ActorName, InvalidArgument } from '../errors/errors.ts'
 import type { HistoryEntry } from '../mail/history-entry.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
-import { flatten, type Report } from '../util/counters.ts'
+import { flatten, joinReports, type Report } from '../util/counters.ts'
 import type { Ask } from './actor-client.ts'
 
 /** Counters and gauges by name, of each actor. */
@@ -36,10 +36,16 @@ const SERF_STATS = [
 export class ClusterStats {
   readonly #ask: Ask
   readonly #linksReport: () => Report
+  readonly #addOns = new Set<() => Report>()
 
   constructor(ask: Ask, linksReport: () => Report) {
     this.#linksReport = linksReport
     this.#ask = ask
+  }
+
+  add(report: () => Report): () => void {
+    this.#addOns.add(report)
+    return () => this.#addOns.delete(report)
   }
 
   async stats(): Promise<Stats> {
@@ -67,7 +73,8 @@ export class ClusterStats {
     ])
     const metrics = metricsOf(reports, labels)
     const ofMember = isShared ? metrics.map((metric): Metric => ({ ...metric, shared: true })) : metrics
-    const ofProcess = metricsOf(new Map([['main', this.#linksReport()]]), labels)
+    const main = [...this.#addOns].reduce((all, report) => joinReports(all, report()), this.#linksReport())
+    const ofProcess = metricsOf(new Map([['main', main]]), labels)
     return [...ofMember, ...ofProcess].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 

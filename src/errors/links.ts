@@ -71,3 +71,13 @@ export class MessageTooLarge extends FolkmootError {
     this.limit = limit
   }
 }
+
+/** This process has reached a limit of one presence. The call did nothing. */
+export class PresenceFull extends FolkmootError {
+  readonly limit: number
+
+  constructor(call: string, limit: number, unit: string) {
+    super('ERR_PRESENCE_FULL', `${call}: a process can have at most ${limit} ${unit} in one presence`)
+    this.limit = limit
+  }
+}

@@ -73,6 +73,17 @@ export const METRIC_HELP = {
   'folkmoot.links.requests.failed': 'Requests of this process that failed, by reason.',
   'folkmoot.links.requests.pending': 'Requests of this process that wait for a response.',
   'folkmoot.links.request.ms': 'Time from a call of request() to its response, in milliseconds.',
+  'folkmoot.presence.entries': 'Entries that this process lists, by presence.',
+  'folkmoot.presence.entries.own': 'Entries that this process has added, by presence.',
+  'folkmoot.presence.peers': 'Other processes that have opened the presence.',
+  'folkmoot.presence.unreachable': 'Live members whose entries are missing or may be outdated, by presence.',
+  'folkmoot.presence.pages.sent': 'Pages of changes sent, counted once per reader, by presence.',
+  'folkmoot.presence.pages.received': 'Pages of changes applied, by presence.',
+  'folkmoot.presence.loads': 'Times that all entries of another process were loaded, by presence.',
+  'folkmoot.presence.timeouts':
+    'Times that the entries of a process were hidden after 30 s without a response, by presence.',
+  'folkmoot.presence.dropped':
+    'Malformed pages and polls, and entries that were invalid or beyond a limit, by presence and reason.',
 
   'folkmoot.members': 'Known members, in any status.',
   'folkmoot.members.by_status': 'Members by status: alive, leaving, left or failed.',

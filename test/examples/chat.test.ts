@@ -73,7 +73,7 @@ test('loses no message in a rolling restart, and drops the users of a killed ins
   t.diagnostic(`the list was right after ${Math.round(performance.now() - killedAt)} ms`)
 
   await t.test('shows messages and users in a browser', { skip: withoutBrowser }, async (t) => {
-    const page = await open(t, `${instances[2].url}/?user=<b>dan`)
+    const page = await open(t, `${instances[2].url}/?user=<b>dan`, { viewport: { width: 375, height: 667 } })
     const shows = (list: string, texts: string[]) =>
       eventually(
         `${list} shows ${texts}`,
@@ -85,6 +85,17 @@ test('loses no message in a rolling restart, and drops the users of a killed ins
     await eventually('Bob has the message', () => clients[1].received.includes('<i>hello'))
     clients[1].socket.emit('message', 'welcome')
     await shows('#messages', ['<b>dan: <i>hello', 'bob: welcome'])
+    assert.equal(await page.getByRole('status').textContent(), `Connected to ${instances[2].name} as <b>dan`)
+
+    for (let i = 0; i < 40; i++)
+      clients[1].socket.emit('message', i % 9 === 0 ? 'long'.repeat(30) : `line ${i}`)
+    const last = page.getByText('line 39')
+    await last.waitFor()
+    for (const element of [last, page.getByRole('button', { name: 'Send' })]) {
+      const { x, y, width, height } = (await element.boundingBox()) ?? assert.fail('it is hidden')
+      assert.ok(x + width <= 375 && y + height <= 667, `it ends at ${x + width}, ${y + height}`)
+    }
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 375)
     await instances[1].kill()
     await shows('#online', ['<b>dan', 'cay'])
   })

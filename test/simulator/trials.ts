@@ -4,6 +4,8 @@ import { ON_BAD_NETWORK, playBurst, WHOLE } from './events/event-bursts.ts'
 import { LeadBroken, runLead } from './leaders/run.ts'
 import { runLinks } from './links/run.ts'
 import { runSharedLinks } from './links/shared-run.ts'
+import { runPresence } from './presence/run.ts'
+import { Broken } from './presence/user.ts'
 
 const QUIET: Scenario = {
   seed: 1,
@@ -61,6 +63,15 @@ export const TRIALS = {
       return undefined
     } catch (error) {
       if (error instanceof LeadBroken) return error.rule
+      throw error
+    }
+  },
+  async presence(seed: number): Promise<string | undefined> {
+    try {
+      await runPresence(seed)
+      return undefined
+    } catch (error) {
+      if (error instanceof Broken) return error.rule
       throw error
     }
   },

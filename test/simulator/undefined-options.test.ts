@@ -8,6 +8,7 @@ import type { ConsulOptions } from 'folkmoot/consul'
 import type { DashboardOptions } from 'folkmoot/dashboard'
 import type { EtcdOptions, LeadOptions } from 'folkmoot/etcd'
 import type { PostgresOptions } from 'folkmoot/postgres'
+import type { PresenceOptions } from 'folkmoot/presence'
 import { type SimulationOptions, simulate } from 'folkmoot/simulator'
 import type { AdapterOptions } from 'folkmoot/socket.io'
 import { BOUNDS } from '../../src/options/defaults.ts'
@@ -48,6 +49,7 @@ type AllOptions =
   | EtcdOptions
   | LeadOptions
   | PostgresOptions
+  | PresenceOptions
   | ServeOptions
   | SimulationOptions
 

@@ -52,6 +52,7 @@ const ALL: folkmoot.FolkmootError[] = [
   new folkmoot.JoinUnconfirmed('firewall', 'no packet comes back', outcomes),
   new folkmoot.KeyOperationFailed('use', result),
   new folkmoot.MessageTooLarge('publish', 17_000_000, 2 ** 24),
+  new folkmoot.PresenceFull('add', 1_000_000, 'entries'),
   new folkmoot.NoResponse('web-2', 'no ack'),
   new folkmoot.OriginUnnamed(),
   new folkmoot.PacketTooLarge(1500, 1400),

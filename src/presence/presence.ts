@@ -1,0 +1,134 @@
+/** One presence of a process: its API, its events and its lifetime. */
+import { EventEmitter } from 'node:events'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { MemberFilter } from '../cluster/event-types.ts'
+import { INTERNALS } from '../cluster/internals.ts'
+import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
+import type { StandardSchema } from '../typed/standard-schema.ts'
+import { Counters } from '../util/counters.ts'
+import type { PresenceContext } from './context.ts'
+import { Entries } from './entries.ts'
+import { Owner } from './owner.ts'
+import { Peers } from './peers.ts'
+import { TICK_MS } from './protocol.ts'
+import { register } from './registry.ts'
+import type { InvalidEntry, Presence, PresenceEntry, PresenceEvents, PresenceHandle } from './types.ts'
+
+export class OpenPresence extends EventEmitter<PresenceEvents> implements Presence {
+  readonly #context: PresenceContext & { isClosed: boolean }
+  readonly #entries = new Entries(() => this.listenerCount('change') > 0)
+  readonly #owner: Owner
+  readonly #peers: Peers
+  readonly #cleanups: (() => void)[]
+  /** The events of a listener's own changes wait here, so that all listeners get one order. */
+  readonly #emits: (() => void)[] = []
+  #lastTurn = Promise.resolve()
+
+  constructor(cluster: Cluster, name: string, filter: MemberFilter, schema: StandardSchema | undefined) {
+    super()
+    const topic = `folkmoot.presence/${name}`
+    const counters = new Counters()
+    const label = `presence=${name}`
+    this.#context = {
+      cluster,
+      topic,
+      schema,
+      entries: this.#entries,
+      isClosed: false,
+      emit: (invalid = []) => this.#emit(invalid),
+      count: (what) => counters.add(`presence.${what}{${label}}`),
+      dropped: (reason) => counters.add(`presence.dropped{${label},reason=${reason}}`),
+      turn: () => {
+        this.#lastTurn = this.#lastTurn.then(() => new Promise((resolve) => setImmediate(resolve)))
+        return this.#lastTurn
+      },
+    }
+    this.#owner = new Owner(this.#context)
+    this.#peers = new Peers(this.#context, this.#owner, filter)
+    const report = () =>
+      counters.report({
+        [`presence.entries{${label}}`]: this.size,
+        [`presence.entries.own{${label}}`]: this.#owner.size,
+        [`presence.peers{${label}}`]: this.#peers.size,
+        [`presence.unreachable{${label}}`]: this.unreachable.length,
+      })
+    this.#cleanups = [
+      register(cluster, topic, this.#peers),
+      cluster.subscribe(topic, (message) => this.#peers.receive(message)).close,
+      cluster[INTERNALS].addMetrics(report),
+    ]
+    const timer = setInterval(() => this.#tick(), TICK_MS).unref()
+    this.#cleanups.push(() => clearInterval(timer))
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  get unreachable(): string[] {
+    return this.#peers.unreachable
+  }
+
+  load(): Promise<void> {
+    return this.#peers.load()
+  }
+
+  add(key: string, value: unknown): PresenceHandle {
+    if (this.#context.cluster.state === 'shutdown') throw new ClusterClosed('add')
+    if (this.#context.isClosed) throw new InvalidArgument('add: the presence is closed')
+    return this.#owner.add(key, value)
+  }
+
+  get(key: string): PresenceEntry[] {
+    return this.#entries.get(key)
+  }
+
+  count(key: string): number {
+    return this.#entries.count(key)
+  }
+
+  keys(): IterableIterator<string> {
+    return this.#entries.keys()
+  }
+
+  close(): void {
+    this.#context.isClosed = true
+    for (const cleanup of this.#cleanups.splice(0)) cleanup()
+    this.#peers.close()
+    this.#owner.close()
+    this.#entries.clear()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  #tick(): void {
+    if (this.#context.cluster.state === 'shutdown') return this.close()
+    this.#owner.tick()
+    this.#peers.tick()
+  }
+
+  #emit(invalid: readonly InvalidEntry[]): void {
+    const emits = this.#emits
+    const isEmitting = emits.length > 0
+    for (const change of this.#entries.takeChanges()) emits.push(() => this.emit('change', change))
+    for (const entry of invalid) emits.push(() => this.emit('invalid', entry))
+    if (isEmitting || emits.length === 0) return
+    this.#context.cluster[INTERNALS].inContext(() => {
+      for (const emit of emits) if (!this.#context.isClosed) callOrRaise(emit)
+    })
+    emits.length = 0
+  }
+}
+
+/** A listener's error becomes an uncaught exception, and does not interrupt the change. */
+function callOrRaise(run: () => void): void {
+  try {
+    run()
+  } catch (error) {
+    setImmediate(() => {
+      throw error
+    })
+  }
+}

@@ -1,0 +1,28 @@
+/** The guarantees of presence under random faults. planted-bugs.test.ts proves that the rules can fail. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
+import { seedRange } from '../campaign/stored-seeds.ts'
+import { FAULT_NAMES, runPresence } from './run.ts'
+
+const SEEDS = scaled(IS_RELEASE ? 1_000 : 24)
+
+test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
+  const sums: Record<string, number> = {}
+  const failures: string[] = []
+  for (const seed of seedRange((SEED - 1) * SEEDS + 1, SEEDS)) {
+    try {
+      for (const [name, count] of Object.entries(await runPresence(seed)))
+        sums[name] = (sums[name] ?? 0) + count
+    } catch (error) {
+      failures.push(`seed ${seed}: ${error}`)
+    }
+  }
+  t.diagnostic(JSON.stringify(sums))
+  assert.deepEqual(failures, [])
+  const expected = [...FAULT_NAMES, 'messages-lost', 'member-restart', 'member-failed', 'hidden']
+  assert.deepEqual(
+    expected.filter((name) => sums[name] === undefined),
+    [],
+  )
+})
