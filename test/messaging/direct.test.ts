@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Cluster, RequestFailed } from 'folkmoot'
@@ -116,6 +116,19 @@ test('keeps a link where it is behind a firewall that drops the direct port', {
   const { stdout, stderr } = await run(process.execPath, modulePath('test/messaging/firewalled-program.ts'))
   assert.deepEqual([JSON.parse(stdout), stderr], [{ paths: ['relayed'], dials: 1, log: [] }, ''])
   assert.match((await run('nft', 'list ruleset')).stdout, /packets [1-9]/)
+})
+
+test('keeps a link where it is if another program has the fixed port', async (t) => {
+  const other = createServer(() => assert.fail('a connection')).listen(0, '127.0.0.1')
+  t.after(() => other.close())
+  await once(other, 'listening')
+  const receiver = await localMember(t, 'receiver', { directPort: Object(other.address()).port })
+  const caller = await localMember(t, 'caller')
+  receiver.subscribe('echo', ({ payload }) => payload)
+  await caller.join([addressOf(receiver)])
+  let requests = 0
+  assert.equal(await echoUntil(caller, 'receiver', () => ++requests > 500), undefined)
+  assert.deepEqual(outboundPaths(caller), ['relayed'])
 })
 
 test('rejects an invalid directPort', async () => {

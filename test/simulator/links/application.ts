@@ -50,6 +50,7 @@ export interface Surroundings {
 
 export function applicationOn(cluster: Cluster, process: string, record: (fact: Fact) => void): Application {
   cluster.on('messages-lost', ({ source }) => record({ type: 'messages-lost', source }))
+  cluster.on('resync', ({ members }) => record({ type: 'resync', members }))
   cluster.on('member-failed', ({ members }) => {
     for (const { name } of members) record({ type: 'member-failed', member: name })
   })

@@ -29,6 +29,8 @@ export type Fact =
   | { type: 'handled' | 'signal'; id: string }
   | { type: 'messages-lost'; source: string }
   | { type: 'member-failed'; member: string }
+  /** Without `members`, it concerns all. */
+  | { type: 'resync'; members: readonly string[] | undefined }
   | { type: 'drain' | 'drained' | 'leave' | 'shutdown' }
   | { type: 'dialled'; links: number }
   /** The start of faults, and the time at which the cluster has recovered. They have no process. */

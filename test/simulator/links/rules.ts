@@ -160,6 +160,17 @@ export const TIMING: Rules = {
         yield `${process} reported a loss from ${source}`
   },
 
+  *'3: resync follows the last messages that an ended publisher has lost'(history) {
+    for (const { message, receiver, closed } of undelivered(history)) {
+      if (closed !== undefined || history.endOf(receiver) !== Number.POSITIVE_INFINITY) continue
+      const source = history.memberOf(message.process)
+      const isReported = history
+        .by('resync', receiver)
+        .some(({ index, members }) => index > message.index && (members?.includes(source) ?? true))
+      if (!isReported) yield `${receiver} missed ${message.id}`
+    }
+  },
+
   *'4: in a healthy cluster a request has the result of its handler'(history) {
     for (const [{ id, at, expected }, response] of exchanges(history)) {
       if (response.outcome !== expected && history.isCalm(at, response.at))

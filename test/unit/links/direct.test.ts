@@ -159,3 +159,58 @@ test('ends a moved link whose first connection is closed, also if the peer goes 
   await stream(12_000, () => direct.isClosed)
   assert.deepEqual([direct.isClosed, resultOf(await world.outcome(request))], [true, 'broken, may have run'])
 })
+
+test('stays on the first connection if the caller is blocked until the offer has expired', async () => {
+  const { world, a, stream, assertComplete } = await scene()
+  await stream(100, () => world.listeners.size > 0)
+  a.block()
+  await world.run(6_000)
+  assert.equal(world.listeners.size, 0)
+  a.unblock()
+  await stream(100)
+  await assertComplete()
+  assert.deepEqual(pathsOf(a), ['relayed'])
+})
+
+test('completes a move without further traffic, and settles the requests from before it', async () => {
+  const { world, a, b, stream } = await scene()
+  const signals: AbortSignal[] = []
+  b.subscribe('slow', async ({ signal }) => {
+    signals.push(signal)
+    await world.sleep(200)
+    return 'late'
+  })
+  const requests = [1_000, 150].map((timeout) =>
+    a.request('b', 'slow', '', { timeout }).catch((error) => error),
+  )
+  await stream(100, () => world.listeners.size > 0)
+  await world.run(10)
+  assert.deepEqual([pathsOf(a), pathsOf(b)], [['direct'], ['direct']])
+  await world.run(1_000)
+  assert.deepEqual(
+    [(await Promise.all(requests)).map(resultOf), signals.map(({ aborted }) => aborted)],
+    [
+      ['late', 'timeout, may have run'],
+      [false, true],
+    ],
+  )
+})
+
+test('moves a link whose window is always full', async () => {
+  const { world, a, b } = await scene()
+  world.bytesPerMs = 10_000
+  b.subscribe('bulk', () => undefined)
+  for (let i = 0; i < 20; i++) void a.publish('bulk', new Uint8Array(MiB))
+  await world.run(10_000, () => pathsOf(a)[0] === 'direct')
+  assert.ok(a.links.describe()[0].queuedBytes > 10 * MiB)
+  await world.run(10_000)
+  assert.equal(b.stats['links.messages.received'], 20)
+})
+
+test('serves the offers to many callers with one port', async () => {
+  const { world } = await scene()
+  const callers = numbers(20).map((name) => world.add(name))
+  for (let i = 0; i < 30; i++)
+    await world.outcome(Promise.all(callers.map((one) => one.request('b', 'echo'))))
+  assert.deepEqual([new Set(callers.flatMap(pathsOf)), world.lastPort], [new Set(['direct']), 10_001])
+})
