@@ -99,7 +99,9 @@ function rowOf(payload: string, adapter: AdapterName, samples: readonly Sample[]
 function aimsOf(payload: string, ours: readonly Sample[], theirs: readonly Sample[]): Aim[] {
   const rate = ratios(valuesOf(ours, 'rate'), valuesOf(theirs, 'rate'))
   const cpu = ratios(valuesOf(ours, 'cpu'), valuesOf(theirs, 'cpu'))
+  const latency = ratios(valuesOf(ours, 'latency'), valuesOf(theirs, 'latency'))
   return [
+    aim(`${payload}: no more latency than with Redis`, formatCell(latency), latency.median <= 1),
     aim(
       `${payload}: at least ${RATE_AIM} times the broadcasts/s of Redis`,
       formatCell(rate),
@@ -117,7 +119,7 @@ async function run({ size, log }: Context): Promise<Result> {
     method:
       'Three Socket.IO servers on loopback, unencrypted. One broadcasts a string to a room, and each of the ' +
       'other two has a WebSocket client in it. The clients run in a fourth process. ' +
-      `@socket.io/redis-adapter uses ioredis and Redis ${version}.`,
+      `@socket.io/redis-adapter uses node-redis and Redis ${version}.`,
     tables: [],
     plots: [],
     aims: [],

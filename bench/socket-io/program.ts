@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { createAdapter as createRedisAdapter } from '@socket.io/redis-adapter'
-import { Redis } from 'ioredis'
+import { createClient } from 'redis'
 import { Server } from 'socket.io'
 import { io as connect } from 'socket.io-client'
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
@@ -33,9 +33,10 @@ function count(sentAt: number): void {
 /** The adapter, and the port that the next server connects to. */
 async function adapterOf(name: AdapterName, port: number) {
   if (name === 'Redis') {
-    const [publisher, subscriber] = [new Redis(port, HOST), new Redis(port, HOST)]
-    await Promise.all([once(publisher, 'ready'), once(subscriber, 'ready')])
-    return { adapter: createRedisAdapter(publisher, subscriber), port }
+    // A timer for each command would slow node-redis down.
+    const client = () =>
+      createClient({ socket: { host: HOST, port }, commandOptions: { timeout: 0 } }).connect()
+    return { adapter: createRedisAdapter(await client(), await client()), port }
   }
   const seeds = port === 0 ? [] : [`${HOST}:${port}`]
   const cluster = await PackedCluster.create({ nodeName: `server-${process.pid}`, bind: `${HOST}:0`, seeds })
