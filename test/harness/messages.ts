@@ -1,14 +1,17 @@
-/** The messages of made-up clusters. Member `i` is always the same. */
+/** The messages of fake clusters. Member `i` is always the same. */
 
+import { Counters } from '../../src/util/counters.ts'
+import { PacketReader } from '../../src/wire/framing/packet.ts'
 import { MESSAGE, STATE } from '../../src/wire/message-types.ts'
 import {
   type AliveFields,
   writeAlive,
   writePushPullHeader,
   writePushPullNode,
+  writeSuspect,
 } from '../../src/wire/messages/claim.ts'
 import { writePushPullState } from '../../src/wire/messages/push-pull-state.ts'
-import { type Origin, writeUserEvent } from '../../src/wire/messages/user-events.ts'
+import { type Origin, writeLeave, writeUserEvent } from '../../src/wire/messages/user-events.ts'
 import { Writer } from '../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../src/wire/tags.ts'
 import { utf8 } from './text.ts'
@@ -17,6 +20,14 @@ import { utf8 } from './text.ts'
 export const EVENT_NAME = 'deploy'
 /** Slots of the ring of events in a push/pull. */
 const RING = 512
+export const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)
+
+export const ipv4Bytes = (ip: string) => Uint8Array.from(ip.split('.').map(Number))
+
+/** Reads packets without a label or encryption. They may be compressed. */
+export function plainPacketReader(handle: ConstructorParameters<typeof PacketReader>[2]): PacketReader {
+  return new PacketReader({ compression: false, label: new Uint8Array(0) }, new Counters(), handle)
+}
 
 /** `one`: all members have 127.0.0.1. `many`: only the first does, and the others have their own loopback addresses. */
 export type Hosts = 'one' | 'many'
@@ -31,7 +42,7 @@ function member(i: number, port: number, hosts: Hosts = 'one') {
         : Uint8Array.of(127, 200 + (i >> 16), i >> 8, i),
     port,
     meta: encodeTags({ role: 'web', dc: `east-${i % 5}` }, 5),
-    versions: Uint8Array.of(1, 5, 2, 2, 5, 5),
+    versions: VERSIONS,
   }
 }
 
@@ -45,9 +56,28 @@ export function updateMessage(i: number, port: number): Uint8Array {
   return alive({ ...member(i, port), incarnation: 2, meta: encodeTags({ role: 'web', version: '2' }, 5) })
 }
 
-function alive(fields: AliveFields): Uint8Array {
+export function alive(fields: AliveFields): Uint8Array {
   const writer = new Writer()
   writeAlive(writer.reset(), fields)
+  return writer.copy()
+}
+
+/** A suspect or dead message. */
+export function claim(
+  type: Parameters<typeof writeSuspect>[1],
+  name: string,
+  incarnation: number,
+  from: string,
+): Uint8Array {
+  const writer = new Writer()
+  writeSuspect(writer.reset(), type, { incarnation, name: utf8(name), from: utf8(from) })
+  return writer.copy()
+}
+
+export function leaveIntent(name: string, lamportTime: number): Uint8Array {
+  const writer = new Writer()
+  writer.reset().byte(MESSAGE.user)
+  writeLeave(writer, { lamportTime, name: utf8(name), prune: false })
   return writer.copy()
 }
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
-import { Pinger } from '../helpers/processes/pinger.ts'
+import { pingInProcess } from '../helpers/processes/pinger-process.ts'
 import {
   DETECTING,
   lightMember,
@@ -50,7 +50,7 @@ describe('a busy host', { skip: withoutSerf }, () => {
     const received = memberEvents(observer)
 
     const resumes = hosts.map((host) => host.hang())
-    const pinger = await Pinger.start(t, hosts)
+    const pinger = await pingInProcess(t, hosts)
     for (const agent of agents) await agent.sees(exposed.name, 'failed')
     await listed(observer, exposed.name, 'failed')
     const acks = await pinger.stop()
@@ -73,7 +73,7 @@ describe('a busy host', { skip: withoutSerf }, () => {
     test(`is never suspected with its own threads (work: ${work})`, async (t) => {
       const agents = await twoAgents(t)
       const hosts = await Promise.all([startHost(t, agents, 'per-actor'), startHost(t, agents, 'none')])
-      const pinger = await Pinger.start(t, hosts)
+      const pinger = await pingInProcess(t, hosts)
       await Promise.all(hosts.map((host) => host.work(work, BUSY_MS)))
       const [isolated, exposed] = await pinger.stop()
       t.diagnostic(JSON.stringify([isolated, exposed]))

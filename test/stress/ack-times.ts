@@ -1,11 +1,6 @@
 /** Pings a member from the scenario's process, and measures the times until its acks. */
-import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
-import { Counters } from '../../src/util/counters.ts'
-import { PacketReader } from '../../src/wire/framing/packet.ts'
-import { encodeTree } from '../../src/wire/index.ts'
-import { MESSAGE } from '../../src/wire/message-types.ts'
-import { readAck } from '../../src/wire/messages/pings.ts'
+
+import { Pinger, type PingTarget } from '../harness/pinger.ts'
 import { quantile } from '../harness/report/statistics.ts'
 import type { StressPool } from './pool.ts'
 
@@ -22,36 +17,12 @@ export interface AckTimes {
   p99: number
 }
 
-export async function ackTimes(
-  pool: StressPool,
-  { name, address }: { name: string; address: string },
-  until: number,
-): Promise<AckTimes> {
-  const [ip, port] = address.split(':')
-  const socket = createSocket('udp4').bind(0, pool.places.own)
-  await once(socket, 'listening')
-  const sentAt = new Map<number, number>()
-  const times: number[] = []
-  const framing = { compression: false, label: new Uint8Array(0) }
-  const reader = new PacketReader(framing, new Counters(), (type, packet, start, end) => {
-    const seqNo = type === MESSAGE.ack ? (readAck(packet, start, end)?.seqNo ?? 0) : 0
-    const at = sentAt.get(seqNo)
-    if (at !== undefined) times.push(performance.now() - at)
-    sentAt.delete(seqNo)
-  })
-  socket.on('message', (packet) => reader.read(packet))
-  let pings = 0
-  await pool.evenly(PINGS_PER_SECOND, until, () => {
-    pings += 1
-    sentAt.set(pings, performance.now())
-    socket.send(
-      encodeTree({ type: 'message', name: 'ping', fields: { Node: name, SeqNo: pings } }),
-      Number(port),
-      ip,
-    )
-  })
+export async function ackTimes(pool: StressPool, target: PingTarget, until: number): Promise<AckTimes> {
+  const pinger = await Pinger.open(target, { sourceIp: pool.places.own })
+  await pool.evenly(PINGS_PER_SECOND, until, () => pinger.ping())
   await pool.pause(LAST_ACKS_MS, LAST_ACKS_MS)
-  socket.close()
+  pinger.close()
+  const times = pinger.acks.map(({ ms }) => ms)
   const [p50, p90, p99] = [0.5, 0.9, 0.99].map((share) => Math.round(quantile(times, share) * 100) / 100)
-  return { pings, unanswered: sentAt.size, p50, p90, p99 }
+  return { pings: pinger.sent, unanswered: pinger.sent - times.length, p50, p90, p99 }
 }

@@ -1,9 +1,10 @@
 /**
  * Members that come and go. Most exist as packets only. Some are real and live for a few seconds.
  */
-import { MadeUpMembers } from '../made-up-members.ts'
+
+import { ChurningMembers, DIRECT_RECEIVERS, respondingSocket } from '../../harness/fake-members.ts'
 import type { Scenario, StressPool } from '../pool.ts'
-import { FolkmootMember, type HostProcess } from '../pool-members.ts'
+import { FolkmootMember, type HostProcess, MADE_UP } from '../pool-members.ts'
 
 /** Changes per second that are of real members. */
 const REAL_CHANGES = 4
@@ -25,22 +26,46 @@ export async function comeAndGo(
   until: number,
   { allLeave = false } = {},
 ): Promise<void> {
-  const madeUp = await MadeUpMembers.at(pool, pool.places.own)
+  const fakes = await startFakeMembers(pool)
   const visitors = new Visitors(pool, allLeave)
   const host = await pool.host()
   const coming = pool.evenly(REAL_CHANGES / 2, until, () => visitors.come(host))
-  await Promise.all([pool.evenly(perSecond - REAL_CHANGES, until, () => madeUp.change()), coming])
+  await Promise.all([pool.evenly(perSecond - REAL_CHANGES, until, () => fakes.change()), coming])
   await visitors.allGone()
-  madeUp.leaveAll()
+  fakes.leaveAll()
   await pool.pause(500, 500)
-  madeUp.leaveAll()
+  fakes.leaveAll()
   await host.kill()
-  madeUp.close()
+  fakes.close()
   pool.record.check(
     'members came and went',
-    `${madeUp.changes} made-up changes, ${visitors.lives} lives of real members`,
-    madeUp.changes > 0 && visitors.lives > 0 ? 'met' : 'not met',
+    `${fakes.changes} changes of fake members, ${visitors.lives} lives of real members`,
+    fakes.changes > 0 && visitors.lives > 0 ? 'met' : 'not met',
   )
+}
+
+/** Fake members behind one socket of this process. */
+async function startFakeMembers(pool: StressPool) {
+  const members = new ChurningMembers(MADE_UP, 'made-up')
+  for (const name of members.names) pool.visitors.add(name)
+  const socket = await respondingSocket(pool.places.own, 0, members.isRunning)
+  const own = socket.address()
+  const send = (packet: Uint8Array, receivers: StressPool['members']) => {
+    for (const [ip, port] of receivers.map(({ address }) => address.split(':')))
+      socket.send(packet, Number(port), ip)
+  }
+  return {
+    changes: 0,
+    change(): void {
+      this.changes += 1
+      const packet = members.change(pool.random, own.address, own.port)
+      if (packet !== undefined) send(packet, pool.pickSome(pool.members, DIRECT_RECEIVERS))
+    },
+    leaveAll(): void {
+      for (const packet of members.leaveAll()) send(packet, pool.members)
+    },
+    close: () => socket.close(),
+  }
 }
 
 class Visitors {
