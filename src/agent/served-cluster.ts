@@ -5,10 +5,10 @@
 
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Lagged, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
-import { LOCAL_PATTERN_LIMITS, Patterns } from '../dispatch/queries/tag-filters.ts'
 import { deferred } from '../util/deferred.ts'
 import { printable } from '../util/printable.ts'
 import { formatIp } from '../wire/address.ts'
+import { LOCAL_PATTERN_LIMITS, Patterns } from '../wire/filters/tag-filters.ts'
 import { CLOCK_QUERY } from './commands/doctor.ts'
 import { respond, rpcMember } from './commands/serf-answers.ts'
 import type { AgentEvent, HandlerSpec, MemberKind } from './event-filters.ts'

@@ -1,7 +1,7 @@
 /** The coordinates, round trips and network paths of all members as one list. */
 
-import { distance } from '../detector/coordinates/coordinate.ts'
 import type { MemberPath, NetworkCoordinate } from '../mail/network-types.ts'
+import { distance } from '../util/coordinate.ts'
 import type { PathRecord } from './records.ts'
 
 /** The part of `Cluster` that is needed here. */

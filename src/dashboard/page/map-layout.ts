@@ -3,7 +3,7 @@
  * round trip, on a logarithmic scale. The direction comes from the network coordinates: members
  * that are near each other stand in the same direction.
  */
-import { difference, magnitude, scaled } from '../../detector/coordinates/coordinate.ts'
+import { difference, magnitude, scaled } from '../../util/coordinate.ts'
 import type { PathRecord } from '../records.ts'
 
 /** The disk has a radius of 1. */

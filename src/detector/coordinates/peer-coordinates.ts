@@ -8,10 +8,11 @@
  *
  * There is one coordinate per row of the member table. It is removed with the member.
  */
+
+import { type Coordinate, distance, VIVALDI } from '../../util/coordinate.ts'
 import type { Counters } from '../../util/counters.ts'
 import type { Random } from '../../util/random.ts'
 import { readCoordinate, writeCoordinate } from '../../wire/messages/coordinate.ts'
-import { type Coordinate, distance, VIVALDI } from './coordinate.ts'
 import { Vivaldi } from './vivaldi.ts'
 
 const NS_PER_MS = 1_000_000

@@ -5,7 +5,7 @@
  *     round trip --> median of the peer's last three --> position and error
  *                --> adjustment --> gravity
  */
-import { isInRange } from '../../wire/messages/coordinate.ts'
+
 import {
   applyForce,
   areCompatible,
@@ -17,7 +17,8 @@ import {
   secondsOf,
   VIVALDI,
   type VivaldiRules,
-} from './coordinate.ts'
+} from '../../util/coordinate.ts'
+import { isInRange } from '../../wire/messages/coordinate.ts'
 
 /** The lower bound of round trips and errors, to avoid dividing by zero. */
 const EPSILON = 1e-6

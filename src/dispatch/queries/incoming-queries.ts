@@ -23,6 +23,7 @@ import { BoundedMap } from '../../util/bounded-map.ts'
 import { textOf } from '../../util/bytes.ts'
 import { LimitedLog } from '../../util/log-limiter.ts'
 import { formatIp } from '../../wire/address.ts'
+import { fits, isAffordable, Patterns } from '../../wire/filters/tag-filters.ts'
 import { QUERY_FLAG } from '../../wire/messages/queries.ts'
 import { readFilters } from '../../wire/messages/query-filters.ts'
 import { MIN_TAGS_PROTOCOL } from '../../wire/tags.ts'
@@ -30,7 +31,6 @@ import type { DispatchContext } from '../context.ts'
 import type { MemberFiles } from '../files/member-files.ts'
 import { INTERNAL_PREFIX, type InternalQueries, type InternalQuery } from './internal-queries.ts'
 import type { QueryResponses } from './query-responses.ts'
-import { fits, isAffordable, Patterns } from './tag-filters.ts'
 
 /** Beyond this, the oldest is dropped and counted. */
 const MAX_OPEN_QUERIES = 4_096

@@ -16,6 +16,7 @@ import type { NewQuery, ToDispatch } from '../../mail/mail.ts'
 import { eachMessage } from '../../mail/message-batches.ts'
 import { textOf } from '../../util/bytes.ts'
 import { formatIp } from '../../wire/address.ts'
+import { fits, LOCAL_PATTERN_LIMITS, Patterns } from '../../wire/filters/tag-filters.ts'
 import { QUERY_FLAG, ResponseCursor, readResponse } from '../../wire/messages/queries.ts'
 import type { Filter } from '../../wire/messages/query-filters.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../wire/messages/query-filters.ts'
@@ -25,7 +26,6 @@ import { isLive } from '../member-view.ts'
 import { AwaitedNames, LiveNames } from './awaited-names.ts'
 import { PING_QUERY } from './internal-queries.ts'
 import { resendAt, resendTo } from './query-retries.ts'
-import { fits, LOCAL_PATTERN_LIMITS, Patterns } from './tag-filters.ts'
 
 /** Callbacks of a query, which is started by the application or by a part of dispatch. */
 export interface QueryHandlers {

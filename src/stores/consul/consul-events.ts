@@ -2,8 +2,9 @@
  * Events of `consul event`. They travel as user events whose name begins with `consul:event:`. Each
  * node decides itself whether an event is for it: see `shouldProcessUserEvent` in Consul.
  */
-import type { Patterns } from '../../dispatch/queries/tag-filters.ts'
+
 import { textOf } from '../../util/bytes.ts'
+import type { Patterns } from '../../wire/filters/tag-filters.ts'
 import { Malformed, Reader } from '../../wire/msgpack/reader.ts'
 import type { CatalogService } from './catalog.ts'
 

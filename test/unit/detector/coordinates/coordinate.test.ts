@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { Vivaldi } from '../../../../src/detector/coordinates/vivaldi.ts'
 import {
   applyForce,
   areCompatible,
@@ -22,8 +23,7 @@ import {
   sum,
   unitVectorAt,
   VIVALDI,
-} from '../../../../src/detector/coordinates/coordinate.ts'
-import { Vivaldi } from '../../../../src/detector/coordinates/vivaldi.ts'
+} from '../../../../src/util/coordinate.ts'
 import { readCoordinate, writeCoordinate } from '../../../../src/wire/messages/coordinate.ts'
 import { checkout } from '../../../helpers/checkout.ts'
 import fc from '../../../helpers/fast-check.ts'

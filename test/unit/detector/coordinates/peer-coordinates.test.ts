@@ -1,7 +1,7 @@
 /** Coordinates in the acks of this node and of its peers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { originOf, VIVALDI } from '../../../../src/detector/coordinates/coordinate.ts'
+import { originOf, VIVALDI } from '../../../../src/util/coordinate.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import { PacketReader } from '../../../../src/wire/framing/packet.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'

@@ -1,7 +1,7 @@
 /** Patterns of tag filters: they match as in RE2, and their cost is limited. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { estimate, LOCAL_PATTERN_LIMITS, Patterns } from '../../../../src/dispatch/queries/tag-filters.ts'
+import { estimate, LOCAL_PATTERN_LIMITS, Patterns } from '../../../../src/wire/filters/tag-filters.ts'
 
 test('matches patterns as RE2 does', () => {
   const patterns = new Patterns()

@@ -1,7 +1,7 @@
 /** Names of Unicode classes as Go 1.25 takes them (golang/go #70780). */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Patterns } from '../../../../src/dispatch/queries/tag-filters.ts'
+import { Patterns } from '../../../../src/wire/filters/tag-filters.ts'
 
 test('takes long names, other spellings, and the classes of Go 1.25', () => {
   const patterns = new Patterns()
