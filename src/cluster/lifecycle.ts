@@ -9,10 +9,10 @@
 
 import type { ActorExited } from '../errors/errors.ts'
 import { BroadcastTimeout, HandlerCut, InvalidArgument, TagsTooLarge } from '../errors/errors.ts'
-import { STALL_TAG } from '../gossip/leave/main-thread-stall.ts'
 import type { Links } from '../links/links.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
+import { STALL_TAG } from '../wire/tags.ts'
 import type { ActorClient } from './actor-client.ts'
 import type { ActorEvents, MainThread } from './environment.ts'
 import type { Handlers } from './events/handler-threads.ts'

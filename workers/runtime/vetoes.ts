@@ -1,6 +1,5 @@
 /** Loads the application's admission module (option `admit`). */
-import type { Vetoes } from '../../src/gossip/environment.ts'
-import type { AdmitRules } from '../../src/options/admission.ts'
+import type { AdmitRules, Vetoes } from '../../src/options/admission.ts'
 
 /** The code of a `Bound` if the module could not be loaded and nothing was bound. */
 export const BAD_MODULE = 'BAD_MODULE'

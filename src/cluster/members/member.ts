@@ -1,11 +1,10 @@
 /** Whether a member takes work, and what it was before an update. */
 
-import { STALL_TAG } from '../../gossip/leave/main-thread-stall.ts'
 import type { EventReader } from '../../mail/event-records.ts'
 import type { Member } from '../../mail/member.ts'
 import { STARTING_TAG } from '../../options/starting.ts'
 import { formatIp } from '../../wire/address.ts'
-import { decodeTags } from '../../wire/tags.ts'
+import { decodeTags, STALL_TAG } from '../../wire/tags.ts'
 
 /**
  * The values of a member before an update. They show a restart that was too short for a failure.

@@ -6,8 +6,8 @@
 
 import type { FolkmootError, JoinRefused } from '../../errors/errors.ts'
 import type { JoinOutcome } from '../../mail/commands.ts'
+import { isRefusalOfCluster, unreachedError } from '../../mail/join-refusals.ts'
 import type { GossipContext } from '../context.ts'
-import { isRefusalOfCluster, unreachedError } from './refusals.ts'
 import type { Rejoin } from './rejoin.ts'
 import { type JoinProgress, SEED_GRACE_MS } from './seed-dialer.ts'
 

@@ -9,13 +9,11 @@
  *     leave    this node leaves                                    nothing
  */
 
+import { STALL_TAG } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { LocalTags } from '../local/local-tags.ts'
 import type { Refutation } from '../membership/refutation.ts'
 import type { GracefulLeave } from './leave.ts'
-
-/** The tag that peers see while the main thread is stalled. Its value is `true`. */
-export const STALL_TAG = 'host-stalled'
 
 export class MainThreadStall {
   readonly #context: GossipContext

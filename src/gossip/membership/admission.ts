@@ -14,7 +14,7 @@
  * faulty member from filling the table.
  */
 
-import type { AdmitRules } from '../../options/admission.ts'
+import type { AdmitRules, Candidate } from '../../options/admission.ts'
 import { isValidName } from '../../options/admission.ts'
 import { BoundedMap } from '../../util/bounded-map.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -25,7 +25,7 @@ import type { Claim } from '../../wire/messages/claim.ts'
 import { Networks } from '../../wire/networks.ts'
 import { decodeTags, MAX_TAGS_BYTES, tagValues } from '../../wire/tags.ts'
 import type { GossipContext } from '../context.ts'
-import type { Candidate, GossipEnvironment } from '../environment.ts'
+import type { GossipEnvironment } from '../environment.ts'
 import { addressStart } from '../table/claim-checks.ts'
 import { LinkAdmission } from './link-admission.ts'
 

@@ -9,6 +9,14 @@ import { decodeTags } from '../tags.ts'
 import { SERF_MESSAGES } from './fields.ts'
 import { type Body, decodeBody, encodeBody, written } from './table-codec.ts'
 
+export const KEY_QUERIES = {
+  install: '_serf_install-key',
+  use: '_serf_use-key',
+  remove: '_serf_remove-key',
+  list: '_serf_list-keys',
+} as const
+export type KeyChange = 'install' | 'use' | 'remove'
+
 /** The response of a member about its keys, which are in base64. */
 export interface KeyResponse {
   isDone: boolean

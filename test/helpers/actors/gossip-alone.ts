@@ -1,12 +1,12 @@
 /** A gossip actor in virtual time, without the other actors. All that it sends is recorded. */
 
-import type { Vetoes } from '../../../src/gossip/environment.ts'
 import { Gossip } from '../../../src/gossip/gossip.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { GossipCommand, RestoredState } from '../../../src/mail/commands.ts'
 import { EVENT, EventReader, STATUS } from '../../../src/mail/event-records.ts'
 import type { CheckResult, ToDetector, ToDispatch } from '../../../src/mail/mail.ts'
 import { addMessage, addSource, eachOutgoing, readPeerUpdates } from '../../../src/mail/message-batches.ts'
+import type { Vetoes } from '../../../src/options/admission.ts'
 import { type ClusterOptions, checkOptions } from '../../../src/options/options.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'

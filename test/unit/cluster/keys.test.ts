@@ -4,14 +4,13 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { Keys } from '../../../src/cluster/keys.ts'
 import type { QueryAnswer } from '../../../src/cluster/queries.ts'
-import { KEY_QUERIES } from '../../../src/dispatch/files/keyring.ts'
 import { KeyOperationFailed, RotationStopped } from '../../../src/errors/keys.ts'
 import type { QueryRequest } from '../../../src/mail/commands.ts'
 import type { Member, MemberStatus } from '../../../src/mail/member.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
 import { toBase64 } from '../../../src/options/encryption.ts'
 import { KEY_REFUSALS, Keyring } from '../../../src/wire/framing/keyring.ts'
-import { readKeyRequest, writeKeyResponse } from '../../../src/wire/messages/internal-queries.ts'
+import { KEY_QUERIES, readKeyRequest, writeKeyResponse } from '../../../src/wire/messages/internal-queries.ts'
 
 const OLD = new Uint8Array(32).fill(1)
 const NEW = new Uint8Array(32).fill(2)

@@ -5,12 +5,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FileRequests } from '../../../../src/dispatch/files/file-requests.ts'
-import { KEY_QUERIES, LocalKeyring } from '../../../../src/dispatch/files/keyring.ts'
+import { LocalKeyring } from '../../../../src/dispatch/files/keyring.ts'
 import { InternalQueries } from '../../../../src/dispatch/queries/internal-queries.ts'
 import type { FileOperation, ToGossip } from '../../../../src/mail/mail.ts'
 import { toBase64 } from '../../../../src/options/encryption.ts'
 import { Counters } from '../../../../src/util/counters.ts'
 import {
+  KEY_QUERIES,
   type KeyResponse,
   readKeyRequest,
   readKeyResponse,

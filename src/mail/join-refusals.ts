@@ -5,9 +5,9 @@ import {
   JoinRefused,
   type SeedOutcome,
   seedErrors,
-} from '../../errors/errors.ts'
-import { staleKeyring } from '../../util/log-limiter.ts'
-import { parseAddress } from '../../wire/address.ts'
+} from '../errors/errors.ts'
+import { staleKeyring } from '../util/log-limiter.ts'
+import { parseAddress } from '../wire/address.ts'
 
 /** The error of a join that has reached no member: a refusal, if a member has refused it. */
 export function unreachedError(outcomes: SeedOutcome[], keyringFile: string): FolkmootError {
