@@ -87,15 +87,8 @@ export class Dispatch implements Actor<ToDispatch> {
       case 'conflict':
         this.#onConflict(mail.conflict)
         break
-      case 'restart':
-        this.#facades.notice(mail.restart)
-        break
-      case 'refused':
-      case 'join-refused':
-        this.#facades.notice(mail.refusal)
-        break
-      case 'connection':
-        this.#facades.notice(mail.change)
+      case 'notice':
+        this.#facades.notice(mail.notice)
         break
       case 'clock':
         this.#memberFiles.onClock(mail)

@@ -45,8 +45,8 @@ export class FirstJoinReport {
     if (!(error instanceof JoinRefused)) return
     const { reason, detail, outcomes } = error
     outbox.toDispatch({
-      type: 'join-refused',
-      refusal: { type: 'join-refused', reason, detail, outcomes: [...outcomes] },
+      type: 'notice',
+      notice: { type: 'join-refused', reason, detail, outcomes: [...outcomes] },
     })
   }
 

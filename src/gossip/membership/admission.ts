@@ -141,7 +141,7 @@ export class Admission {
     if (!this.#reports.allows(toLatin(claim.bytes, claim.nodeStart, claim.nodeEnd), clock.now)) return
     const { name, address, port } = candidateOf(claim)
     const refusal = { type: 'member-refused', name, ip: address, port, reason } as const
-    outbox.toDispatch({ type: 'refused', refusal })
+    outbox.toDispatch({ type: 'notice', notice: refusal })
   }
 
   #warn(reason: string): void {

@@ -173,7 +173,8 @@ export class LoneGossip {
   /** Name conflicts and refusals that dispatch has received so far. */
   get notices(): string[] {
     return this.toDispatch.flatMap((mail) => {
-      if (mail.type === 'refused') return [`refused ${mail.refusal.name}: ${mail.refusal.reason}`]
+      if (mail.type === 'notice' && mail.notice.type === 'member-refused')
+        return [`refused ${mail.notice.name}: ${mail.notice.reason}`]
       if (mail.type !== 'conflict') return []
       const { about, name, existing, other } = mail.conflict
       return [`conflict about ${about} ${name}: ${existing.ip}:${existing.port}, ${other.ip}:${other.port}`]

@@ -23,7 +23,9 @@ function withPeer(): LoneGossip {
 }
 
 const restarts = (lone: LoneGossip) =>
-  lone.toDispatch.flatMap((mail) => (mail.type === 'restart' ? [mail.restart] : []))
+  lone.toDispatch.flatMap((mail) =>
+    mail.type === 'notice' && mail.notice.type === 'member-restart' ? [mail.notice] : [],
+  )
 
 const AGAIN = [alive({ incarnation: 4, name: 'peer' }), joinIntent('peer', 9)] as const
 
