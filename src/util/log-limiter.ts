@@ -47,8 +47,11 @@ export class LimitedLog {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
+/** Marks a line about the option `seeds`. An application without a logger gets it as a process warning. */
+export type SeedProblem = 'unusable' | 'unanswered' | 'failed'
+
 /** Logs a message for the operator without blocking. Never called per packet. */
-export type Log = (level: LogLevel, message: string) => void
+export type Log = (level: LogLevel, message: string, problem?: SeedProblem) => void
 
 const MAX_NAMED_PEERS = 256
 const NAMED_PEERS_TTL_MS = 3_600_000

@@ -56,14 +56,14 @@ export function contextOf(actor: ActorName, data: ThreadData): ThreadContext {
   let countedAt = 0
   return {
     sendToFacade,
-    log: (level, message) => {
+    log: (level, message, problem) => {
       const now = performance.now()
       if (now - countedAt > 1_000) {
         countedAt = now
         lines = 0
       }
       lines += 1
-      if (lines <= MAX_LINES_PER_SECOND) sendToFacade({ type: 'log', actor, level, message })
+      if (lines <= MAX_LINES_PER_SECOND) sendToFacade({ type: 'log', actor, level, message, problem })
     },
     mailboxes: () => {
       const backlogs = Object.entries(data.neighbours).map(([sender, { inward }]) => [

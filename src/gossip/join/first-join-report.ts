@@ -9,10 +9,6 @@ import type { GossipContext } from '../context.ts'
 import type { UndialedSeeds } from './seed-dialer.ts'
 
 const REPORT_INTERVAL_MS = 600_000
-/** The start of the log line about unresponsive seeds. */
-export const NO_RESPONSE_MESSAGE = 'seeds: no other member answers yet'
-/** The start of the log line about a seed that the options rule out. */
-export const UNUSABLE_SEED_MESSAGE = 'seeds: cannot use'
 
 export class FirstJoinReport {
   readonly #context: GossipContext
@@ -28,7 +24,8 @@ export class FirstJoinReport {
   /** Retries cannot help with these seeds, so each reason is logged once. */
   warnOfUnusable({ unusable }: UndialedSeeds): void {
     for (const [seed, reason] of unusable) {
-      if (!this.#warned.has(reason)) this.#context.log('warn', `${UNUSABLE_SEED_MESSAGE} ${seed}: ${reason}`)
+      if (!this.#warned.has(reason))
+        this.#context.log('warn', `seeds: cannot use ${seed}: ${reason}`, 'unusable')
       this.#warned.add(reason)
     }
   }
@@ -41,7 +38,7 @@ export class FirstJoinReport {
     if (error instanceof JoinFailed) return this.#reportUnreached(error, undialed)
     if (!this.#reports.allows(outcome, clock.now)) return
     if (error === undefined) return log('info', 'joined the cluster of the seeds')
-    log('warn', `seeds: ${error.message}`)
+    log('warn', `seeds: ${error.message}`, 'failed')
     if (!(error instanceof JoinRefused)) return
     const { reason, detail, outcomes } = error
     outbox.toDispatch({
@@ -56,7 +53,12 @@ export class FirstJoinReport {
     const others = outcomes.filter(({ seed }) => !own.has(seed) && !unusable.has(seed))
     // A name can list this member alone at first, and its peers later.
     if (!this.#reports.allows(others.length > 0 ? 'unanswered' : 'undialed', clock.now)) return
-    if (others.length > 0) log('info', `${NO_RESPONSE_MESSAGE}, they are tried again: ${seedErrors(others)}`)
+    if (others.length > 0)
+      log(
+        'info',
+        `seeds: no other member answers yet, they are tried again: ${seedErrors(others)}`,
+        'unanswered',
+      )
     else if (unusable.size === 0) log('info', 'seeds: this member is the only seed')
   }
 }

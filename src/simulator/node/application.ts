@@ -3,22 +3,20 @@
  * keeps the members, and reports the transitions that a real application would see.
  */
 
-import type { ActorName } from '../../errors/errors.ts'
 import type { SerializedError } from '../../errors/serialize.ts'
 import type { QueryProgress } from '../../mail/commands.ts'
 import { EVENT, EventReader } from '../../mail/event-records.ts'
-import type { EventDelivery, FromRelay, MirrorUpdate } from '../../mail/mail.ts'
+import type { EventDelivery, FromRelay, LogLine, MirrorUpdate } from '../../mail/mail.ts'
 import { type Member, memberOf } from '../../mail/member.ts'
 import { type QueryRecord, readQueryRecord } from '../../mail/query-records.ts'
 import { textOf } from '../../util/bytes.ts'
-import type { LogLevel } from '../../util/log-limiter.ts'
 
 /** Receives what the actors send to the main thread. */
 export interface NodeFacade {
   link(mail: FromRelay): void
   deliver(delivery: EventDelivery | MirrorUpdate): void
   query(mail: QueryProgress): void
-  log(actor: ActorName, level: LogLevel, message: string): void
+  log(line: LogLine): void
   stalled(state: 'stalled' | 'recovered', stalledFor: number): void
   /** The actors have started, or failed with this error. */
   started(error: SerializedError | undefined): void
