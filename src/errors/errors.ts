@@ -188,11 +188,22 @@ export type SizeLimit = 'before encoding' | 'after encoding' | 'in a packet'
 
 const PACKET_HINT = ', which follows from udpBufferSize'
 
-/** A user event is too long for its limit or for a packet. It was not sent. */
-export class EventTooLarge extends FolkmootError {
-  /** The size in bytes, or in UTF-16 units for a string far above the limit. */
+/** The base of the errors about a size limit. */
+export abstract class TooLarge extends FolkmootError {
+  /** The size in bytes, or in UTF-16 units for a string that was rejected before it was encoded. */
   readonly bytes: number
+  /** The limit in bytes. */
   readonly limit: number
+
+  constructor(code: string, message: string, bytes: number, limit: number) {
+    super(code, message)
+    this.bytes = bytes
+    this.limit = limit
+  }
+}
+
+/** A user event is too long for its limit or for a packet. It was not sent. */
+export class EventTooLarge extends TooLarge {
   readonly where: SizeLimit
 
   constructor(bytes: number, limit: number, where: SizeLimit = 'before encoding') {
@@ -200,9 +211,9 @@ export class EventTooLarge extends FolkmootError {
     super(
       'ERR_EVENT_TOO_LARGE',
       `user event of ${bytes} bytes exceeds the limit of ${limit} bytes ${where}${hint}`,
+      bytes,
+      limit,
     )
-    this.bytes = bytes
-    this.limit = limit
     this.where = where
   }
 }
@@ -224,66 +235,54 @@ export class EventQueueFull extends FolkmootError {
 }
 
 /** An encoded query is too long for its limit or for a packet. It was not sent. */
-export class QueryTooLarge extends FolkmootError {
-  /** The size in bytes, or in UTF-16 units for a string far above the limit. */
-  readonly bytes: number
-  readonly limit: number
-
+export class QueryTooLarge extends TooLarge {
   constructor(bytes: number, limit: number, where: SizeLimit = 'after encoding') {
     const hint = where === 'in a packet' ? ` ${where}${PACKET_HINT}` : ''
     super(
       'ERR_QUERY_TOO_LARGE',
       `query of ${bytes} bytes when encoded exceeds the limit of ${limit} bytes${hint}`,
+      bytes,
+      limit,
     )
-    this.bytes = bytes
-    this.limit = limit
   }
 }
 
 /**
  * A direct message does not fit in a packet, and was not sent. A packet above `udpBufferSize` would
- * be fragmented, and lost with any fragment.
+ * be fragmented, and lost with any fragment. `limit` excludes label, encryption and checksum.
  */
-export class PacketTooLarge extends FolkmootError {
-  /** Size of the message with its encoding. */
-  readonly bytes: number
-  /** The bytes that a packet has for messages, without label, encryption and checksum. */
-  readonly limit: number
-
+export class PacketTooLarge extends TooLarge {
   constructor(bytes: number, limit: number) {
     super(
       'ERR_PACKET_TOO_LARGE',
       `message of ${bytes} bytes exceeds the ${limit} bytes that a packet holds${PACKET_HINT}`,
+      bytes,
+      limit,
     )
-    this.bytes = bytes
-    this.limit = limit
   }
 }
 
 /** An encoded query response exceeds its limit, and was not sent. You can send a smaller one. */
-export class ResponseTooLarge extends FolkmootError {
-  readonly bytes: number
-  readonly limit: number
-
+export class ResponseTooLarge extends TooLarge {
   constructor(bytes: number, limit: number) {
     super(
       'ERR_RESPONSE_TOO_LARGE',
       `response of ${bytes} bytes when encoded exceeds the limit of ${limit} bytes`,
+      bytes,
+      limit,
     )
-    this.bytes = bytes
-    this.limit = limit
   }
 }
 
 /** A query response was sent directly, but is too large to relay. */
-export class RelayTooLarge extends FolkmootError {
-  readonly bytes: number
-  readonly limit: number
-
+export class RelayTooLarge extends TooLarge {
   constructor(bytes: number, limit: number) {
-    super('ERR_RELAY_TOO_LARGE', `relayed response of ${bytes} bytes exceeds the limit of ${limit} bytes`)
-    this.bytes = bytes
-    this.limit = limit
+    super(
+      'ERR_RELAY_TOO_LARGE',
+      `relayed response of ${bytes} bytes exceeds the limit of ${limit} bytes`,
+      bytes,
+      limit,
+    )
   }
 }
 
@@ -326,14 +325,14 @@ export class FeatureNotSupported extends FolkmootError {
 }
 
 /** The encoded tags are too long. The old tags stay. */
-export class TagsTooLarge extends FolkmootError {
-  readonly bytes: number
-  readonly limit: number
-
+export class TagsTooLarge extends TooLarge {
   constructor(bytes: number, limit: number) {
-    super('ERR_TAGS_TOO_LARGE', `tags of ${bytes} bytes when encoded exceed the limit of ${limit} bytes`)
-    this.bytes = bytes
-    this.limit = limit
+    super(
+      'ERR_TAGS_TOO_LARGE',
+      `tags of ${bytes} bytes when encoded exceed the limit of ${limit} bytes`,
+      bytes,
+      limit,
+    )
   }
 }
 

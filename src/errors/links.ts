@@ -1,5 +1,5 @@
 /** The errors of `request()` and `publish()`. */
-import { FolkmootError } from './errors.ts'
+import { FolkmootError, TooLarge } from './errors.ts'
 
 /** Why a request has failed. */
 export type RequestFailure =
@@ -58,17 +58,11 @@ export class RequestFailed extends FolkmootError {
 }
 
 /** The payload or the headers of a message, a request or a response are too large. It was not sent. */
-export class MessageTooLarge extends FolkmootError {
-  /** The size in bytes; the number of UTF-16 units for a string with more units than the limit. */
-  readonly bytes: number
-  readonly limit: number
-
+export class MessageTooLarge extends TooLarge {
   constructor(call: string, bytes: number, limit: number, part: 'payload' | 'headers' = 'payload') {
     const subject =
       part === 'payload' ? `a payload of ${bytes} bytes exceeds` : `headers of ${bytes} bytes exceed`
-    super('ERR_MESSAGE_TOO_LARGE', `${call}: ${subject} the limit of ${limit} bytes`)
-    this.bytes = bytes
-    this.limit = limit
+    super('ERR_MESSAGE_TOO_LARGE', `${call}: ${subject} the limit of ${limit} bytes`, bytes, limit)
   }
 }
 
