@@ -1,5 +1,6 @@
 /**
- * A member's lifecycle on the main thread: leave, drain, and restart after a crash of its actors.
+ * A member's lifecycle on the main thread: its state, leave, drain, shutdown, and restart after a
+ * crash of its actors.
  *
  *     drain()   tag `draining` -> acked by all, or 1 s -> `until` -> open queries and handlers
  *               -> leave -> work accepted in the meantime
@@ -13,13 +14,19 @@ import type { Links } from '../links/links.ts'
 import { assertKnownOptions } from '../options/checks.ts'
 import type { Logger } from '../options/options.ts'
 import { STALL_TAG } from '../wire/tags.ts'
-import type { ActorClient } from './actor-client.ts'
-import type { ActorEvents, MainThread } from './environment.ts'
+import type { ActorClient, Status } from './actor-client.ts'
+import type { ActorEvents, Discovery, MainThread } from './environment.ts'
+import type { ClusterState } from './event-types.ts'
+import type { EventCalls } from './events/event-calls.ts'
 import type { Handlers } from './events/handler-threads.ts'
 import type { Listeners } from './events/listeners.ts'
+import { ignorablePromise } from './ignorable-promise.ts'
+import type { ClusterLog } from './log.ts'
 import { DRAIN_TAG } from './members/member.ts'
 import type { Mirror } from './members/mirror.ts'
+import type { MemberWaits } from './members/wait-for.ts'
 import type { StartedQueries } from './queries.ts'
+import type { SeedFunctions } from './seed-functions.ts'
 
 export interface ShutdownOptions {
   /**
@@ -80,13 +87,19 @@ const TURNS_BEFORE_UNTIL = { min: 8, max: 520, within: 2_000 }
 export interface LifecycleContext {
   readonly nodeName: string
   readonly actorClient: ActorClient
-  readonly mainThread: Pick<MainThread, 'sleep' | 'date' | 'defer'>
+  readonly mainThread: MainThread
   readonly mirror: Mirror
   readonly listeners: Listeners
   readonly handlers: Handlers
   readonly links: Links
   readonly queries: StartedQueries
+  readonly eventCalls: EventCalls
+  readonly memberWaits: MemberWaits
+  readonly seedFunctions: SeedFunctions
+  readonly log: ClusterLog
   readonly logger: Logger | undefined
+  /** Undefined without the option `discover`, and until the actors have started. */
+  discovery(): Discovery | undefined
 }
 
 /** The deadline of a drain. */
@@ -96,8 +109,13 @@ interface Deadline {
   readonly signal: AbortSignal
 }
 
-export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' | 'restarted'> {
+export class Lifecycle
+  implements Status, Pick<ActorEvents, 'crashed' | 'knownMembers' | 'restarted' | 'ended'>
+{
   readonly #context: LifecycleContext
+  #state: ClusterState = 'alive'
+  #death: ActorExited | undefined
+  #shutdown: Promise<void> | undefined
   #leave: Promise<{ told: number }> | undefined
   #drain: Promise<Drained> | undefined
   /**
@@ -110,6 +128,14 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     this.#context = context
   }
 
+  get state(): ClusterState {
+    return this.#state
+  }
+
+  get death(): ActorExited | undefined {
+    return this.#death
+  }
+
   /** Whether a drain has begun. It ends with the leave, so this stays true. */
   get isDraining(): boolean {
     return this.#drain !== undefined
@@ -118,8 +144,8 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   leave(): Promise<{ told: number }> {
     const { actorClient } = this.#context
     if (this.#leave === undefined) {
-      if (actorClient.state === 'shutdown') return Promise.reject(actorClient.closed('leave'))
-      actorClient.state = 'leaving'
+      if (this.#state === 'shutdown') return Promise.reject(actorClient.closed('leave'))
+      this.#state = 'leaving'
       this.#leave = this.#leaveOnce()
     }
     return this.#leave
@@ -140,16 +166,42 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     return this.#drain
   }
 
-  /** Rejects a drain in progress because the cluster is shut down. */
-  stopDrain(): void {
+  /** Later calls return the same promise. */
+  shutdown(isRestart: boolean): Promise<void> {
+    const { mainThread, logger } = this.#context
+    this.#shutdown ??= ignorablePromise('shutdown', this.#close(isRestart), mainThread, logger)
+    return this.#shutdown
+  }
+
+  async #close(isRestart: boolean): Promise<void> {
+    const { actorClient, seedFunctions, log, handlers, links, eventCalls, discovery } = this.#context
+    const { listeners, mirror, queries, memberWaits } = this.#context
+    const hasLeft = this.#state === 'left'
+    this.#state = 'shutdown'
+    // Rejects a drain in progress.
     this.#drainOver.abort()
+    seedFunctions.end()
+    log.close()
+    const handlersClosed = hasLeft ? this.#cutWork() : handlers.close()
+    const linksClosed = links.close(actorClient.closed('request'))
+    if (eventCalls.needsFlush) await eventCalls.flush()
+    await actorClient.actors?.shutdown(isRestart)
+    await handlersClosed
+    await linksClosed
+    await discovery()?.close()
+    listeners.stop()
+    mirror.close()
+    actorClient.failAll()
+    queries.end(() => actorClient.closed('query'))
+    memberWaits.end(actorClient.closed('waitFor'))
+    listeners.close()
   }
 
   /**
    * Reports queries and handlers that are still in flight, and stops the handlers. Resolves when
    * their threads have exited.
    */
-  async cutWork(): Promise<void> {
+  async #cutWork(): Promise<void> {
     const { listeners, handlers, links } = this.#context
     links.receiver.inbox.cut()
     for (const open of listeners.openQueries) {
@@ -176,7 +228,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
   crashed(death: ActorExited): 'restart' | 'end' {
     const { actorClient, queries, logger } = this.#context
     logger?.error(death.message)
-    if (actorClient.state !== 'alive') return 'end'
+    if (this.#state !== 'alive') return 'end'
     actorClient.failAll(death)
     queries.end(() => death)
     return 'restart'
@@ -202,6 +254,13 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     listeners.addNotice({ type: 'restarted', actor, error: cause })
   }
 
+  /** The actors have crashed, and are not restarted. */
+  ended(death: ActorExited): void {
+    this.#death = death
+    this.#shutdown ??= this.#close(false)
+    this.#context.listeners.callListeners('fatal', death)
+  }
+
   async #leaveOnce(): Promise<{ told: number }> {
     const { actorClient, links } = this.#context
     // A drain goes on sending after the leave, until its own deadline.
@@ -210,7 +269,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
     const told = await actorClient.ask('leave', { type: 'leave' })
     // The snapshot must record the leave before the process ends.
     await actorClient.ask('leave', { type: 'sync' })
-    if (actorClient.state === 'leaving') actorClient.state = 'left'
+    if (this.#state === 'leaving') this.#state = 'left'
     return told
   }
 
@@ -238,7 +297,7 @@ export class Lifecycle implements Pick<ActorEvents, 'crashed' | 'knownMembers' |
       // Peers may have sent queries until they knew of the leave.
       if (!(await this.#workDone('running', deadline))) {
         if (how === 'done') how = 'deadline'
-        await this.cutWork()
+        await this.#cutWork()
       }
       if (how === 'done' && links.sender.hasUnsentMessages) how = 'undelivered'
       return { how, error, isPublished, told }

@@ -10,7 +10,11 @@ import { payloadOf } from '../../../../src/options/checks.ts'
 function calls() {
   const replies: ((reply: Reply<unknown>) => void)[] = []
   const timers: (() => void)[] = []
-  const client = new ActorClient(async () => undefined)
+  const status: { state: 'alive'; death: ActorExited | undefined } = { state: 'alive', death: undefined }
+  const client = new ActorClient(
+    async () => undefined,
+    () => status,
+  )
   client.actors = Object({ ask: () => new Promise((resolve) => replies.push(resolve)) })
   const eventCalls = new EventCalls(client, {
     defer: (run) => void timers.push(run),
@@ -19,7 +23,7 @@ function calls() {
   const send = (payload: Uint8Array | null = null) =>
     eventCalls.send({ type: 'user-event', name: '', payload, coalesce: false })
   const accept = () => replies.shift()?.({ ok: true, value: { lamportTime: 1 }, after: 0 })
-  return { eventCalls, client, send, accept, timers }
+  return { eventCalls, client, status, send, accept, timers }
 }
 
 test('rejects calls beyond 65,536 or 16 MiB until there is room again', async () => {
@@ -48,14 +52,14 @@ test('lets the event loop turn in a loop that awaits each call', async () => {
 })
 
 test('flushes only after a call and with running actors, and not for ever', async () => {
-  const { eventCalls, client, send, timers } = calls()
+  const { eventCalls, client, status, send, timers } = calls()
   assert.equal(eventCalls.needsFlush, false)
   void send()
   assert.equal(eventCalls.needsFlush, true)
   const flushed = eventCalls.flush()
   timers[0]()
   await flushed
-  client.death = new ActorExited('gossip', new Error('crashed'))
+  status.death = new ActorExited('gossip', new Error('crashed'))
   assert.equal(eventCalls.needsFlush, false)
 })
 
