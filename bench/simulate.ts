@@ -1,15 +1,7 @@
-/**
- * Plays scenarios of the simulator. `npm run simulate -- --replay 'LINE'` repeats a printed
- * scenario. `--seed N [--most M]` plays that of a seed with up to M members, and
- * `--seeds A..B [--most M]` those of many seeds. A failing scenario is shrunk, unless `--as-is` is
- * given, and printed with the line that repeats it. `--keep` adds that line to
- * `test/simulator/campaign/known-failures.jsonl`, which makes it a test. `--campaign A..B` plays many seeds
- * on all cores, and counts what they break: see `simulated/campaign.ts`. With `--nodes` a cluster
- * is measured instead: see `simulated/measure.ts`.
- */
+/** `npm run simulate`: plays scenarios of the simulator, or measures a simulated cluster. */
+
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import {
   parse,
   play,
@@ -20,32 +12,58 @@ import {
   scenarioOf,
   shrink,
 } from '../test/harness/simulated/simulator.ts'
+import { Usage, wholeNumber } from '../test/harness/usage.ts'
 import { runCampaign } from './simulated/campaign.ts'
-import { runPool } from './simulated/measure.ts'
+import { POOL_SCENARIOS, runPool } from './simulated/measure.ts'
 
 /** Scenarios that have failed, each with the invariant that it broke. */
 const KEPT = join(import.meta.dirname, '..', '..', 'test', 'simulator', 'campaign', 'known-failures.jsonl')
 
-const { values } = parseArgs({
-  options: {
-    replay: { type: 'string' },
-    seed: { type: 'string' },
-    seeds: { type: 'string' },
-    campaign: { type: 'string' },
-    most: { type: 'string', default: String(SMALL_POOLS.most) },
-    'as-is': { type: 'boolean', default: false },
-    keep: { type: 'boolean', default: false },
-    nodes: { type: 'string' },
-    loss: { type: 'string', default: '0%' },
-    profile: { type: 'string', default: 'lan' },
-    scenario: { type: 'string', default: 'kill' },
-    repeat: { type: 'string', default: '10' },
-    set: { type: 'string' },
-    compare: { type: 'string' },
-    json: { type: 'string' },
-    svg: { type: 'string' },
-  },
+const usage = new Usage(`Usage: npm run simulate -- FLAGS
+
+Play scenarios. One that fails is shrunk, and printed with the line that repeats it.
+  --seed N, --seeds A..B    plays the scenarios of these seeds
+  --replay 'LINE'           repeats a printed scenario
+  --campaign A..B           plays many seeds on all cores, and counts the rules that they break
+  --most M                  with up to M members
+  --as-is                   does not shrink
+  --keep                    makes a failure a test, in test/simulator/campaign/known-failures.jsonl
+
+Measure a cluster. bench/simulated/measure.ts describes the scenarios.
+  --nodes N                 the number of members
+  --scenario NAME           ${POOL_SCENARIOS.join(', ')} (default kill)
+  --loss 2%                 the share of lost packets
+  --profile NAME            lan (default), wan or local
+  --repeat N, --seed N      the number of repetitions (default 10), and their seed
+  --set NAME=VALUE,...      changes options
+  --compare NAME=VALUE,...  measures again with these changes
+  --json FILE, --svg FILE   writes the results, or a plot`)
+
+const values = usage.flags({
+  replay: { type: 'string' },
+  seed: { type: 'string' },
+  seeds: { type: 'string' },
+  campaign: { type: 'string' },
+  most: { type: 'string', default: String(SMALL_POOLS.most) },
+  'as-is': { type: 'boolean', default: false },
+  keep: { type: 'boolean', default: false },
+  nodes: { type: 'string' },
+  loss: { type: 'string', default: '0%' },
+  profile: { type: 'string', default: 'lan' },
+  scenario: { type: 'string', default: 'kill' },
+  repeat: { type: 'string', default: '10' },
+  set: { type: 'string' },
+  compare: { type: 'string' },
+  json: { type: 'string' },
+  svg: { type: 'string' },
 })
+const most = usage.check(() => wholeNumber('most', values.most))
+
+/** `A..B`, or one seed. */
+function seedRange(flag: string, text: string): [first: number, last: number] {
+  const [first, last = first] = usage.check(() => text.split('..').map((seed) => wholeNumber(flag, seed, 0)))
+  return first <= last ? [first, last] : usage.fail(`--${flag} ${text} has no seed`)
+}
 
 function failureOf(scenario: Scenario): ScenarioFailed | undefined {
   try {
@@ -70,12 +88,13 @@ function judge(scenario: Scenario): 'holds' | 'fails' {
 }
 
 function* wanted(): Generator<Scenario> {
-  const bounds = { least: SMALL_POOLS.least, most: Number(values.most) }
-  if (values.replay !== undefined) yield parse(values.replay)
+  const bounds = { least: SMALL_POOLS.least, most }
+  const { replay } = values
+  if (replay !== undefined) yield usage.check(() => parse(replay))
   const seeds = values.seeds ?? values.seed
   if (seeds === undefined) return
-  const [first, last] = seeds.split('..').map(Number)
-  for (let seed = first; seed <= (last ?? first); seed++) yield scenarioOf(seed, bounds)
+  const [first, last] = seedRange(values.seeds === undefined ? 'seed' : 'seeds', seeds)
+  for (let seed = first; seed <= last; seed++) yield scenarioOf(seed, bounds)
 }
 
 function playAll(): void {
@@ -84,15 +103,13 @@ function playAll(): void {
     if (judge(scenario) === 'holds') held += 1
     else failed += 1
   }
-  if (held + failed === 0)
-    console.log(
-      "npm run simulate -- --replay 'LINE' | --seed N | --seeds A..B [--most M] [--keep] | --campaign A..B | --nodes N [...]",
-    )
-  else console.log(`${held} held, ${failed} failed`)
-  process.exitCode = held > 0 && failed === 0 ? 0 : 1
+  if (held + failed === 0) usage.fail('nothing to play')
+  console.log(`${held} held, ${failed} failed`)
+  process.exitCode = failed === 0 ? 0 : 1
 }
 
 const { nodes, campaign } = values
-if (campaign !== undefined) process.exitCode = (await runCampaign(campaign, Number(values.most))) ? 0 : 1
-else if (nodes !== undefined) runPool({ ...values, nodes, seed: values.seed ?? '1' })
+if (campaign !== undefined)
+  process.exitCode = (await runCampaign(...seedRange('campaign', campaign), most)) ? 0 : 1
+else if (nodes !== undefined) runPool({ ...values, nodes, seed: values.seed ?? '1' }, usage)
 else playAll()

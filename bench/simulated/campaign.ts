@@ -23,8 +23,7 @@ interface Broken {
 }
 
 /** Returns whether all scenarios have held. */
-export async function runCampaign(seeds: string, most: number): Promise<boolean> {
-  const [from, to = from] = seeds.split('..').map(Number)
+export async function runCampaign(from: number, to: number, most: number): Promise<boolean> {
   const begun = performance.now()
   const { reports, failures } = await campaign(from, to, { least: 2, most, large: LARGE })
   const rules = new Map<string, Broken>()

@@ -20,6 +20,7 @@
  * All scenarios also report false positives, and the packets and bytes per member and second.
  * `--compare` measures once more with some settings changed, and prints both.
  */
+
 import { writeFileSync } from 'node:fs'
 import type { Profile } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
@@ -39,6 +40,7 @@ import { detection } from '../../test/harness/simulated/detection.ts'
 import { interval } from '../../test/harness/simulated/lifeguard.ts'
 import type { Step } from '../../test/harness/simulated/pool.ts'
 import { spread } from '../../test/harness/simulated/spread.ts'
+import { type Usage, wholeNumber } from '../../test/harness/usage.ts'
 
 export interface PoolFlags {
   nodes: string
@@ -155,12 +157,13 @@ const SCENARIOS: Record<string, (setting: Setting) => Measured> = {
   },
 }
 
-export function runPool(flags: PoolFlags): void {
+export const POOL_SCENARIOS = Object.keys(SCENARIOS)
+
+export function runPool(flags: PoolFlags, usage: Usage): void {
+  if (!POOL_SCENARIOS.includes(flags.scenario)) usage.fail(`no scenario ${flags.scenario}`)
   const scenario = SCENARIOS[flags.scenario]
-  if (scenario === undefined)
-    throw new Error(`no scenario ${flags.scenario}; there are ${Object.keys(SCENARIOS).join(', ')}`)
-  const first = settingOf(flags)
-  const second = flags.compare === undefined ? [] : [changed(first, flags.compare)]
+  const first = usage.check(() => settingOf(flags))
+  const second = usage.check(() => (flags.compare === undefined ? [] : [changed(first, flags.compare)]))
   const found = [first, ...second].map((setting) => scenario(setting))
   const labels = ['as said', flags.compare ?? '']
   const table: Table = {
@@ -191,10 +194,10 @@ function drawn(flags: PoolFlags, found: Measured[], labels: string[]): string {
 function settingOf(flags: PoolFlags): Setting {
   const profile = profileOf(flags.profile)
   const setting = {
-    nodes: wholeOf('nodes', flags.nodes),
+    nodes: wholeNumber('nodes', flags.nodes),
     loss: shareOf(flags.loss),
-    repeat: wholeOf('repeat', flags.repeat),
-    seed: wholeOf('seed', flags.seed),
+    repeat: wholeNumber('repeat', flags.repeat),
+    seed: wholeNumber('seed', flags.seed),
     options: { profile },
   }
   return flags.set === undefined ? setting : changed(setting, flags.set)
@@ -209,7 +212,7 @@ function changed(setting: Setting, changes: string): Setting {
   for (const change of changes.split(',')) {
     const [name, value = ''] = change.split('=')
     if (name === 'loss') next.loss = shareOf(value)
-    else if (name === 'nodes') next.nodes = wholeOf(name, value)
+    else if (name === 'nodes') next.nodes = wholeNumber(name, value)
     else if (name === 'profile') next.options.profile = profileOf(value)
     else Object.assign(next.options, { [name]: value === 'true' || (value !== 'false' && Number(value)) })
   }
@@ -219,12 +222,6 @@ function changed(setting: Setting, changes: string): Setting {
 function profileOf(text: string): Profile {
   if (text === 'lan' || text === 'wan' || text === 'local') return text
   throw new Error(`no profile ${text}; there are lan, wan, local`)
-}
-
-function wholeOf(name: string, text: string): number {
-  const value = Number(text)
-  if (Number.isInteger(value) && value > 0) return value
-  throw new Error(`--${name} must be a whole number above 0, not ${text}`)
 }
 
 /** `2%` or `0.02`. */

@@ -1,34 +1,18 @@
 /**
  * `npm run stress`: real members under faults, scenario by scenario, with one line for
  * the result of each.
- *
- *     npm run stress -- [--list] [--only NAME,...] [--for 60s] [--seed N] [--out FOLDER] [--loopback]
- *                       [--package FOLDER]
- *
- * `--for` is how long the faults of each scenario last. Starting and recovering take some more
- * time. Without it all scenarios together take about twenty minutes. Partitions have a fixed
- * length. `everything` repeats its faults in rounds, and judges memory from forty minutes on:
- * `--only everything --for 1h`. `--list` names the other scenarios that judge memory in long runs.
- * The same seed gives the same faults, but machines differ.
- *
- * `--out` is the folder for the report (default `stress-report`, which git ignores). It
- * keeps the results of scenarios that are not played this time. The status is 1 if a verdict
- * is not met. Without root there is no firewall, and scenarios that need one are left out,
- * as with `--loopback`.
- *
- * `--package` is the checkout whose `lib/` the scenario `service` packs and runs, such as that of an
- * earlier release. The default is this one.
  */
+
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { parseDuration } from '../../src/util/durations.ts'
 import { machine, serfVersion } from '../harness/report/machine.ts'
 import { page, showTable } from '../harness/report/markdown.ts'
 import type { Report } from '../harness/report/report.ts'
 import { svg } from '../harness/report/svg.ts'
+import { Usage, wholeNumber } from '../harness/usage.ts'
 import { networkHere, play } from './play.ts'
 import type { Scenario } from './pool.ts'
 import { isMet, lineOf, resultOf, type ScenarioResult, summaryOf } from './report.ts'
@@ -42,21 +26,33 @@ const HEADING = {
 }
 const NANOSECONDS = 1_000_000n
 
-const { values: flags } = parseArgs({
-  options: {
-    list: { type: 'boolean', default: false },
-    only: { type: 'string' },
-    for: { type: 'string' },
-    seed: { type: 'string' },
-    out: { type: 'string', default: join(root, 'stress-report') },
-    package: { type: 'string', default: root },
-    loopback: { type: 'boolean', default: false },
-  },
-})
+const usage = new Usage(`Usage: npm run stress -- [FLAGS]
 
-function chosen(): readonly Scenario[] {
-  return flags.only === undefined ? SCENARIOS : flags.only.split(',').map(scenarioOf)
-}
+  --list            describes the scenarios, and names those that judge memory in long runs
+  --only NAME,...   plays only these scenarios. All together take about twenty minutes
+  --for DURATION    how long the faults of each scenario last, such as 60s. Partitions have a fixed
+                    length. The scenario "everything" judges memory from 40m on
+  --seed N          the same seed gives the same faults, but machines differ
+  --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
+  --loopback        leaves out the scenarios that need a firewall, as without root
+  --package FOLDER  the checkout whose lib/ the scenario "service" runs (default: this one)
+
+The exit status is 1 if a verdict is not met.`)
+
+const flags = usage.flags({
+  list: { type: 'boolean', default: false },
+  only: { type: 'string' },
+  for: { type: 'string' },
+  seed: { type: 'string' },
+  out: { type: 'string', default: join(root, 'stress-report') },
+  package: { type: 'string', default: root },
+  loopback: { type: 'boolean', default: false },
+})
+const { chosen, duration, fixedSeed } = usage.check(() => ({
+  chosen: flags.only?.split(',').map(scenarioOf) ?? SCENARIOS,
+  duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
+  fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
+}))
 
 function list(): void {
   for (const { name, title, about, needsFirewall, duration } of SCENARIOS) {
@@ -67,10 +63,9 @@ function list(): void {
 
 async function playAll(scenarios: readonly Scenario[]): Promise<ScenarioResult[]> {
   const network = flags.loopback ? 'loopback' : networkHere
-  const duration = flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS)
   const all: ScenarioResult[] = []
   for (const scenario of scenarios) {
-    const seed = flags.seed === undefined ? randomInt(2 ** 31) : Number(flags.seed)
+    const seed = fixedSeed ?? randomInt(2 ** 31)
     const played = await play(scenario, { seed, duration, network, build: resolve(flags.package) })
     if (played === undefined) {
       console.log(`${scenario.name.padEnd(10)} *** NOT PLAYED: no root, \`ip netns\` or \`nft\` here ***`)
@@ -113,7 +108,7 @@ if (flags.list) list()
 else {
   if (serfVersion() === undefined)
     console.log('*** NO serf ON THIS MACHINE: members of Folkmoot take the places of Serf agents ***')
-  const played = await playAll(chosen())
+  const played = await playAll(chosen)
   for (const table of summaryOf(played).tables) console.log(`\n${showTable(table)}`)
   save(played, flags.out)
   process.exitCode = isMet(played) ? 0 : 1

@@ -1,0 +1,39 @@
+/** The command lines of `npm run bench`, `stress` and `simulate`. */
+import { writeSync } from 'node:fs'
+import { type ParseArgsConfig, parseArgs } from 'node:util'
+
+export class Usage {
+  readonly #text: string
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  /** Returns the flags of this process. With `--help` or `-h`, it prints the usage and exits. */
+  flags<const Options extends NonNullable<ParseArgsConfig['options']>>(options: Options) {
+    if (process.argv.some((argument) => argument === '--help' || argument === '-h')) {
+      writeSync(1, `${this.#text}\n`)
+      process.exit(0)
+    }
+    return this.check(() => parseArgs({ options }).values)
+  }
+
+  /** Returns what `read` makes of the flags. If it throws, they are wrong. */
+  check<Value>(read: () => Value): Value {
+    try {
+      return read()
+    } catch (error) {
+      return this.fail(error instanceof Error ? error.message : String(error))
+    }
+  }
+
+  fail(reason: string): never {
+    writeSync(2, `${reason}\n\n${this.#text}\n`)
+    process.exit(2)
+  }
+}
+
+export function wholeNumber(flag: string, text: string, min = 1): number {
+  if (/^\d+$/.test(text) && Number(text) >= min) return Number(text)
+  throw new Error(`--${flag} must be a whole number of at least ${min}, not ${text}`)
+}
