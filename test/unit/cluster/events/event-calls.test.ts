@@ -23,7 +23,7 @@ function calls() {
   const send = (payload: Uint8Array | null = null) =>
     eventCalls.send({ type: 'user-event', name: '', payload, coalesce: false })
   const accept = () => replies.shift()?.({ ok: true, value: { lamportTime: 1 }, after: 0 })
-  return { eventCalls, client, status, send, accept, timers }
+  return { eventCalls, status, send, accept, timers }
 }
 
 test('rejects calls beyond 65,536 or 16 MiB until there is room again', async () => {
@@ -52,7 +52,7 @@ test('lets the event loop turn in a loop that awaits each call', async () => {
 })
 
 test('flushes only after a call and with running actors, and not for ever', async () => {
-  const { eventCalls, client, status, send, timers } = calls()
+  const { eventCalls, status, send, timers } = calls()
   assert.equal(eventCalls.needsFlush, false)
   void send()
   assert.equal(eventCalls.needsFlush, true)
