@@ -4,10 +4,11 @@
  *
  * `paths` of tsconfig.json lists what can be imported. `exports` of package.json is written from it with each build.
  */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { decode, encode, type SourceMapSegment } from '@jridgewell/sourcemap-codec'
 import { defineConfig } from 'tsdown'
-import { DASHBOARD_PAGE } from './src/dashboard/view/build.mjs'
+import { DASHBOARD_PAGE, PAGE_PACKAGES } from './src/dashboard/view/build.mjs'
 import tsconfig from './tsconfig.json' with { type: 'json' }
 
 /** A thread starts from one of these files, or from its copy in a bundle. */
@@ -137,6 +138,23 @@ const LINE_MAPS = {
 /** Packages that are part of the files. Loading them from `node_modules` costs each thread more than their code. */
 const BUNDLED = ['comlink', 'msgpackr', 're2js']
 
+/**
+ * Writes the license and a short manifest of each bundled package to `lib/bundled/`, since scanners find installed packages by their `package.json`. The field
+ * `inlinedDependencies` of tsdown would miss those in the dashboard's page.
+ */
+const BUNDLED_NOTICES = {
+  name: 'bundled-notices',
+  generateBundle(this: { emitFile(file: { type: 'asset'; fileName: string; source: string }): string }) {
+    for (const name of [...BUNDLED, ...PAGE_PACKAGES]) {
+      const read = (file: string) => readFileSync(join(import.meta.dirname, 'node_modules', name, file), 'utf8')
+      const write = (file: string, source: string) => this.emitFile({ type: 'asset', fileName: `bundled/${name}/${file}`, source })
+      const { version, license, repository } = JSON.parse(read('package.json'))
+      write('package.json', `${JSON.stringify({ name, version, license, repository }, null, 2)}\n`)
+      write('LICENSE', read('LICENSE'))
+    }
+  },
+}
+
 const PLUGINS = [DASHBOARD_PAGE, LAZY_PATTERNS, ONE_BYTE_TEXT]
 
 const common = {
@@ -202,7 +220,7 @@ export default defineConfig([
     ...modules,
     outputOptions: { ...common.outputOptions, codeSplitting: { groups: [COMMAND_LINE, SHARED, MEMBER, PATTERNS], includeDependenciesRecursively: false } },
     entry: { ...TOGETHER, member: THREADS.member, folkmoot: 'src/cli/main.ts' },
-    copy: BUNDLED.map((name) => ({ from: `node_modules/${name}/LICENSE`, to: 'lib', rename: `LICENSE.${name}` })),
+    plugins: [...modules.plugins, BUNDLED_NOTICES],
     exports: { customExports: exportsOf, legacy: false, inlinedDependencies: false },
   },
   // It only reads with msgpackr.

@@ -34,6 +34,7 @@ const skip = await withoutRegistry()
  */
 const MAX_PACKAGE_BYTES = 10_000_000
 const MAX_DEPENDENCIES = 3
+const BUNDLED = ['@preact/signals', '@preact/signals-core', 'comlink', 'msgpackr', 'preact', 're2js']
 const PEERS = { 'socket.io': 'socket.io-adapter', opentelemetry: '@opentelemetry/api' }
 
 const installed = async () => join(await consumer(), 'node_modules', 'folkmoot')
@@ -53,16 +54,14 @@ test('contains the library, the threads, the command and the documentation', { s
     'LICENSE',
     'README.ko.md',
     'README.md',
-    'lib/LICENSE.comlink',
-    'lib/LICENSE.msgpackr',
-    'lib/LICENSE.re2js',
+    ...BUNDLED.flatMap((name) => [`lib/bundled/${name}/LICENSE`, `lib/bundled/${name}/package.json`]),
     'package.json',
   ]
   const [docs, rest] = [
     others.filter(([name]) => name.startsWith('docs/')),
     others.filter(([name]) => !name.startsWith('docs/')),
   ]
-  assert.deepEqual(rest.map(([name]) => name).sort(), texts)
+  assert.deepEqual(rest.map(([name]) => name).sort(), texts.sort())
   assert.ok(docs.length > 20, 'docs/ is there')
   const bytes = files.reduce((sum, [, size]) => sum + size, 0)
   t.diagnostic(`${bytes} bytes`)
@@ -70,6 +69,17 @@ test('contains the library, the threads, the command and the documentation', { s
   const named = files.map(([name]) => name)
   for (const thread of ['detector', 'gossip', 'dispatch', 'member']) {
     assert.ok(named.includes(`lib/${thread}.js`), thread)
+  }
+})
+
+test('has the version and the license of each bundled package', { skip }, async () => {
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
+  for (const name of BUNDLED) {
+    const folder = join(await installed(), 'lib', 'bundled', name)
+    const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+    const { version, license } = packages[`node_modules/${name}`]
+    assert.deepEqual([manifest.name, manifest.version, manifest.license], [name, version, license])
+    assert.match(readFileSync(join(folder, 'LICENSE'), 'utf8'), /Copyright/, name)
   }
 })
 

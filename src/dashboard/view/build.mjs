@@ -8,6 +8,9 @@ import { Rolldown } from 'tsdown'
 
 const here = import.meta.dirname
 
+/** The packages whose code is in the page. The published package lists them with their licenses. */
+export const PAGE_PACKAGES = ['@preact/signals', '@preact/signals-core', 'preact']
+
 async function pageModule() {
   const { output } = await Rolldown.build({
     input: join(here, 'main.tsx'),
@@ -16,12 +19,20 @@ async function pageModule() {
     output: { format: 'esm', minify: true, codeSplitting: false },
     write: false,
   })
+  assertListed(output[0].moduleIds)
   const script = output[0].code.replaceAll('</script', '<\\/script')
   const style = readFileSync(join(here, 'style.css'), 'utf8').replaceAll(/\/\*.*?\*\/|^\s+|\n/gms, '')
   const html = readFileSync(join(here, 'page.html'), 'utf8')
     .replace('<style>', () => `<style>${style}`)
     .replace('<script type="module">', () => `<script type="module">${script}`)
   return `export const html = ${JSON.stringify(html)}\nexport const policy = ${JSON.stringify(policyFor(script, style))}\n`
+}
+
+function assertListed(moduleIds) {
+  for (const id of moduleIds) {
+    const name = /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(id.replaceAll('\\', '/'))?.[1]
+    if (name !== undefined && !PAGE_PACKAGES.includes(name)) throw new Error(`add ${name} to PAGE_PACKAGES`)
+  }
 }
 
 /** Nothing runs but this script, nothing is loaded but from the page's own server, and no text can become markup. */
