@@ -48,8 +48,8 @@ export class SenderStream {
   first = 1
   /** The next event to deliver; 0 while the start is open, and `first` can still grow. */
   next = 0
-  /** Whether another member has sent marks of this stream. */
-  hasPeerMarks = false
+  /** Whether another member's marks have reached back to the first event. */
+  hasFirstMark = false
   /** The highest number that is known to exist. */
   newest = 0
   /** The last run of events that were reported as lost: its first number, and the one after it. */
@@ -81,7 +81,7 @@ export class SenderStream {
 
   /** Whether nothing shows yet how many of its events are old. Its marks would mislead others. */
   get isUndated(): boolean {
-    return this.next === 0 && this.first === 1 && !this.hasPeerMarks
+    return this.next === 0 && this.first === 1 && !this.hasFirstMark
   }
 
   /** The highest number that this member reports to others. */

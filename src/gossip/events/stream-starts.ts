@@ -139,7 +139,7 @@ export class StreamStarts {
   /** Merges marks. `isFinal`: no member has better ones. */
   learn(stream: SenderStream, marks: readonly AgedMark[], isFinal: boolean): void {
     const order = this.#order
-    stream.hasPeerMarks = true
+    stream.hasFirstMark ||= marks.at(0)?.seq === 1
     stream.history.merge(marks, this.#context.clock.now)
     order.skipOld(stream, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
     order.noteNewest(stream, marks.at(-1)?.seq ?? 0)

@@ -135,7 +135,7 @@ test('drops a stream of a state that is out of bounds, and merges the others', (
     stream('b', marks([1, 2 ** 40 + 1])),
     stream('c', marks([9, 5], [2, 0])),
   ]
-  member.merge({ streams: [...wrong, stream(LONG_NAME.slice(1), marks([4, 0]))] })
+  member.merge({ streams: [...wrong, stream(LONG_NAME.slice(1), marks([1, 0], [4, 0]))] })
   member.merge({ from: utf8(LONG_NAME), streams: [stream('d', marks([1, 0]))] })
   assert.deepEqual([announced(member), member.stats()['drop.event-stream']], [[4], 5])
 })
@@ -178,7 +178,9 @@ test('drops events and confirmations of its own stream that it has not sent', ()
 test('repairs the streams of senders that are gone within one budget, apart from running ones', () => {
   const member = withFirstEvent()
   member.advance(1_000)
-  member.merge({ streams: Array.from({ length: 4_000 }, (_, i) => stream(`job-${i}`, marks([5, 0]), i)) })
+  member.merge({
+    streams: Array.from({ length: 4_000 }, (_, i) => stream(`job-${i}`, marks([1, 0], [5, 0]), i)),
+  })
   member.receive(numbered('a', 3))
   withSender(member, 3, 200)
   assert.deepEqual(member.heard(), ['a-2', 'a-3'])

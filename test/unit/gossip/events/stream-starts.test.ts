@@ -192,6 +192,8 @@ test('counts the whole stream if nobody responds', () => {
 test('waits up to a minute for a sender that it does not list, and tells nobody its own marks', () => {
   const member = throughAgent()
   member.receive(numbered('far', 200, 7, 300))
+  // A younger member knows no more about the earlier events.
+  member.merge({ streams: [stream('far', marks([200, 0]))] })
   member.advance(59_000)
   member.ask({ source: utf8('far'), processNumber: 7, probe: 5, since: 1 })
   assert.deepEqual(member.answers().at(-1)?.marks, [])
