@@ -34,6 +34,8 @@ export interface PublishDetails {
 
 export class Sender {
   readonly requests = new IdMap<Request>()
+  /** The topics of add-ons that would discard the messages of their own process. */
+  readonly remoteTopics = new Set<string>()
   readonly #context: LinkContext
   readonly #dialer: Dialer
   readonly #isSubscribed: (topic: string) => boolean
@@ -89,7 +91,8 @@ export class Sender {
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
-      if (!destination.isLocal || this.#isSubscribed(topic)) destination.publish(message, waits)
+      if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
+        destination.publish(message, waits)
     }
     if (waits.length > 0) return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
     this.#bytes += frame.length

@@ -6,7 +6,7 @@ import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
 import { Reader } from '../wire/msgpack/reader.ts'
-import { ID_BYTES, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
+import { ID_BYTES, isOperation, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
 
 const MiB = 2 ** 20
 /** The limit of `publish()`, which would report it too late for an error response. */
@@ -34,7 +34,7 @@ interface Tally {
  */
 export function encode(id: string, message: WireMessage, text = ''): Buffer {
   const tally = { jsonLength: 0 }
-  const reduced = plain(message, 1, tally)
+  const reduced = text !== '' && hasPlainRooms(message) ? message : plain(message, 1, tally)
   if (tally.jsonLength > 0 && reduced instanceof Map) reduced.set('hasJson', true)
   const packed = packr.pack(reduced)
   const textAt = ID_BYTES + packed.length
@@ -66,6 +66,14 @@ export function decode(payload: Uint8Array): { message: WireMessage; text: Buffe
   if (isRecord(message) && message.hasJson === true) parseJson(message, 1, { jsonLength: 0 })
   if (!isWireMessage(message, text.length > 0)) throw new InvalidArgument('unknown type or fields')
   return { message, text }
+}
+
+/** Beside a packet in text, only the names of rooms come from the application. */
+function hasPlainRooms(message: WireMessage): boolean {
+  const isText = (room: unknown) => typeof room === 'string'
+  return (
+    isOperation(message) && message.data.opts.rooms.every(isText) && message.data.opts.except.every(isText)
+  )
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {

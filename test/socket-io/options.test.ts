@@ -106,6 +106,16 @@ test('an emitter runs every operation, receives none, and needs no tags', async 
   assert.deepEqual(await bob.received(), ['question'])
 })
 
+test('sends no copy of a broadcast to its own process', async (t) => {
+  const { cluster, io } = await new Deployment(t).server()
+  let copies = 0
+  cluster.subscribe('socket.io', () => void copies++)
+  io.emit('news', 'text')
+  // A request on the topic would arrive behind the broadcast. The adapter's handler ignores it.
+  await cluster.request(cluster.localMember(), 'socket.io')
+  assert.equal(copies, 0)
+})
+
 test('keeps topics apart, and opens no link to members without the tags', async (t) => {
   const tags = { role: 'web' }
   const database = await member(t, { nodeName: 'db' })
