@@ -1,6 +1,6 @@
 /**
  * Bytes that user events cost one member on the wire, without compression. One gossip actor runs in
- * virtual time, with a table of made-up members. Nothing is sent.
+ * virtual time, with a table of fake members. Nothing is sent.
  *
  *     node dist/bench/event-bytes.js [CHECKOUT]
  *

@@ -1,5 +1,5 @@
 /**
- * Made-up peers for benchmarks, each in its own process so that their work is not measured. They
+ * Fake peers for benchmarks, each in its own process so that their work is not measured. They
  * send messages over UDP, answer a push/pull with the state of a large cluster, tell of changes of
  * its members, or send pings.
  */
@@ -14,7 +14,7 @@ export interface SendOrder {
   ip: string
   port: number
   /**
-   * The content of each packet. `repeats` are alive messages that a member of the made-up cluster
+   * The content of each packet. `repeats` are alive messages that a member of the fake cluster
    * already knows, and one packet of events in ten.
    */
   what: 'events' | 'repeats'
@@ -43,12 +43,12 @@ export interface PingOrder {
   seconds: number
 }
 
-/** Tells a member that members of the made-up cluster have new tags, one after the other. */
+/** Tells a member that members of the fake cluster have new tags, one after the other. */
 export interface UpdateOrder {
   type: 'update'
   ip: string
   port: number
-  /** The port of the made-up cluster, from the `ServeReport`. */
+  /** The port of the fake cluster, from the `ServeReport`. */
   servedPort: number
   members: number
   perSecond: number

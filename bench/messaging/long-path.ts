@@ -7,8 +7,8 @@ import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import {
   hasNamespaces,
   inNamespace,
+  type Machine,
   NetworkNamespace,
-  type Place,
   run,
   type Scope,
   works,
@@ -28,7 +28,7 @@ export function canDelay(): boolean {
 }
 
 /** Returns the two ends of the path. */
-export async function longPath(scope: Scope, { roundTripMs, megabitsPerSecond }: Path): Promise<Place[]> {
+export async function longPath(scope: Scope, { roundTripMs, megabitsPerSecond }: Path): Promise<Machine[]> {
   run('cc', ['-O2', '-o', PROGRAM, SOURCE])
   const ends = [1, 2].map((host) => new NetworkNamespace(scope, { ip: `10.9.0.${host}`, ipv6: false }))
   const [command, ...args] = [...inNamespace(ends[0].namespace), PROGRAM, String(roundTripMs * 500)]

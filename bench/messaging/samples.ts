@@ -55,10 +55,10 @@ export async function measure(
 ): Promise<Samples> {
   const ends: (() => unknown)[] = []
   try {
-    const places = workload.path
+    const machines = workload.path
       ? await longPath({ after: (end) => ends.push(end) }, workload.path)
       : Array.from({ length: workload.processes }, () => LOOPBACK)
-    const systems = names.map((name) => new System(name, places))
+    const systems = names.map((name) => new System(name, machines))
     ends.push(...systems.map((system) => () => system.stop()))
     await Promise.all(systems.map((system) => system.connect(workload.content)))
     if (start === 'warm') for (const system of systems) await warmUp(workload, system)

@@ -3,27 +3,27 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { HOST, isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
-import { inNamespace, type Place } from '../../test/harness/processes/namespaces.ts'
+import { inNamespace, type Machine } from '../../test/harness/processes/namespaces.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { releasedFolder } from '../../test/harness/released.ts'
 import { isRelease, type SystemName } from './clients/all.ts'
 import type { Address } from './clients/client.ts'
 import type { BenchFunctions, Content } from './program.ts'
 
-export const LOOPBACK: Place = { namespace: '', ip: HOST }
+export const LOOPBACK: Machine = { namespace: '', ip: HOST }
 
 export class System {
   readonly name: SystemName
   readonly processes: readonly Calls<BenchFunctions>[]
   addresses: readonly Address[] = []
-  readonly #places: readonly Place[]
+  readonly #machines: readonly Machine[]
   readonly #children: ChildProcess[] = []
 
-  /** Starts one process at each place. */
-  constructor(name: SystemName, places: readonly Place[]) {
+  /** Starts one process on each machine. */
+  constructor(name: SystemName, machines: readonly Machine[]) {
     this.name = name
-    this.#places = places
-    this.processes = places.map((place) => this.#fork(place))
+    this.#machines = machines
+    this.processes = machines.map((machine) => this.#fork(machine))
   }
 
   async connect(content: Content): Promise<void> {
@@ -31,7 +31,7 @@ export class System {
     if (broker !== undefined) this.#children.push(broker.child)
     this.addresses = await Promise.all(
       this.processes.map(async (one, index) => {
-        const { ip } = this.#places[index]
+        const { ip } = this.#machines[index]
         await one.ready
         return { ip, port: await one.call('open', this.name, index, ip, broker?.port ?? 0, content) }
       }),
@@ -48,7 +48,7 @@ export class System {
     await Promise.all(this.#children.map(kill))
   }
 
-  #fork({ namespace }: Place): Calls<BenchFunctions> {
+  #fork({ namespace }: Machine): Calls<BenchFunctions> {
     const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath, ...process.execArgv]
     const env = { ...process.env }
     if (isRelease(this.name))

@@ -9,7 +9,7 @@ import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { median } from '../../test/harness/report/statistics.ts'
 import { type AskingMember, type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
 
-export interface NewsOrder {
+export interface DisseminationOrder {
   trial: keyof typeof TRIALS
   kind: MemberKind
   count: number
@@ -51,7 +51,7 @@ export type Known =
   | 'silence'
 
 /** What a trial has measured. Times are the milliseconds until all knew, one for each try. */
-export interface News extends Partial<Record<Known, number[]>> {
+export interface Dissemination extends Partial<Record<Known, number[]>> {
   loads?: Load[]
   deliveries?: Deliveries[]
 }
@@ -70,7 +70,7 @@ const ORDER_RATES = [10, 100, 1_000]
 /** A burst ends after so many events. */
 const MAX_EVENTS = 2_000
 
-export async function news(order: NewsOrder): Promise<News> {
+export async function measureDissemination(order: DisseminationOrder): Promise<Dissemination> {
   const output = await runInOwnNetwork(fileURLToPath(import.meta.url), [JSON.stringify(order)])
   // JSON has no Infinity, so null stands for what never came.
   return JSON.parse(output, (_key, value) => value ?? Number.POSITIVE_INFINITY)
@@ -97,7 +97,10 @@ async function load(pool: ProcessPool, rate: number, milliseconds: number): Prom
   }
 }
 
-async function messages(pool: Pool, { count, tries, load: milliseconds }: NewsOrder): Promise<News> {
+async function messages(
+  pool: Pool,
+  { count, tries, load: milliseconds }: DisseminationOrder,
+): Promise<Dissemination> {
   const loads: Load[] = []
   const [firstEvent, event, tags, query]: number[][] = [[], [], [], []]
   for (let i = 0; i < COLD_EVENTS; i++) firstEvent.push(last(await pool.event(tries + i), count))
@@ -115,7 +118,7 @@ async function messages(pool: Pool, { count, tries, load: milliseconds }: NewsOr
 }
 
 /** One member after the other is killed, and joins again. */
-async function deaths(pool: Pool, { count, agents, tries }: NewsOrder): Promise<News> {
+async function deaths(pool: Pool, { count, agents, tries }: DisseminationOrder): Promise<Dissemination> {
   const [death, join]: number[][] = [[], []]
   for (let i = 0; i < tries; i++) {
     const victims = [count - 1 - (i % (agents || count - 1))]
@@ -136,7 +139,7 @@ async function mostFail(pool: Pool, how: 'killed' | 'silent'): Promise<number[]>
 }
 
 /** The first and the last member send bursts of events. */
-async function bursts(pool: Pool, { count, load: milliseconds }: NewsOrder): Promise<News> {
+async function bursts(pool: Pool, { count, load: milliseconds }: DisseminationOrder): Promise<Dissemination> {
   const senders = [pool.members[0], pool.members[count - 1]]
   const deliveries: Deliveries[] = []
   for (const rate of ORDER_RATES) {
@@ -172,11 +175,11 @@ const TRIALS = {
   messages,
   deaths,
   bursts,
-  mostKilled: async (pool: Pool): Promise<News> => ({ mostKilled: await mostFail(pool, 'killed') }),
-  silence: async (pool: Pool): Promise<News> => ({ silence: await mostFail(pool, 'silent') }),
+  mostKilled: async (pool: Pool): Promise<Dissemination> => ({ mostKilled: await mostFail(pool, 'killed') }),
+  silence: async (pool: Pool): Promise<Dissemination> => ({ silence: await mostFail(pool, 'silent') }),
 }
 
-async function run(order: NewsOrder): Promise<News> {
+async function run(order: DisseminationOrder): Promise<Dissemination> {
   const { trial, kind, count, agents, settle } = order
   const [start, startAgent] = [starterOf(kind), starterOf('serf agent')]
   const pool = new ProcessPool((number) => (number < count - agents ? start : startAgent)(number))

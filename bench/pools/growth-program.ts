@@ -45,7 +45,7 @@ function create(options: ClusterOptions = {}): Promise<Cluster> {
   return PackedCluster.create({ nodeName: 'measured', bind: '127.0.0.1:0', ...options })
 }
 
-/** Joins a made-up cluster of this size. */
+/** Joins a fake cluster of this size. */
 async function joinPool(cluster: Cluster, members: number): Promise<{ peer: Peer; port: number }> {
   const peer = new Peer()
   const { port } = await peer.serve(members)

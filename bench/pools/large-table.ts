@@ -1,4 +1,4 @@
-/** One real member among made-up ones: `node large-table.js MEMBERS` prints the cost of its calls. */
+/** One real member among fake ones: `node large-table.js MEMBERS` prints the cost of its calls. */
 import { execFile } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'

@@ -17,7 +17,12 @@ import {
   unmeasuredAim,
 } from '../../test/harness/report/report.ts'
 import { formatNumber, median, quantile } from '../../test/harness/report/statistics.ts'
-import { type Known, type News, type NewsOrder, news } from '../pools/dissemination.ts'
+import {
+  type Dissemination,
+  type DisseminationOrder,
+  type Known,
+  measureDissemination,
+} from '../pools/dissemination.ts'
 import type { MemberKind } from '../pools/pool.ts'
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 
@@ -44,7 +49,7 @@ const ROWS: readonly (readonly [Known, string, number])[] = [
   ['silence', '8 of 10 become unreachable', 20_000],
 ]
 
-type Found = News & Pick<NewsOrder, 'kind' | 'agents'>
+type Found = Dissemination & Pick<DisseminationOrder, 'kind' | 'agents'>
 
 function timesOf(found: readonly Found[], kind: MemberKind, known: Known): number[] {
   return found.flatMap((one) => (one.kind === kind && one[known]) || [])
@@ -114,12 +119,15 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
   const mixed = hasSerf ? ours : []
 
   const found: Found[] = []
-  const orders = (trial: NewsOrder['trial'], of: readonly MemberKind[], more: Partial<NewsOrder> = {}) =>
-    of.map((kind): NewsOrder => ({ ...scope, trial, kind, agents: 0, ...more }))
-  const measure = async (order: NewsOrder) => {
+  const orders = (
+    trial: DisseminationOrder['trial'],
+    of: readonly MemberKind[],
+    more: Partial<DisseminationOrder> = {},
+  ) => of.map((kind): DisseminationOrder => ({ ...scope, trial, kind, agents: 0, ...more }))
+  const measure = async (order: DisseminationOrder) => {
     log(`news: ${order.trial}, ${order.count} of ${order.kind}`)
     try {
-      const result = await news(order)
+      const result = await measureDissemination(order)
       log(`news: ${order.kind}: ${JSON.stringify(result)}`)
       found.push({ ...result, kind: order.kind, agents: order.agents })
     } catch (error) {
@@ -128,11 +136,11 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
       process.exitCode = 1
     }
   }
-  const inTurn = async (all: readonly NewsOrder[]) => {
+  const inTurn = async (all: readonly DisseminationOrder[]) => {
     for (const order of all) await measure(order)
   }
   // For clusters that wait for timers, and not for a processor.
-  const sideBySide = (all: readonly NewsOrder[]) =>
+  const sideBySide = (all: readonly DisseminationOrder[]) =>
     hasNamespaces()
       ? Promise.all(all.map((order, i) => sleep(i * START * order.count).then(() => measure(order))))
       : inTurn(all)
@@ -167,4 +175,4 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
   }
 }
 
-export const newsSection: Section = { name: 'news', run }
+export const dissemination: Section = { name: 'news', run }

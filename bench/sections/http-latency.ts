@@ -50,7 +50,7 @@ const SETTINGS: readonly Setting[] = [
   { title: 'calling thread', beside: 'none', gossip: QUIET, rounds: 3 },
 ]
 
-/** A server in its own process. Its member is in a made-up cluster that can send it gossip. */
+/** A server in its own process. Its member is in a fake cluster that can send it gossip. */
 class MeasuredServer {
   readonly #child: ChildProcess
   readonly #pool = new Peer()
@@ -66,7 +66,7 @@ class MeasuredServer {
   async start(): Promise<void> {
     const [ports]: Listening[] = await once(this.#child, 'message')
     const { port } = await this.#pool.serve(POOL)
-    // Without a member the made-up cluster gets the messages itself, so that the sender takes as
+    // Without a member the fake cluster gets the messages itself, so that the sender takes as
     // much of the processors.
     this.#ports = { http: ports.http, gossip: ports.gossip || port }
     if (ports.gossip === 0) return

@@ -22,7 +22,7 @@ const MEMBERS = 10_000
 const EVENTS = 1_000
 const RING = 512
 
-/** The join event of a made-up member. */
+/** The join event of a fake member. */
 function member(pack: ByteBuffer, row: number, statusTime: number): void {
   writeMemberRecord(pack, EVENT.memberJoin, {
     ...{ status: STATUS.alive, row, instance: 1, incarnation: 1, statusTime, port: 7946 },

@@ -68,4 +68,4 @@ async function run({ size, log }: Context): Promise<Result> {
   }
 }
 
-export const reality: Section = { name: 'reality', run }
+export const simulatorValidation: Section = { name: 'reality', run }

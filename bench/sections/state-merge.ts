@@ -1,6 +1,6 @@
 /**
  * The join of a large cluster: one new process merges the state of 1,000, 10,000 and 100,000
- * made-up members, for Folkmoot and Serf in turn. Measured are the memory, and the processor time
+ * fake members, for Folkmoot and Serf in turn. Measured are the memory, and the processor time
  * per member until the application lists all.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

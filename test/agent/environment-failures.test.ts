@@ -20,17 +20,17 @@ import { FOLKMOOT_CLI, run, SerfAgent } from '../helpers/processes/serf-agent.ts
 import { withoutProgram } from '../helpers/tools.ts'
 
 const WAIT = { within: 40_000, every: 100 }
-const fresh = () => temporaryFolder('folkmoot-surroundings-')
+const fresh = () => temporaryFolder('folkmoot-agent-')
 const withoutLinux = process.platform !== 'linux' && 'this test needs Linux'
 const withoutPosix = process.platform === 'win32' && 'these tests need POSIX signals'
 
-interface Place {
+interface AgentSetup {
   rpc: string
   args: string[]
 }
 
 /** The flags of an agent at an address of its own. */
-async function placed(...flags: string[]): Promise<Place> {
+async function agentSetup(...flags: string[]): Promise<AgentSetup> {
   const ip = freshIp()
   const rpc = `${ip}:${await freePort(ip)}`
   return { rpc, args: [FOLKMOOT_CLI, 'agent', '-node=n1', `-bind=${ip}:7946`, `-rpc-addr=${rpc}`, ...flags] }
@@ -59,7 +59,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   test('keeps running when its terminal closes', {
     skip: withoutLinux || withoutProgram('script'),
   }, async (t) => {
-    const { rpc, args } = await placed()
+    const { rpc, args } = await agentSetup()
     const status = join(fresh(), 'status')
     const command = `trap "" HUP; '${process.execPath}' ${args.join(' ')}; echo $? >${status}`
     const terminal = spawn('script', ['-qfc', command, '/dev/null'], { stdio: ['pipe', 'pipe', 'ignore'] })
@@ -75,12 +75,12 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   test('keeps running when its log cannot be written', {
     skip: withoutLinux,
   }, async (t) => {
-    const full = await placed('-log-level=debug')
+    const full = await agentSetup('-log-level=debug')
     started(
       t,
       spawn(process.execPath, full.args, { stdio: ['ignore', openSync('/dev/full', 'w'), 'ignore'] }),
     )
-    const piped = await placed('-log-level=debug')
+    const piped = await agentSetup('-log-level=debug')
     const reader = spawn(process.execPath, piped.args, { stdio: ['ignore', 'pipe', 'ignore'] })
     const output = started(t, reader)
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
@@ -96,7 +96,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   test('handles signals that come during the start afterwards', async (t) => {
     const [reloaded, left] = await Promise.all(
       (['SIGHUP', 'SIGINT'] as const).map(async (signal) => {
-        const { rpc, args } = await placed()
+        const { rpc, args } = await agentSetup()
         const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
         const output = started(t, child)
         await eventually('the start', () => output().includes('Starting Serf agent...'), {
@@ -114,7 +114,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   })
 
   test('exits despite an idle client', async (t) => {
-    const { rpc, args } = await placed()
+    const { rpc, args } = await agentSetup()
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
     const output = started(t, child)
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
@@ -139,7 +139,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
       config,
       JSON.stringify({ rpc_auth: 'a-token', event_handlers: [`user:x=echo $SERF_EVENT >>${received}`] }),
     )
-    const { rpc, args } = await placed(`-config-file=${config}`)
+    const { rpc, args } = await agentSetup(`-config-file=${config}`)
     const shell = ['-c', 'ulimit -n 256; exec "$0" "$@"', process.execPath, ...args]
     const output = started(t, spawn('/bin/sh', shell, { stdio: ['ignore', 'pipe', 'ignore'] }))
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
@@ -157,7 +157,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   })
 
   test('prints only records with -log-format=json', async (t) => {
-    const { args } = await placed('-log-format=json')
+    const { args } = await agentSetup('-log-format=json')
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
     const output = started(t, child)
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
@@ -202,7 +202,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   })
 
   test('escapes line feeds in names before it logs them', async (t) => {
-    const { rpc, args } = await placed()
+    const { rpc, args } = await agentSetup()
     const output = started(t, spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] }))
     await eventually('the agent', () => output().includes('Log data will now stream'), WAIT)
     await event(rpc, 'x\n2026/01/01 00:00:00 [ERR] agent: forged\u001b[2J')
@@ -221,7 +221,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
     const program = '#!/bin/sh\n[ "$1" = --version ] && echo util-linux && exit\nexec cat >>'
     writeFileSync(join(folder, 'logger'), `${program}"${written}"\n`)
     chmodSync(join(folder, 'logger'), 0o755)
-    const { args } = await placed('-syslog')
+    const { args } = await agentSetup('-syslog')
     const child = spawn(process.execPath, args, {
       env: { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` },
       stdio: ['ignore', 'pipe', 'ignore'],
@@ -238,15 +238,15 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
 
 describe('surroundings that need root', { concurrency: 2, skip: withoutNamespaces }, () => {
   test('starts with -discover although another program holds port 5353', async (t) => {
-    const place = new VirtualNetwork(t).add()
+    const setup = new VirtualNetwork(t).add()
     const hold = `require('node:dgram').createSocket('udp4').bind(5353, '0.0.0.0', () => console.log('held'))`
-    const holder = spawn('ip', ['netns', 'exec', place.namespace, process.execPath, '-e', hold])
+    const holder = spawn('ip', ['netns', 'exec', setup.namespace, process.execPath, '-e', hold])
     const held = started(t, holder)
     await eventually('the port is held', () => held().includes('held'), WAIT)
     const agent = await SerfAgent.run(t, {
       program: 'folkmoot',
       name: 'n1',
-      ...place,
+      ...setup,
       flags: ['-discover=x'],
     })
     await agent.prints('[ERR] agent.mdns: bind EADDRINUSE')
@@ -254,14 +254,14 @@ describe('surroundings that need root', { concurrency: 2, skip: withoutNamespace
   })
 
   test('reports an interface without an address', async (t) => {
-    const place = new VirtualNetwork(t).add()
-    const add = ['-n', place.namespace, 'link', 'add', 'vpn0', 'type', 'veth', 'peer', 'name', 'far0']
+    const setup = new VirtualNetwork(t).add()
+    const add = ['-n', setup.namespace, 'link', 'add', 'vpn0', 'type', 'veth', 'peer', 'name', 'far0']
     execFileSync('ip', add)
     assert.match(
-      (await run('folkmoot', ['agent', '-iface=vpn0'], place)).stdout,
+      (await run('folkmoot', ['agent', '-iface=vpn0'], setup)).stdout,
       /^==> Interface 'vpn0' has no addresses\n$/,
     )
-    assert.match((await run('folkmoot', ['agent', '-iface=vpn1'], place)).stdout, /no such network interface/)
+    assert.match((await run('folkmoot', ['agent', '-iface=vpn1'], setup)).stdout, /no such network interface/)
   })
 
   test('listens on 127.0.0.1 for localhost, even if ::1 comes first', async (t) => {
@@ -299,7 +299,7 @@ describe('surroundings that need root', { concurrency: 2, skip: withoutNamespace
     const program = join(import.meta.dirname, '..', 'helpers', 'programs', 'endless-drain.js')
     const endings = [
       { command: [program], ready: 'ready', status: 143 },
-      { command: (await placed()).args, ready: 'Log data will now stream', status: 1 },
+      { command: (await agentSetup()).args, ready: 'Log data will now stream', status: 1 },
     ]
     await Promise.all(
       endings.map(async ({ command, ready, status }) => {

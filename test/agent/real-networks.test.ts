@@ -7,14 +7,14 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { allAlive } from '../helpers/processes/test-member.ts'
 
 const WAIT = { within: 60_000, every: 50 }
 const script = join(import.meta.dirname, '..', 'helpers', 'programs', 'address-lengths.js')
 
-function lengthsAt({ namespace }: Place): unknown {
+function lengthsAt({ namespace }: Machine): unknown {
   const args = ['netns', 'exec', namespace, process.execPath, script]
   return JSON.parse(spawnSync('ip', args, { encoding: 'utf8' }).stdout)
 }
@@ -26,17 +26,17 @@ describe('beside real agents', { concurrency: 2 }, () => {
   }, async (t) => {
     const network = new VirtualNetwork(t)
     const names = ['folkmoot-all', 'folkmoot-one', 'serf-all', 'serf-one']
-    const places = names.map(() => network.add())
+    const machines = names.map(() => network.add())
     const agents: SerfAgent[] = []
     for (const [i, name] of names.entries()) {
-      const flags = i === 0 ? [] : [`-join=${places[0].ip}`]
+      const flags = i === 0 ? [] : [`-join=${machines[0].ip}`]
       if (name.endsWith('all')) flags.push('-bind=0.0.0.0')
       const program = name.startsWith('folkmoot') ? 'folkmoot' : 'serf'
-      agents.push(await SerfAgent.run(t, { program, name, ...places[i], flags }))
+      agents.push(await SerfAgent.run(t, { program, name, ...machines[i], flags }))
     }
     await allAlive(agents)
-    for (const place of places) {
-      assert.deepEqual(lengthsAt(place), {
+    for (const machine of machines) {
+      assert.deepEqual(lengthsAt(machine), {
         'folkmoot-all': 16,
         'folkmoot-one': 4,
         'serf-all': 16,

@@ -20,20 +20,22 @@ const folder = temporaryFolder('folkmoot-beside-')
 const skip = withoutSerf
 
 /** Runs both kinds at once, each with its own folder. */
-async function both<Value>(live: (kind: Program, place: string) => Promise<Value>): Promise<[Value, Value]> {
+async function both<Value>(
+  live: (kind: Program, directory: string) => Promise<Value>,
+): Promise<[Value, Value]> {
   const [ours, real] = await Promise.all(
     KINDS.map(async (kind) => {
-      const place = mkdtempSync(join(folder, `${kind}-`))
-      return live(kind, place)
+      const directory = mkdtempSync(join(folder, `${kind}-`))
+      return live(kind, directory)
     }),
   )
   return [ours, real]
 }
 
 /** Masks what differs in each run. */
-function masked(text: string, place: string): string {
+function masked(text: string, directory: string): string {
   return text
-    .replaceAll(place, 'FOLDER')
+    .replaceAll(directory, 'FOLDER')
     .replace(/\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d/g, 'TIME')
     .replace(/127\.\d+\.\d+\.\d+(:\d+)?/g, 'ADDRESS')
 }
@@ -46,8 +48,8 @@ const BY_CHANCE =
   /Accepted client|Failed to stream|Received event: member|join is not confirmed|Serf shutdown detected|slow, execution/
 
 /** The console output: the lines of the agent itself, and its own lines in the log. */
-function ownLines({ output }: SerfAgent, place: string): string[] {
-  return masked(output, place)
+function ownLines({ output }: SerfAgent, directory: string): string[] {
+  return masked(output, directory)
     .split('\n')
     .filter((line) => !/^ {4}TIME/.test(line) || / agent(\.\w+)?: /.test(line))
     .filter((line) => !BY_CHANCE.test(line))
@@ -57,13 +59,13 @@ describe('beside a real agent', { concurrency: 2 }, () => {
   test('prints the same console output from start to leave', {
     skip,
   }, async (t) => {
-    const [ours, real] = await both(async (kind, place) => {
+    const [ours, real] = await both(async (kind, directory) => {
       const seed = await SerfAgent.run(t, {
         program: 'serf',
         name: 'n2',
         flags: [`-encrypt=${KEY}`],
       })
-      const file = join(place, 'a.json')
+      const file = join(directory, 'a.json')
       const good = { tags: { zone: 'a' }, role: 'web', log_level: 'debug', retry_interval: '1ms' }
       writeFileSync(file, JSON.stringify(good))
       const agent = await SerfAgent.run(t, {
@@ -99,7 +101,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
         assert.equal(status, 0, 'it leaves although no acknowledgement can reach it')
         assert.match(agent.output, /Received event: member-leave/, 'its handlers receive its leave')
       }
-      return ownLines(agent, place)
+      return ownLines(agent, directory)
     })
     assert.deepEqual(ours, real)
   })
@@ -114,8 +116,8 @@ describe('beside a real agent', { concurrency: 2 }, () => {
   if (IS_RELEASE) for (const second of SECOND_SIGNALS) ENDINGS.push([{}, ['SIGINT', second]])
   for (const [settings, signals] of ENDINGS) {
     test(`handles ${signals} in the same way with ${JSON.stringify(settings)}`, { skip }, async (t) => {
-      const [ours, real] = await both(async (kind, place) => {
-        const file = join(place, 'a.json')
+      const [ours, real] = await both(async (kind, directory) => {
+        const file = join(directory, 'a.json')
         writeFileSync(file, JSON.stringify(settings))
         // Both raise this timeout to 1 s and warn. With a peer, Serf's leave could exceed that second.
         const flags = [`-config-file=${file}`, '-broadcast-timeout=1ms']
@@ -125,21 +127,21 @@ describe('beside a real agent', { concurrency: 2 }, () => {
           if (i > 0) await agent.prints('Gracefully shutting down agent...')
           agent.child.kill(signal)
         }
-        return { status: await agent.ended(), lines: ownLines(agent, place) }
+        return { status: await agent.ended(), lines: ownLines(agent, directory) }
       })
       assert.deepEqual(ours, real)
     })
   }
 
   /** The input of a handler for all events, one item for each run. */
-  async function handlerInputs(t: TestContext, kind: Program, place: string): Promise<string[]> {
-    const script = join(place, 'handler.sh')
-    const received = join(place, 'heard')
+  async function handlerInputs(t: TestContext, kind: Program, directory: string): Promise<string[]> {
+    const script = join(directory, 'handler.sh')
+    const received = join(directory, 'heard')
     mkdirSync(received)
     // Each run writes its own file, which is complete when it is renamed.
     writeFileSync(
       script,
-      `#!/bin/sh\nd=$(mktemp -d ${place}/run-XXXXXX)\nenv | grep '^SERF_' | sort > $d/told\necho -- >> $d/told\ncat >> $d/told\nmv $d/told ${received}/$(date +%s%N)\n`,
+      `#!/bin/sh\nd=$(mktemp -d ${directory}/run-XXXXXX)\nenv | grep '^SERF_' | sort > $d/told\necho -- >> $d/told\ncat >> $d/told\nmv $d/told ${received}/$(date +%s%N)\n`,
       { mode: 0o755 },
     )
     const tags = ['-tag', 'role=web', '-tag', 'data-center=eäst 1', '-tag', 'x.y=']
@@ -150,7 +152,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
     })
     const runs = () => {
       const names = readdir(received)
-      return names.map((name) => masked(readFileSync(join(received, name), 'utf8'), place))
+      return names.map((name) => masked(readFileSync(join(received, name), 'utf8'), directory))
     }
     const until = (text: string) => eventually(text, () => runs().some((run) => run.includes(text)), WAIT)
     await until('SERF_EVENT=member-join')
@@ -201,15 +203,15 @@ describe('beside a real agent', { concurrency: 2 }, () => {
   }
 
   test('gives handlers the same input for every kind of event', { skip }, async (t) => {
-    const [ours, real] = await both((kind, place) => handlerInputs(t, kind, place))
+    const [ours, real] = await both((kind, directory) => handlerInputs(t, kind, directory))
     assert.deepEqual(separated(ours), separated(real))
     assert.ok(ours.length >= 9, ours.join('\n'))
   })
 
   test('logs the same about the requests of clients', { skip }, async (t) => {
-    const [ours, real] = await both(async (kind, place) => {
+    const [ours, real] = await both(async (kind, directory) => {
       // For a command with arguments this log shows only the program.
-      const failing = join(place, 'fail.sh')
+      const failing = join(directory, 'fail.sh')
       writeFileSync(failing, '#!/bin/sh\necho out\nexit 3\n', { mode: 0o755 })
       const agent = await SerfAgent.run(t, {
         program: kind,
@@ -242,7 +244,7 @@ describe('beside a real agent', { concurrency: 2 }, () => {
       await agent.prints('Failed to respond to query')
       await agent.command('serf', 'leave')
       assert.equal(await agent.ended(), 0)
-      const lines = ownLines(agent, place).filter((line) => / agent(\.\w+)?: /.test(line))
+      const lines = ownLines(agent, directory).filter((line) => / agent(\.\w+)?: /.test(line))
       // The text of a pattern's error depends on the library.
       return lines.map((line) =>
         // Serf logs control characters as they are; this agent logs them as escapes.

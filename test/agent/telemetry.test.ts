@@ -106,14 +106,14 @@ describe('telemetry', { concurrency: 2 }, () => {
     t.after(() => silent.close())
     await once(silent, 'listening')
     const address = silent.address()
-    const place = typeof address === 'object' && address !== null ? address.port : 0
+    const sinkPort = typeof address === 'object' && address !== null ? address.port : 0
     const ip = freshIp()
     const port = await freePort(ip)
     const [slow, withoutReceiver] = await Promise.all([
       SerfAgent.run(t, {
         program: 'folkmoot',
         name: 'n1',
-        flags: [`-config-file=${configFile({ statsite_addr: `127.0.0.1:${place}` })}`],
+        flags: [`-config-file=${configFile({ statsite_addr: `127.0.0.1:${sinkPort}` })}`],
       }),
       SerfAgent.run(t, {
         program: 'folkmoot',

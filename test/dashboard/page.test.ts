@@ -53,17 +53,17 @@ const seen = (page: Page, name: string, condition: string) =>
   rowOf(page, name).filter({ hasText: condition }).waitFor()
 
 /** Three data centres, in different directions. */
-function places(count: number) {
+function positions(count: number) {
   const [centres, roles] = [['fra', 'lon', 'nyc'] as const, ['web', 'db', 'worker', 'web', 'web'] as const]
   const near = { fra: [0.4, 20], lon: [12, 140], nyc: [85, 260] }
   const entries = Array.from({ length: count }, (_, i) => {
     const [dc, role] = [centres[i % 3], roles[i % 5]]
     const [rtt, direction] = near[dc]
     const spread = ((i * 7_919) % 100) / 100
-    const place = { rtt: rtt * (0.75 + spread / 2), direction: direction + ((i * 6_007) % 70) }
+    const position = { rtt: rtt * (0.75 + spread / 2), direction: direction + ((i * 6_007) % 70) }
     return [
       `${role}-${i + 1}`,
-      { ...place, tags: { role, dc, version: i % 4 === 0 ? '2.8.1' : '2.8.0' } },
+      { ...position, tags: { role, dc, version: i % 4 === 0 ? '2.8.1' : '2.8.0' } },
     ] as const
   })
   return Object.fromEntries(entries)
@@ -97,7 +97,7 @@ describe('the page', { skip: withoutBrowser }, () => {
   })
 
   test('goes on after a lost connection, and misses nothing', async (t) => {
-    const sim = new SimulatedCluster('web-1', places(6))
+    const sim = new SimulatedCluster('web-1', positions(6))
     const { url, server } = await serve(t, sim.cluster)
     const page = await open(t, url)
     await page.getByText('live', { exact: true }).waitFor()
@@ -115,7 +115,7 @@ describe('the page', { skip: withoutBrowser }, () => {
   })
 
   test('filters and sorts as one types, keeps that over a reload, and works by keyboard', async (t) => {
-    const sim = new SimulatedCluster('web-1', places(60))
+    const sim = new SimulatedCluster('web-1', positions(60))
     const page = await open(t, (await serve(t, sim.cluster)).url)
     const names = () => page.locator('[role=gridcell].member').allInnerTexts()
     await seen(page, 'db-2', 'alive')
@@ -213,7 +213,7 @@ describe('the page', { skip: withoutBrowser }, () => {
   })
 
   test('asks for the token once', async (t) => {
-    const sim = new SimulatedCluster('web-1', places(3))
+    const sim = new SimulatedCluster('web-1', positions(3))
     const page = await open(t, (await serve(t, sim.cluster, { token: 'secret' })).url)
     await page.getByLabel('Token').fill('wrong')
     await page.keyboard.press('Enter')
@@ -227,7 +227,7 @@ describe('the page', { skip: withoutBrowser }, () => {
   })
 
   test('renders only the visible rows of 5,000 members', async (t) => {
-    const members = places(5_000)
+    const members = positions(5_000)
     const names = Object.keys(members)
     const sim = new SimulatedCluster('web-1', members)
     const page = await open(t, (await serve(t, sim.cluster)).url)
@@ -267,7 +267,7 @@ describe('the page', { skip: withoutBrowser }, () => {
         ['dashboard-dark.webp', wide, 'dark'],
         ['dashboard-phone.webp', narrow, 'light'],
       ] as const) {
-        const sim = new SimulatedCluster('web-1', places(46))
+        const sim = new SimulatedCluster('web-1', positions(46))
         const page = await open(t, (await serve(t, sim.cluster)).url, {
           viewport,
           colorScheme,

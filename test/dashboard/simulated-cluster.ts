@@ -17,7 +17,7 @@ const DELEGATE = { min: 2, max: 5, current: 5 }
 const MAX_ENTRIES = 256
 const JOIN_EVERY = 7 * 60_000
 
-interface Place {
+interface Position {
   /** Round trip in milliseconds; undefined for a member without a coordinate. */
   readonly rtt?: number
   /** Its direction from the serving member, in degrees. */
@@ -32,14 +32,14 @@ export class SimulatedCluster {
   linked: LinkInfo[] = []
   readonly #self: string
   readonly #members = new Map<string, Member>()
-  readonly #places = new Map<string, Place>()
+  readonly #positions = new Map<string, Position>()
   #history: (Omit<HistoryEntry, 'ago'> & { at: number })[] = []
   readonly #readers = new Set<(event: ClusterEvent) => void>()
 
-  constructor(self: string, members: Readonly<Record<string, Place>>) {
+  constructor(self: string, members: Readonly<Record<string, Position>>) {
     this.#self = self
     const entries = Object.entries(members)
-    for (const [name, place] of entries) this.#put(name, 'alive', place)
+    for (const [name, position] of entries) this.#put(name, 'alive', position)
     // As if they had joined one after another.
     const joined = entries.slice(0, MAX_ENTRIES).map(([name], i) => {
       return { ...alive(name), at: Date.now() - (entries.length - i) * JOIN_EVERY }
@@ -52,8 +52,8 @@ export class SimulatedCluster {
     return this as unknown as Cluster
   }
 
-  join(name: string, place: Place = {}): void {
-    this.#put(name, 'alive', place)
+  join(name: string, position: Position = {}): void {
+    this.#put(name, 'alive', position)
     this.#tell('member-join', 'alive', name)
   }
 
@@ -117,7 +117,7 @@ export class SimulatedCluster {
   }
 
   async coordinates(): Promise<ReadonlyMap<string, NetworkCoordinate>> {
-    const entries = [...this.#places].flatMap(
+    const entries = [...this.#positions].flatMap(
       ([name, { rtt, direction = 0 }]): [string, NetworkCoordinate][] => {
         if (rtt === undefined && name !== this.#self) return []
         const angle = (direction / 180) * Math.PI
@@ -130,7 +130,7 @@ export class SimulatedCluster {
   }
 
   async paths(): Promise<MemberPath[]> {
-    return [...this.#places].map(([name, { path = 'UDP works' }]) => {
+    return [...this.#positions].map(([name, { path = 'UDP works' }]) => {
       return { name, direct: 1, indirect: 0, tcp: 0, none: 0, status: path }
     })
   }
@@ -141,16 +141,16 @@ export class SimulatedCluster {
     return member
   }
 
-  #put(name: string, status: MemberStatus, place = this.#places.get(name) ?? {}): void {
+  #put(name: string, status: MemberStatus, position = this.#positions.get(name) ?? {}): void {
     const number = this.#members.size
     const address = this.#members.get(name)?.address ?? `10.0.${number >> 8}.${number & 255}`
-    this.#places.set(name, place)
+    this.#positions.set(name, position)
     this.#members.set(name, {
       name,
       address,
       port: 7946,
       status,
-      tags: place.tags ?? {},
+      tags: position.tags ?? {},
       incarnation: 1,
       statusTime: 1,
       protocol: PROTOCOL,

@@ -35,8 +35,8 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
 
   test('addresses are taken as etcdctl takes them', async (t) => {
     const url = await standIn(t, () => PAGE)
-    const place = url.replace('http://', '')
-    for (const given of [place, `${place},${url}`, ` ${url}\n`]) {
+    const endpoint = url.replace('http://', '')
+    for (const given of [endpoint, `${endpoint},${url}`, ` ${url}\n`]) {
       await using store = etcd({ url: given })
       await assert.rejects(store.seeds('shop')(), (error: Error) => error.message.includes(`${url} (200`))
     }

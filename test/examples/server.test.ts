@@ -78,12 +78,12 @@ describe('deployment', { skip, concurrency: 2 }, () => {
   })
 
   test('servers form a cluster on an IPv6-only network', { skip: withoutNamespaces }, async (t) => {
-    const places = pair(t)
-    for (const [i, place] of places.entries()) {
-      place.configure(`addr add fd44::${i + 1}/64 dev eth0`)
-      place.write('hosts', 'fd44::1 members.test\n')
+    const machines = pair(t)
+    for (const [i, machine] of machines.entries()) {
+      machine.configure(`addr add fd44::${i + 1}/64 dev eth0`)
+      machine.write('hosts', 'fd44::1 members.test\n')
     }
-    const [first, second] = places.map(({ namespace }) => namespace)
+    const [first, second] = machines.map(({ namespace }) => namespace)
     await startServer(t, { NAME: 'one', SEEDS: 'members.test' }, first).prints(/one is ready: alone/)
     await startServer(t, { NAME: 'two', SEEDS: 'members.test' }, second).prints(/joined the cluster/)
   })

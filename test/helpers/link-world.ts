@@ -17,7 +17,7 @@ import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'
 import { flatten } from '../../src/util/counters.ts'
 import { fillFrom, SeededRandom } from '../../src/util/random.ts'
-import { madeUpMember } from './member-record.ts'
+import { memberRecord } from './member-record.ts'
 
 interface Receiver {
   data(bytes: Uint8Array): void
@@ -132,7 +132,7 @@ export class LinkWorld {
   /** Changes a member in the list that all processes share. */
   list(name: string, status: MemberStatus, changes: Partial<Member> = {}): void {
     const port = [...this.hosts.keys()].indexOf(name)
-    const member = { ...madeUpMember(name), address: '127.0.0.1', port, status, ...changes }
+    const member = { ...memberRecord(name), address: '127.0.0.1', port, status, ...changes }
     this.#members = [...this.#members.filter((one) => one.name !== name), member]
     for (const { processes } of this.hosts.values())
       for (const one of processes) one.thread.run(() => one.links.membersChanged(() => []))

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from './eventually.ts'
 import { fromHex, inputVectors } from './vectors.ts'
 
-export interface Place {
+export interface Endpoint {
   address: string
   port: number
 }
@@ -29,7 +29,7 @@ export async function listener(t: TestContext) {
  * it did so in time.
  */
 export async function ask(
-  { address, port }: Place,
+  { address, port }: Endpoint,
   bytes: Uint8Array,
   timeout = 20_000,
 ): Promise<{ answer: Buffer; isClosed: boolean }> {
@@ -57,7 +57,7 @@ export async function until(condition: () => boolean | Promise<boolean>, what: s
 }
 
 /** Sends a ping repeatedly until it is answered. The first recorded input is a ping for `alpha`. */
-export async function assertAnswersPing(t: TestContext, { address, port }: Place): Promise<void> {
+export async function assertAnswersPing(t: TestContext, { address, port }: Endpoint): Promise<void> {
   const { socket, received } = await listener(t)
   let tries = 0
   await until(() => {

@@ -2,8 +2,8 @@ import type { Member } from '../../src/mail/member.ts'
 
 const versions = { min: 1, max: 5, current: 5 }
 
-/** A living member with this name. */
-export function madeUpMember(name: string): Member {
+/** An alive member with this name. */
+export function memberRecord(name: string): Member {
   return {
     name,
     address: '10.0.0.1',

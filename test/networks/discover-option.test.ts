@@ -18,9 +18,9 @@ test('finds members and agents of the same name without seeds', {
   skip: withoutNamespaces || withoutSerf,
 }, async (t) => {
   const network = new VirtualNetwork(t)
-  const places = [network.add(), network.add(), network.add()]
-  for (const place of places) place.configure('-4 route add 224.0.0.0/4 dev eth0')
-  const member = (nodeName: string, discover: string, { namespace, ip } = places[0]) =>
+  const machines = [network.add(), network.add(), network.add()]
+  for (const machine of machines) machine.configure('-4 route add 224.0.0.0/4 dev eth0')
+  const member = (nodeName: string, discover: string, { namespace, ip } = machines[0]) =>
     MemberProcess.start(t, {
       nodeName,
       namespace,
@@ -30,11 +30,11 @@ test('finds members and agents of the same name without seeds', {
     })
   const one = await member('one', 'clu')
   const stranger = await member('stranger', 'other')
-  const two = await member('two', 'clu', places[1])
+  const two = await member('two', 'clu', machines[1])
   const agent = await SerfAgent.run(t, {
     program: 'folkmoot',
     name: 'agent',
-    ...places[2],
+    ...machines[2],
     flags: ['-discover=clu'],
   })
   await allAlive([one, two, agent])

@@ -8,7 +8,7 @@ import { hostname } from 'node:os'
 import { describe, type TestContext, test } from 'node:test'
 import { killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { allAlive } from '../helpers/processes/test-member.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
@@ -20,21 +20,27 @@ const skip = withoutNamespaces || withoutSerf
  * Adds a machine with multicast routes of both families, since a Serf agent fails if one
  * is missing.
  */
-async function addPlace(network: VirtualNetwork): Promise<Place> {
-  const place = network.add()
-  place.configure('-4 route add 224.0.0.0/4 dev eth0; -6 route add ff02::/16 dev eth0 table local')
+async function addMachine(network: VirtualNetwork): Promise<Machine> {
+  const machine = network.add()
+  machine.configure('-4 route add 224.0.0.0/4 dev eth0; -6 route add ff02::/16 dev eth0 table local')
   // An IPv6 address sends nothing until the check for duplicates is over.
   await eventually('an address', () => {
-    const { stdout } = spawnSync('ip', ['-n', place.namespace, '-6', 'addr', 'show', 'dev', 'eth0'], {
+    const { stdout } = spawnSync('ip', ['-n', machine.namespace, '-6', 'addr', 'show', 'dev', 'eth0'], {
       encoding: 'utf8',
     })
     return stdout.includes('fe80') && !stdout.includes('tentative')
   })
-  return place
+  return machine
 }
 
-function startAgent(t: TestContext, program: Program, place: Place, name: string, flags: readonly string[]) {
-  return SerfAgent.run(t, { program, name, ...place, flags })
+function startAgent(
+  t: TestContext,
+  program: Program,
+  machine: Machine,
+  name: string,
+  flags: readonly string[],
+) {
+  return SerfAgent.run(t, { program, name, ...machine, flags })
 }
 
 const IPV6_ALONE = '-mdns-disable-ipv4'
@@ -54,7 +60,7 @@ describe('discovery', { concurrency: 2 }, () => {
     const flagsOf = (kind: Program) => ['-discover=clu', ...(kind === 'folkmoot' ? flags : [])]
     test(`${what}: ${second} asks, ${first} answers`, { skip }, async (t) => {
       const network = new VirtualNetwork(t)
-      const [one, two] = await Promise.all([addPlace(network), addPlace(network)])
+      const [one, two] = await Promise.all([addMachine(network), addMachine(network)])
       const answering = await startAgent(t, first, one, 'n1', flagsOf(first))
       // The second agent asks at its start. The first asks again only after a minute.
       const asking = await startAgent(t, second, two, 'n2', flagsOf(second))
@@ -85,7 +91,7 @@ if (questions.length > 0) setInterval(() => {
 }, 300)
 `
 
-  function listen(t: TestContext, { namespace }: Place, ...questions: string[]): () => string {
+  function listen(t: TestContext, { namespace }: Machine, ...questions: string[]): () => string {
     const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, '-e', LISTENER, ...questions], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
@@ -142,7 +148,11 @@ if (questions.length > 0) setInterval(() => {
     skip,
   }, async (t) => {
     const network = new VirtualNetwork(t)
-    const [one, two, three] = await Promise.all([addPlace(network), addPlace(network), addPlace(network)])
+    const [one, two, three] = await Promise.all([
+      addMachine(network),
+      addMachine(network),
+      addMachine(network),
+    ])
     // The high bit of the class asks for a direct answer, which then has the id of the question.
     const unicast = QUESTION.replace(/0001$/, '8001')
     const received = listen(t, three, QUESTION, unicast)

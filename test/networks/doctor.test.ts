@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { allAlive } from '../helpers/processes/test-member.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
@@ -29,12 +29,12 @@ async function diagnosisAt(agent: SerfAgent): Promise<{ findings: Finding[]; exi
  * Starts an agent n1 of this package, a Serf agent n2 and an agent n3 of the given kind.
  * Returns the first.
  */
-async function three(t: TestContext, places: readonly Place[], kind: Program): Promise<SerfAgent> {
+async function three(t: TestContext, machines: readonly Machine[], kind: Program): Promise<SerfAgent> {
   const programs: Program[] = ['folkmoot', 'serf', kind]
   const agents: SerfAgent[] = []
-  for (const [i, place] of places.entries()) {
-    const flags = i === 0 ? [] : [`-join=${places[0].ip}`]
-    agents.push(await SerfAgent.run(t, { program: programs[i], name: `n${i + 1}`, ...place, flags }))
+  for (const [i, machine] of machines.entries()) {
+    const flags = i === 0 ? [] : [`-join=${machines[0].ip}`]
+    agents.push(await SerfAgent.run(t, { program: programs[i], name: `n${i + 1}`, ...machine, flags }))
   }
   await allAlive(agents)
   return agents[0]
@@ -55,9 +55,9 @@ describe('one way', { concurrency: 2 }, () => {
   for (const [what, kind, way, text] of WAYS) {
     test(`reports with doctor that UDP ${what} is blocked`, { skip }, async (t) => {
       const network = new VirtualNetwork(t)
-      const places = [network.add(), network.add(), network.add()]
-      const [one, , other] = places
-      const agent = await three(t, places, kind)
+      const machines = [network.add(), network.add(), network.add()]
+      const [one, , other] = machines
+      const agent = await three(t, machines, kind)
       await eventually(
         'nothing is wrong with the network',
         async () => {

@@ -5,19 +5,19 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { eventually } from '../helpers/eventually.ts'
 import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../helpers/judged-processes.ts'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
 
 /** More than a push/pull carries. */
 const BUSY_EVENTS = 600
 
-const between = (one: Place, other: Place) => [
+const between = (one: Machine, other: Machine) => [
   { from: one, to: other },
   { from: other, to: one },
 ]
 
-function optionsAt(nodeName: string, { namespace, ip }: Place, seed?: Place): JudgedOptions {
+function optionsAt(nodeName: string, { namespace, ip }: Machine, seed?: Machine): JudgedOptions {
   const seeds = seed && { seeds: [seed.ip] }
   return { nodeName, namespace, bind: `${ip}:7946`, pushPullInterval: 1_000, tcpTimeout: 2_000, ...seeds }
 }
@@ -49,7 +49,7 @@ test('repairs events through a Serf agent, which accepts the added fields', {
 
   // From now on, the states of both members list sequence numbers.
   const logged = agent.output.length
-  const hasPushed = ({ ip }: Place) => agent.output.includes(`Stream connection from=${ip}:`, logged)
+  const hasPushed = ({ ip }: Machine) => agent.output.includes(`Stream connection from=${ip}:`, logged)
   await eventually('both members push their state to the agent', () => [left, right].every(hasPushed))
 
   network.drop(...between(left, right), ...between(middle, right))
@@ -81,20 +81,20 @@ test('repairs events in both directions between 0.4.0 and this version', {
 }, async (t) => {
   const library = pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
   const network = new VirtualNetwork(t)
-  const [oldPlace, ...newPlaces] = [network.add(), network.add(), network.add()]
+  const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
   const cluster = new JudgedProcesses(t)
-  const first = await cluster.start(optionsAt('first', newPlaces[0]))
-  const old = await cluster.start({ ...optionsAt('old', oldPlace, newPlaces[0]), library })
+  const first = await cluster.start(optionsAt('first', newMachines[0]))
+  const old = await cluster.start({ ...optionsAt('old', oldMachine, newMachines[0]), library })
   await cluster.converge()
   await old.call('send', 'earlier', 2)
   // This member gets its first state from the older one.
-  const second = await cluster.start(optionsAt('second', newPlaces[1], oldPlace))
+  const second = await cluster.start(optionsAt('second', newMachines[1], oldMachine))
   await cluster.converge()
   const members = [first, old, second]
   for (const member of members) await member.call('send', 'hello', 1)
   await cluster.judge()
 
-  network.drop(...newPlaces.flatMap((place) => between(oldPlace, place)))
+  network.drop(...newMachines.flatMap((machine) => between(oldMachine, machine)))
   await Promise.all([first, old].map((member) => member.call('send', 'busy', BUSY_EVENTS)))
   await Promise.all(members.map(gossipEnded))
   network.drop()

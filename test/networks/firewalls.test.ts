@@ -13,7 +13,7 @@ import type { MemberPath } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import {
   type FirewallRule,
-  type Place,
+  type Machine,
   VirtualNetwork,
   withoutNamespaces,
 } from '../helpers/networks/virtual-network.ts'
@@ -37,11 +37,11 @@ const outlastSuspicion = () => sleep(STAY_ALIVE === 'default' ? 8_000 : 0)
 interface Pool {
   network: VirtualNetwork
   /** The machines of the members without firewall. */
-  first: Place
-  second: Place
+  first: Machine
+  second: Machine
   /** The machines of the members behind the firewall. */
-  ours: Place
-  real: Place
+  ours: Machine
+  real: Machine
   ourObserver: MemberProcess
   realObserver: SerfAgent
   ourBlocked: MemberProcess
@@ -63,10 +63,10 @@ async function assemble(
     ...(timing === 'long' && { suspicionMult: 100 }),
   } as const
   const profile = timing === 'long' ? 'wan' : 'lan'
-  const member = (nodeName: string, { ip, namespace }: Place) =>
+  const member = (nodeName: string, { ip, namespace }: Machine) =>
     MemberProcess.start(t, { nodeName, namespace, bind: `${ip}:7946`, ...options })
-  const agent = (name: string, place: Place) =>
-    SerfAgent.run(t, { name, ...place, flags: [`-profile=${profile}`, '-log-level=debug'] })
+  const agent = (name: string, machine: Machine) =>
+    SerfAgent.run(t, { name, ...machine, flags: [`-profile=${profile}`, '-log-level=debug'] })
   const [ourObserver, realObserver, ourBlocked, realBlocked] = await Promise.all([
     member('our-observer', first),
     agent('real-observer', second),
@@ -112,7 +112,7 @@ async function nobodyFailed(all: readonly TestMember[]): Promise<void> {
 describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   const cases: {
     what: string
-    rule(member: Place): FirewallRule
+    rule(member: Machine): FirewallRule
     cause: MemberPath['status']
     isReleaseOnly?: true
   }[] = [
@@ -127,10 +127,10 @@ describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || with
   for (const { what, rule, cause, isReleaseOnly } of cases) {
     test(`says '${cause}' behind such a firewall`, async (t) => {
       const network = new VirtualNetwork(t)
-      const places = [network.add(), network.add()]
+      const machines = [network.add(), network.add()]
       // Once a member is dead its peers fall silent, and it cannot tell the direction any more.
       const [observer, blocked] = await Promise.all(
-        places.map(({ ip, namespace }, i) =>
+        machines.map(({ ip, namespace }, i) =>
           MemberProcess.start(t, {
             nodeName: `member-${i}`,
             namespace,
@@ -141,7 +141,7 @@ describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || with
         ),
       )
       await joinAll([observer, blocked])
-      network.drop(rule(places[1]))
+      network.drop(rule(machines[1]))
       await paths(blocked, { [observer.name]: cause })
     })
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
@@ -15,7 +15,7 @@ test('rejects a join as unconfirmed when no packet comes back', {
   const [first, second, third] = [network.add(), network.add(), network.add()]
   network.drop({ to: second, protocol: 'udp' })
   const agent = await SerfAgent.run(t, { name: 'agent', ...first })
-  const start = (nodeName: string, { ip, namespace }: Place) =>
+  const start = (nodeName: string, { ip, namespace }: Machine) =>
     MemberProcess.start(t, { nodeName, namespace, bind: `${ip}:7946`, threads: 'none' })
   const behind = await start('behind-a-firewall', second)
   const free = await start('in-the-open', third)

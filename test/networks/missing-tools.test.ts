@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 
 /** Runs a test file with no program in the path. */
-function runBare(file: string, place: 'in CI' | 'by hand') {
+function runBare(file: string, machine: 'in CI' | 'by hand') {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
   const bare = { ...env, PATH: join(tmpdir(), 'nothing-is-here') }
   return spawnSync(process.execPath, [join(import.meta.dirname, '..', file)], {
     encoding: 'utf8',
     timeout: 60_000,
-    env: { ...bare, CI: String(place === 'in CI') },
+    env: { ...bare, CI: String(machine === 'in CI') },
   })
 }
 

@@ -33,14 +33,14 @@ test('runs a mixed cluster with default settings without a name conflict', {
   skip: withoutNamespaces || withoutSerf,
 }, async (t) => {
   const network = new VirtualNetwork(t)
-  const places = Array.from({ length: 6 }, () => network.addRouted())
-  const [seed] = places
+  const machines = Array.from({ length: 6 }, () => network.addRouted())
+  const [seed] = machines
   const started: SerfAgent[] = []
   const start = async (program: Program, number: number, through = seed) => {
     const agent = await SerfAgent.run(t, {
       program,
       name: `m${number}`,
-      namespace: places[number].namespace,
+      namespace: machines[number].namespace,
       flags: number === 0 && through === seed ? [] : [`-join=${through.ip}`],
     })
     started.push(agent)
@@ -50,7 +50,7 @@ test('runs a mixed cluster with default settings without a name conflict', {
   // m0, m2 and m4 are Serf agents. m2 and m3 join through an agent of the other kind.
   const pool = [await start('serf', 0), await start('folkmoot', 1)]
   pool.push(
-    await start('serf', 2, places[1]),
+    await start('serf', 2, machines[1]),
     await start('folkmoot', 3),
     await start('serf', 4),
     await start('folkmoot', 5),

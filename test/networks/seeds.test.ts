@@ -16,12 +16,12 @@ test('joins three machines with the same list of seeds', {
   skip: withoutNamespaces,
 }, async (t) => {
   const network = new VirtualNetwork(t)
-  const places = [network.add(), network.add(), network.add()]
-  const seeds = places.slice(0, 2).map(({ ip }) => ip)
+  const machines = [network.add(), network.add(), network.add()]
+  const seeds = machines.slice(0, 2).map(({ ip }) => ip)
   // The system picks the port of the third member, which is no seed.
-  const binds = [`${places[0].ip}:7946`, `${places[1].ip}:7946`, `${places[2].ip}:0`]
+  const binds = [`${machines[0].ip}:7946`, `${machines[1].ip}:7946`, `${machines[2].ip}:0`]
   const members = await Promise.all(
-    places.map(({ namespace }, i) =>
+    machines.map(({ namespace }, i) =>
       MemberProcess.start(t, { nodeName: `host-${i}`, namespace, bind: binds[i], seeds, threads: 'none' }),
     ),
   )

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../helpers/eventually.ts'
-import { type Place, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { type Program, SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { allAlive } from '../helpers/processes/test-member.ts'
 import { type Release, releasedFolder, withoutReleased } from '../helpers/released.ts'
@@ -21,7 +21,7 @@ const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
 /** The released versions in the clusters, oldest first. */
 const VERSIONS: readonly Release[] = IS_RELEASE ? ['first', 'second', 'last'] : ['last']
 
-const nameOf = ({ namespace }: Place) => namespace
+const nameOf = ({ namespace }: Machine) => namespace
 
 function programOf(release: Release): Program {
   const folder = releasedFolder(release)
@@ -37,14 +37,14 @@ describe('released versions', { concurrency: 2, skip }, () => {
     test('replaces members of the first release beside Serf agents, with `advertise` set', async (t) => {
       const released = programOf('first')
       const network = new VirtualNetwork(t)
-      const places = Array.from({ length: 5 }, () => network.addRouted())
-      const [first, second, third, fourth, fifth] = places
+      const machines = Array.from({ length: 5 }, () => network.addRouted())
+      const [first, second, third, fourth, fifth] = machines
       const started: SerfAgent[] = []
-      const start = async (program: Program, place: Place, ...flags: string[]) => {
+      const start = async (program: Program, machine: Machine, ...flags: string[]) => {
         const agent = await SerfAgent.run(t, {
           program,
-          name: nameOf(place),
-          namespace: place.namespace,
+          name: nameOf(machine),
+          namespace: machine.namespace,
           flags,
         })
         started.push(agent)
@@ -57,14 +57,14 @@ describe('released versions', { concurrency: 2, skip }, () => {
         await start('serf', first, `-bind=${first.ip}`),
         await start('serf', second, `-bind=${second.ip}`, seed),
       ]
-      for (const place of [third, fourth, fifth]) pool.push(await start(released, place, seed))
+      for (const machine of [third, fourth, fifth]) pool.push(await start(released, machine, seed))
       const settled = () => allAlive(pool)
       await settled()
 
       const killed = 3
       for (const number of [2, killed, 4]) {
         await (number === killed ? pool[number].kill() : pool[number].interrupt())
-        pool[number] = await start('folkmoot', places[number], seed, `-advertise=${places[number].ip}`)
+        pool[number] = await start('folkmoot', machines[number], seed, `-advertise=${machines[number].ip}`)
         await settled()
         await sleep(SPREAD_MS)
       }
@@ -76,7 +76,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
       for (const agent of started) {
         assert.deepEqual(agent.conflicts, [], agent.name)
         assert.deepEqual(
-          (await agent.failures()).filter((name) => name !== nameOf(places[killed])),
+          (await agent.failures()).filter((name) => name !== nameOf(machines[killed])),
           [],
           agent.name,
         )
@@ -87,13 +87,13 @@ describe('released versions', { concurrency: 2, skip }, () => {
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
     const releases = [...VERSIONS, 'last'] as const
-    const places = releases.map(() => network.addRouted())
+    const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
-    const start = async (program: Program, number: number, seed?: Place) => {
+    const start = async (program: Program, number: number, seed?: Machine) => {
       const agent = await SerfAgent.run(t, {
         program,
         name: `m${number}`,
-        namespace: places[number].namespace,
+        namespace: machines[number].namespace,
         flags: seed === undefined ? [] : [`-join=${seed.ip}`],
       })
       started.push(agent)
@@ -101,11 +101,11 @@ describe('released versions', { concurrency: 2, skip }, () => {
     }
     const pool: SerfAgent[] = []
     for (const [number, release] of releases.entries())
-      pool.push(await start(programOf(release), number, number === 0 ? undefined : places[0]))
+      pool.push(await start(programOf(release), number, number === 0 ? undefined : machines[0]))
     await allAlive(pool)
     for (const number of pool.keys()) {
       await pool[number].interrupt()
-      pool[number] = await start('folkmoot', number, places[(number + 1) % pool.length])
+      pool[number] = await start('folkmoot', number, machines[(number + 1) % pool.length])
       await allAlive(pool)
       await sleep(SPREAD_MS)
     }
@@ -119,11 +119,11 @@ describe('released versions', { concurrency: 2, skip }, () => {
     // Two members of each version, so that one can be killed.
     const versions: Program[] = [...VERSIONS.map(programOf), 'folkmoot']
     const programs: Program[] = ['serf', ...versions.flatMap((program) => [program, program])]
-    const places = programs.map(() => network.addRouted())
+    const machines = programs.map(() => network.addRouted())
     const pool: SerfAgent[] = []
     for (const [number, program] of programs.entries()) {
-      const [{ namespace }, seed] = [places[number], places[0]]
-      const flags = [`-bind=${places[number].ip}`, ...(number === 0 ? [] : [`-join=${seed.ip}`])]
+      const [{ namespace }, seed] = [machines[number], machines[0]]
+      const flags = [`-bind=${machines[number].ip}`, ...(number === 0 ? [] : [`-join=${seed.ip}`])]
       pool.push(await SerfAgent.run(t, { program, name: `m${number}`, namespace, flags }))
     }
     await allAlive(pool)
@@ -159,13 +159,13 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('gives released members an ack over TCP that they accept', async (t) => {
     const network = new VirtualNetwork(t)
-    const [seed, ...places] = Array.from({ length: VERSIONS.length + 1 }, () => network.add())
+    const [seed, ...machines] = Array.from({ length: VERSIONS.length + 1 }, () => network.add())
     network.drop({ protocol: 'udp' })
-    const start = (name: string, program: Program, { ip, namespace }: Place, ...flags: string[]) =>
+    const start = (name: string, program: Program, { ip, namespace }: Machine, ...flags: string[]) =>
       SerfAgent.run(t, { program, name, namespace, flags: [`-bind=${ip}`, ...flags] })
     await start('new', 'folkmoot', seed)
     for (const [i, release] of VERSIONS.entries()) {
-      const agent = await start(release, programOf(release), places[i], `-retry-join=${seed.ip}`)
+      const agent = await start(release, programOf(release), machines[i], `-retry-join=${seed.ip}`)
       await eventually(`${release} gets the ack`, () => /new \(\S+\) answers over TCP/.test(agent.output))
     }
   })

@@ -97,14 +97,14 @@ async function programFolder(scope: string, ...path: string[]): Promise<string> 
   return join(packages, readdirSync(packages)[0], ...path)
 }
 
-for (const [place, folder] of [
+for (const [heading, folder] of [
   ['Bun', () => programFolder('@oven', 'bin')],
   ['Deno', () => programFolder('@deno')],
   ['Permissions', async () => ''],
 ] as const) {
-  test(`runs as documented under «${place}»`, { skip }, async (t) => {
+  test(`runs as documented under «${heading}»`, { skip }, async (t) => {
     const cwd = folderIn(t, await consumer(), { 'main.mjs': GUEST, 'package.json': '{}' })
-    await runBesideMembers(t, blockUnder(place, 'sh'), cwd, await shellWith('26', await folder()))
+    await runBesideMembers(t, blockUnder(heading, 'sh'), cwd, await shellWith('26', await folder()))
   })
 }
 

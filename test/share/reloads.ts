@@ -143,9 +143,9 @@ export async function withPm2(t: TestContext, mode: 'fork' | 'cluster', processe
   })
   const pm2 = join(home, 'node_modules', 'pm2', 'bin', 'pm2')
   const env = { PM2_HOME: '' }
-  let place: string[] = []
+  let prefix: string[] = []
   const command = (...args: string[]) => {
-    const [program, ...words] = [...place, process.execPath, pm2, ...args]
+    const [program, ...words] = [...prefix, process.execPath, pm2, ...args]
     return run(program, words, { env })
   }
   // PM2 runs on by itself, so a test that is cut off must end it too.
@@ -161,7 +161,7 @@ export async function withPm2(t: TestContext, mode: 'fork' | 'cluster', processe
   // Its folder is removed after that: hooks run in the order in which they were added.
   env.PM2_HOME = folderOf(t)
   return async (host, args) => {
-    place = host
+    prefix = host
     const options = ['--name', 'web', '--kill-timeout', '25000', '--wait-ready', '--listen-timeout', '30000']
     if (mode === 'cluster')
       await command('start', SERVICE, ...options, '-i', String(processes), '--', ...args, '8080')

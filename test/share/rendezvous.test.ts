@@ -56,19 +56,19 @@ test('a directory that was opened to a group is closed again', async (t) => {
 })
 
 test('on macOS, a claim that refuses connections counts while its process exists', async (t) => {
-  const place = new Rendezvous(shareFolder(t))
+  const rendezvous = new Rendezvous(shareFolder(t))
   const owner = await SharingProcess.fork(t)
   // Like a socket with a full backlog on macOS, a plain file refuses connections.
-  writeFileSync(join(place.location, `00000000-${owner.child.pid}.claim`), '')
+  writeFileSync(join(rendezvous.location, `00000000-${owner.child.pid}.claim`), '')
   const { platform } = process
   Object.defineProperty(process, 'platform', { value: 'darwin' })
   t.after(() => Object.defineProperty(process, 'platform', { value: platform }))
   assert.deepEqual(
-    (await place.others()).map(({ pid }) => pid),
+    (await rendezvous.others()).map(({ pid }) => pid),
     [owner.child.pid],
   )
   await owner.kill()
-  assert.deepEqual(await place.others(), [])
+  assert.deepEqual(await rendezvous.others(), [])
 })
 
 test('another user can neither block the default directory nor get sockets into theirs', {

@@ -16,7 +16,7 @@ import { freeAddress, startLocal } from './local-members.ts'
 
 const BIND_FAILED = { code: 'ERR_BIND_FAILED' }
 const socketFile = (t: TestContext) => join(folderOf(t), 'agent.sock')
-const placeOf = (address: string) => ({ host: address.split(':')[0], port: Number(address.split(':')[1]) })
+const endpointOf = (address: string) => ({ host: address.split(':')[0], port: Number(address.split(':')[1]) })
 
 async function clientOf(t: TestContext, address: string, options?: ClientOptions): Promise<Client> {
   const client = await connect(address, { connectTimeout: 60_000, ...options })
@@ -77,7 +77,7 @@ test('an address that belongs to something else', async (t) => {
     })
     await assert.rejects(serveAgent(shared, { address }), BIND_FAILED)
     const web = await freeAddress()
-    const server = createHttpServer().listen(placeOf(web))
+    const server = createHttpServer().listen(endpointOf(web))
     t.after(() => server.close())
     await once(server, 'listening')
     await assert.rejects(serveAgent(shared, { address: web }), BIND_FAILED)
@@ -89,7 +89,9 @@ test('an address that belongs to something else', async (t) => {
   await t.test('is waited for, with a warning, if its process does not respond', async (t) => {
     const address = await freeAddress()
     const sockets: Socket[] = []
-    const silent = createServer((socket) => sockets.push(socket.on('error', ignore))).listen(placeOf(address))
+    const silent = createServer((socket) => sockets.push(socket.on('error', ignore))).listen(
+      endpointOf(address),
+    )
     const stop = () => {
       silent.close()
       for (const socket of sockets) socket.destroy()

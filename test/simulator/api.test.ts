@@ -278,17 +278,17 @@ test('shows the last events when a condition is not met in time', async (t) => {
   assert.ok(error instanceof SimulationTimeout)
   const lines = error.message.split('\n')
   assert.match(lines[0], /not within 30s of virtual time \(seed 1\): \(\) => sim\.isOneView$/)
-  const places = [
+  const offsets = [
     /nothing passes from n2 to n1 over udp$/,
     /a partition: n1 \| n2 \| n3, n4$/,
     /n3 is killed$/,
     /n4.* sees? n3 fail$/,
     /the time is up$/,
   ].map((text) => lines.findIndex((line) => text.test(line)))
-  assert.ok(!places.includes(-1), error.message)
+  assert.ok(!offsets.includes(-1), error.message)
   assert.deepEqual(
-    places,
-    places.toSorted((a, b) => a - b),
+    offsets,
+    offsets.toSorted((a, b) => a - b),
   )
   assert.ok(lines.some((line) => line.trim() === `${killedAt}  n3 is killed`))
 })

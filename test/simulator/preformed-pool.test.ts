@@ -37,12 +37,12 @@ test('gives a preformed member the state of a push/pull', () => {
   const told = new World({ seed: 4, handling: 'share', applications: 'light', options })
   copied.preformedPool(MEMBERS)
   const state = stateOf(told.start(MEMBERS))
-  for (const place of [2, 300, MEMBERS - 1]) {
-    sendState(told.nodes[place], state)
+  for (const index of [2, 300, MEMBERS - 1]) {
+    sendState(told.nodes[index], state)
     told.run(SETTLE_MS)
-    const [one, other] = [copied.nodes[place], told.nodes[place]].map(known)
+    const [one, other] = [copied.nodes[index], told.nodes[index]].map(known)
     for (const [what, value] of Object.entries(one))
-      assert.deepEqual(value, other[what], `${what} of ${place}`)
+      assert.deepEqual(value, other[what], `${what} of ${index}`)
   }
 })
 

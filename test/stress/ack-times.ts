@@ -18,7 +18,7 @@ export interface AckTimes {
 }
 
 export async function ackTimes(pool: StressPool, target: PingTarget, until: number): Promise<AckTimes> {
-  const pinger = await Pinger.open(target, { sourceIp: pool.places.own })
+  const pinger = await Pinger.open(target, { sourceIp: pool.machines.own })
   await pool.evenly(PINGS_PER_SECOND, until, () => pinger.ping())
   await pool.pause(LAST_ACKS_MS, LAST_ACKS_MS)
   pinger.close()

@@ -5,37 +5,37 @@
  */
 import { spawnSync } from 'node:child_process'
 import { freshIp } from '../helpers/networks/addresses.ts'
-import { type FirewallRule, nftRules, type Place } from '../helpers/networks/virtual-network.ts'
+import { type FirewallRule, type Machine, nftRules } from '../helpers/networks/virtual-network.ts'
 
-/** Places that were made beforehand. */
+/** Machines that were made beforehand. */
 export interface Prepared {
   /** Address of the scenario's process, or an empty text on loopback. */
   own: string
-  places: readonly Place[]
+  machines: readonly Machine[]
 }
 
-export class Places {
+export class Machines {
   /** Address for sockets of this process. */
   readonly own: string
-  readonly #places: readonly Place[]
+  readonly #machines: readonly Machine[]
   readonly #rules = new Map<string, readonly FirewallRule[]>()
   #taken = 0
 
-  constructor({ own, places }: Prepared) {
+  constructor({ own, machines }: Prepared) {
     this.own = own === '' ? freshIp() : own
-    this.#places = places
+    this.#machines = machines
   }
 
   get hasFirewall(): boolean {
-    return this.#places.length > 0
+    return this.#machines.length > 0
   }
 
-  next(): Place {
+  next(): Machine {
     if (!this.hasFirewall) return { namespace: '', ip: freshIp() }
-    const place = this.#places.at(this.#taken)
-    if (place === undefined) throw new Error(`there are only ${this.#places.length} places`)
+    const machine = this.#machines.at(this.#taken)
+    if (machine === undefined) throw new Error(`there are only ${this.#machines.length} machines`)
     this.#taken += 1
-    return place
+    return machine
   }
 
   /** Drops these packets from now on. They replace what `cause` dropped before; no rules end it. */
@@ -49,7 +49,7 @@ export class Places {
 }
 
 /** Drops everything between two groups, in both directions. */
-export function between(some: readonly Place[], others: readonly Place[]): FirewallRule[] {
+export function between(some: readonly Machine[], others: readonly Machine[]): FirewallRule[] {
   return some.flatMap((one) =>
     others.flatMap((other) => [
       { from: one, to: other },

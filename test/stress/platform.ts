@@ -8,7 +8,7 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatAddress } from '../../src/wire/address.ts'
 import { kill, killAtExit } from '../harness/processes/child-process.ts'
-import { inNamespace, type Place, run } from '../harness/processes/namespaces.ts'
+import { inNamespace, type Machine, run } from '../harness/processes/namespaces.ts'
 import { checkout } from '../helpers/checkout.ts'
 import { FakeDns } from '../helpers/fake-dns.ts'
 import type { StressPool } from './pool.ts'
@@ -25,7 +25,7 @@ const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
 
 export class Pod {
   readonly name: string
-  readonly place: Place
+  readonly machine: Machine
   readonly ip: string
   output = ''
   /** The result of the last readiness probe. */
@@ -33,9 +33,9 @@ export class Pod {
   isKilled = false
   readonly #child: ChildProcess
 
-  constructor(name: string, place: Place, ip: string, child: ChildProcess) {
+  constructor(name: string, machine: Machine, ip: string, child: ChildProcess) {
     this.name = name
-    this.place = place
+    this.machine = machine
     this.ip = ip
     this.#child = child
     killAtExit(child)
@@ -88,8 +88,8 @@ export class Platform {
     ends.push(() => timers.forEach(clearInterval))
   }
 
-  /** This process must be on the bridge of the places. */
-  static async start({ places: { own } }: StressPool, family: Family): Promise<Platform> {
+  /** This process must be on the bridge of the machines. */
+  static async start({ machines: { own } }: StressPool, family: Family): Promise<Platform> {
     const ends: (() => unknown)[] = []
     if (family === 'IPv6') run('ip', ['addr', 'add', `${ipv6Of(own)}/64`, 'dev', 'br0', 'nodad'])
     const after = (end: unknown) => void (typeof end === 'function' && ends.push(() => end()))
@@ -97,27 +97,27 @@ export class Platform {
   }
 
   /** Starts a pod with the variables of the guide's manifest. */
-  run(environment: Environment, place: Place): Pod {
+  run(environment: Environment, machine: Machine): Pod {
     const name = `${environment}-${this.#pods.length + 1}`
-    const ip = this.#family === 'IPv4' ? place.ip : ipv6Of(place.ip)
-    if (ip !== place.ip)
-      run('ip', ['-n', place.namespace, 'addr', 'replace', `${ip}/64`, 'dev', 'eth0', 'nodad'])
+    const ip = this.#family === 'IPv4' ? machine.ip : ipv6Of(machine.ip)
+    if (ip !== machine.ip)
+      run('ip', ['-n', machine.namespace, 'addr', 'replace', `${ip}/64`, 'dev', 'eth0', 'nodad'])
     const script = `hostname ${name} && mount --bind resolv.conf /etc/resolv.conf && exec "$0" server.mjs`
     const isolated = ['unshare', '--uts', '--mount', 'sh', '-c', script, process.execPath]
-    const [command, ...args] = [...inNamespace(place.namespace), ...isolated]
+    const [command, ...args] = [...inNamespace(machine.namespace), ...isolated]
     const variables = { ENVIRONMENT: environment, CLUSTER_KEY, SEEDS: `${environment}.test`, ADVERTISE: ip }
     const child = spawn(command, args, { cwd: this.#folder, env: { PATH: process.env.PATH, ...variables } })
-    const pod = new Pod(name, place, ip, child)
+    const pod = new Pod(name, machine, ip, child)
     this.#pods.push(pod)
     return pod
   }
 
-  /** The place of the earliest pod that has exited and was not replaced there. */
-  freePlace(): Place {
-    const used = this.#running().map(({ place }) => place)
-    const free = this.#pods.find(({ place }) => !used.includes(place))
-    if (free === undefined) throw new Error('no place is free')
-    return free.place
+  /** The machine of the earliest pod that has exited and was not replaced there. */
+  freeMachine(): Machine {
+    const used = this.#running().map(({ machine }) => machine)
+    const free = this.#pods.find(({ machine }) => !used.includes(machine))
+    if (free === undefined) throw new Error('no machine is free')
+    return free.machine
   }
 
   /** Keeps the current DNS answers until the returned function is called. */

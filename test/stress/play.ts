@@ -39,7 +39,7 @@ export async function play(
   scenario: Scenario,
   { seed, duration, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
-  const { name, needsFirewall, places, hasFixedDuration } = scenario
+  const { name, needsFirewall, machines, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
   const ends: (() => unknown)[] = []
   const end = () => {
@@ -49,7 +49,8 @@ export async function play(
   try {
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-stress-'))
     ends.push(() => rmSync(folder, { recursive: true, force: true }))
-    const prepared = network === 'namespaces' ? prepare(places, ends) : { own: '', places: [], bridge: '' }
+    const prepared =
+      network === 'namespaces' ? prepare(machines, ends) : { own: '', machines: [], bridge: '' }
     return await playInProcess(
       {
         name,
@@ -70,15 +71,15 @@ export async function play(
 
 function prepare(count: number, ends: (() => unknown)[]): Prepared & { bridge: string } {
   const network = new VirtualNetwork({ after: (end) => ends.push(end) })
-  const places = Array.from({ length: count }, () => network.add()).map(({ namespace, ip }) => ({
+  const machines = Array.from({ length: count }, () => network.add()).map(({ namespace, ip }) => ({
     namespace,
     ip,
   }))
   const { namespace: bridge, ip: own } = network.bridge
   ends.push(() => {
-    for (const namespace of [bridge, ...places.map((place) => place.namespace)]) killAllIn(namespace)
+    for (const namespace of [bridge, ...machines.map((machine) => machine.namespace)]) killAllIn(namespace)
   })
-  return { own, places, bridge }
+  return { own, machines, bridge }
 }
 
 /** The process of the scenario may have been killed before it could end its members. */

@@ -12,7 +12,7 @@ import { isRunning, kill, killAtExit, wallClock } from '../harness/processes/chi
 import { MemberHost } from '../harness/processes/member-host.ts'
 import type { KeyStep, News } from '../harness/processes/member-program.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { inNamespace, type Place } from '../helpers/networks/virtual-network.ts'
+import { inNamespace, type Machine } from '../helpers/networks/virtual-network.ts'
 import { FOLKMOOT_CLI } from '../helpers/processes/serf-agent.ts'
 import type { MemberKind, RunRecord } from './record.ts'
 
@@ -30,7 +30,7 @@ export interface MemberOptions {
 export interface PoolMember {
   readonly name: string
   readonly kind: MemberKind
-  readonly place: Place
+  readonly machine: Machine
   /** `ip:port` of its gossip. */
   readonly address: string
   readonly pid: number
@@ -51,8 +51,8 @@ export interface PoolMember {
   restart(): Promise<void>
 }
 
-/** The prefix of made-up and short-lived members, whose changes are not kept. */
-export const MADE_UP = 'made-up-'
+/** The prefix of fake and short-lived members, whose changes are not kept. */
+export const FAKE_PREFIX = 'made-up-'
 /** Numbered user events: `s-17`. */
 export const EVENT = 's-'
 /**
@@ -71,18 +71,18 @@ function lifeOf(name: string, restarts: number): string {
 
 /** A process for any number of members. */
 export class HostProcess {
-  readonly place: Place
+  readonly machine: Machine
   readonly #host: MemberHost
   /** The record name of each member. */
   readonly #lives: Map<string, string>
 
-  private constructor(place: Place, host: MemberHost, lives: Map<string, string>) {
-    this.place = place
+  private constructor(machine: Machine, host: MemberHost, lives: Map<string, string>) {
+    this.machine = machine
     this.#host = host
     this.#lives = lives
   }
 
-  static async start(place: Place, record: RunRecord): Promise<HostProcess> {
+  static async start(machine: Machine, record: RunRecord): Promise<HostProcess> {
     const lives = new Map<string, string>()
     const onNews = ({ events, log }: News) => {
       for (const { by, level, text } of log) if (level === 'error') record.errors.push(`${by}: ${text}`)
@@ -92,7 +92,7 @@ export class HostProcess {
           record.hear(lives.get(by) ?? by, Number(name.slice(EVENT.length)))
       }
     }
-    return new HostProcess(place, await MemberHost.start(onNews, place.namespace, FLAGS), lives)
+    return new HostProcess(machine, await MemberHost.start(onNews, machine.namespace, FLAGS), lives)
   }
 
   get pid(): number {
@@ -107,7 +107,7 @@ export class HostProcess {
   async add(options: ClusterOptions & { nodeName: string }, life: string): Promise<string> {
     this.#lives.set(options.nodeName, life)
     const address = await this.call('start', options)
-    await this.call('keepHistory', options.nodeName, MADE_UP)
+    await this.call('keepHistory', options.nodeName, FAKE_PREFIX)
     return address
   }
 
@@ -119,7 +119,7 @@ export class HostProcess {
 export class FolkmootMember implements PoolMember {
   readonly kind = 'folkmoot'
   readonly name: string
-  readonly place: Place
+  readonly machine: Machine
   address = ''
   readonly #options: ClusterOptions
   readonly #record: RunRecord
@@ -134,7 +134,7 @@ export class FolkmootMember implements PoolMember {
     restarts: number,
   ) {
     this.name = name
-    this.place = host.place
+    this.machine = host.machine
     this.#host = host
     this.#options = options
     this.#record = record
@@ -144,12 +144,12 @@ export class FolkmootMember implements PoolMember {
   /** Starts a member in a process of its own. */
   static async start(
     name: string,
-    place: Place,
+    machine: Machine,
     options: MemberOptions,
     record: RunRecord,
   ): Promise<FolkmootMember> {
-    const host = await HostProcess.start(place, record)
-    return FolkmootMember.in(host, name, record, { ...clusterOptions(options), bind: `${place.ip}:7946` })
+    const host = await HostProcess.start(machine, record)
+    return FolkmootMember.in(host, name, record, { ...clusterOptions(options), bind: `${machine.ip}:7946` })
   }
 
   /**
@@ -241,7 +241,7 @@ export class FolkmootMember implements PoolMember {
 
   async restart(): Promise<void> {
     this.#restarts += 1
-    this.#host = await HostProcess.start(this.place, this.#record)
+    this.#host = await HostProcess.start(this.machine, this.#record)
     await this.#begin()
   }
 
@@ -280,7 +280,7 @@ const ABOUT_MEMBERS = /Suspect|Refuting|Marking|EventMember|Was able to|Failed p
 export class AgentMember implements PoolMember {
   readonly name: string
   readonly kind: MemberKind
-  readonly place: Place
+  readonly machine: Machine
   readonly #options: MemberOptions
   readonly #record: RunRecord
   readonly #lines: string[] = []
@@ -291,13 +291,13 @@ export class AgentMember implements PoolMember {
   private constructor(
     kind: MemberKind,
     name: string,
-    place: Place,
+    machine: Machine,
     options: MemberOptions,
     record: RunRecord,
   ) {
     this.kind = kind
     this.name = name
-    this.place = place
+    this.machine = machine
     this.#options = options
     this.#record = record
     this.#child = this.#spawn()
@@ -307,21 +307,21 @@ export class AgentMember implements PoolMember {
   static async start(
     kind: MemberKind,
     name: string,
-    place: Place,
+    machine: Machine,
     options: MemberOptions,
     record: RunRecord,
   ): Promise<AgentMember> {
-    const agent = new AgentMember(kind, name, place, options, record)
+    const agent = new AgentMember(kind, name, machine, options, record)
     agent.#client = await agent.#connect()
     return agent
   }
 
   get address(): string {
-    return `${this.place.ip}:${PORT}`
+    return `${this.machine.ip}:${PORT}`
   }
 
   get rpc(): string {
-    return `${this.place.ip}:${RPC_PORT}`
+    return `${this.machine.ip}:${RPC_PORT}`
   }
 
   get pid(): number {
@@ -403,7 +403,7 @@ export class AgentMember implements PoolMember {
       ...(config === undefined ? [] : [`-config-file=${config}`]),
     ]
     const program = this.kind === 'serf' ? ['serf'] : [process.execPath, ...FLAGS, FOLKMOOT_CLI]
-    const [command, ...args] = [...inNamespace(this.place.namespace), ...program, 'agent', ...flags]
+    const [command, ...args] = [...inNamespace(this.machine.namespace), ...program, 'agent', ...flags]
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
     killAtExit(child)
     const life = lifeOf(this.name, this.#restarts)

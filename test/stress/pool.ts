@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { SeededRandom } from '../../src/util/random.ts'
 import { memoryOf } from '../harness/processes/process-cost.ts'
 import { eventually } from '../helpers/eventually.ts'
-import type { Place } from '../helpers/networks/virtual-network.ts'
+import type { Machine } from '../helpers/networks/virtual-network.ts'
 import { heldBy } from '../helpers/processes/thread-memory.ts'
-import type { Places } from './network.ts'
+import type { Machines } from './network.ts'
 import {
   AgentMember,
   EVENT,
@@ -27,7 +27,7 @@ export interface Scenario {
   title: string
   about: string
   /** How many processes with members it has. */
-  places: number
+  machines: number
   /** Whether it needs root, `ip netns` and `nft`. */
   needsFirewall: boolean
   /** How long the faults last, in milliseconds. */
@@ -54,7 +54,7 @@ export interface PoolSize extends MemberFiles {
 }
 
 export interface StressPoolOptions {
-  places: Places
+  machines: Machines
   random: SeededRandom
   /** How long the faults last, in milliseconds. */
   duration: number
@@ -81,7 +81,7 @@ const QUEUES = ['membership_queue', 'intent_queue', 'event_queue', 'query_queue'
 export class StressPool {
   readonly record: RunRecord
   readonly members: PoolMember[] = []
-  readonly places: Places
+  readonly machines: Machines
   readonly random: SeededRandom
   readonly folder: string
   readonly log: (line: string) => void
@@ -90,11 +90,11 @@ export class StressPool {
    */
   readonly visitors = new Set<string>()
   readonly #options: StressPoolOptions
-  #hostPlace: Place | undefined
+  #hostMachine: Machine | undefined
 
   constructor(options: StressPoolOptions) {
     this.record = options.record ?? new RunRecord()
-    this.places = options.places
+    this.machines = options.machines
     this.random = options.random
     this.folder = options.folder
     this.log = options.log
@@ -136,10 +136,10 @@ export class StressPool {
     for (let at = 0; at < names.length; at += 4) {
       const some = names.slice(at, at + 4).map((name) => {
         const options = this.optionsOf(name, files)
-        const place = this.places.next()
+        const machine = this.machines.next()
         return name.startsWith(`${prefix}folk`)
-          ? FolkmootMember.start(name, place, options, this.record)
-          : AgentMember.start('serf', name, place, options, this.record)
+          ? FolkmootMember.start(name, machine, options, this.record)
+          : AgentMember.start('serf', name, machine, options, this.record)
       })
       this.add(...(await Promise.all(some)))
     }
@@ -173,10 +173,10 @@ export class StressPool {
     for (const { name } of members) this.record.members.add(name)
   }
 
-  /** Starts a process for members that come and go. All such processes share one place. */
+  /** Starts a process for members that come and go. All such processes share one machine. */
   host(): Promise<HostProcess> {
-    this.#hostPlace ??= this.places.next()
-    return HostProcess.start(this.#hostPlace, this.record)
+    this.#hostMachine ??= this.machines.next()
+    return HostProcess.start(this.#hostMachine, this.record)
   }
 
   async #joinAll(): Promise<void> {

@@ -6,7 +6,7 @@ import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { SeededRandom } from '../../src/util/random.ts'
 import { writeThreadMemoryTo } from '../helpers/processes/thread-memory.ts'
-import { Places, type Prepared } from './network.ts'
+import { Machines, type Prepared } from './network.ts'
 import { StressPool } from './pool.ts'
 import { type ScenarioResult, scenarioResult } from './report.ts'
 import { scenarioOf } from './scenarios/index.ts'
@@ -29,7 +29,7 @@ async function play({ name, seed, ...order }: PlayOrder): Promise<ScenarioResult
   const pool = new StressPool({
     ...order,
     log,
-    places: new Places(order),
+    machines: new Machines(order),
     random: new SeededRandom(seed),
   })
   try {

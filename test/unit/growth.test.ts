@@ -7,12 +7,12 @@ import { Cluster, EventTooLarge, TagsTooLarge } from '../../src/index.ts'
 import { EventReader } from '../../src/mail/event-records.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 import { LoneDispatch } from '../helpers/actors/dispatch-alone.ts'
-import { madeUpMember } from '../helpers/member-record.ts'
+import { memberRecord } from '../helpers/member-record.ts'
 
 test('a filter that is asked again looks at no member again', () => {
   let looks = 0
   const members = Array.from({ length: 100 }, (_, i) => ({
-    ...madeUpMember(`web-${i}`),
+    ...memberRecord(`web-${i}`),
     get status() {
       looks += 1
       return 'alive' as const
@@ -50,7 +50,7 @@ test('a queue gives its items in order, whatever comes between', () => {
 test('folded events come in the order of their last changes', () => {
   const folded = new ReaderFolding()
   const add = (name: string, order: number) =>
-    folded.add({ type: 'member-join', members: [madeUpMember(name)] }, [undefined], order)
+    folded.add({ type: 'member-join', members: [memberRecord(name)] }, [undefined], order)
   const take = () => folded.take()?.members[0].name
   add('a', 1)
   add('b', 2)

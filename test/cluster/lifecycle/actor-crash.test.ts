@@ -35,7 +35,7 @@ async function member(t: TestContext, options: ClusterOptions = {}): Promise<Sub
   return { cluster, faults, events }
 }
 
-function placeOf({ address, port }: { address: string; port: number }): string {
+function endpointOf({ address, port }: { address: string; port: number }): string {
   return `${address}:${port}`
 }
 
@@ -79,7 +79,7 @@ describe('after a crash', { concurrency: 2 }, () => {
       const peer = await member(t, { threads: 'one', tags: { role: 'peer' } })
       const subject = await member(t, { threads, tags: { role: 'web' } })
       const { cluster, faults, events } = subject
-      await cluster.join([placeOf(peer.cluster.localMember())])
+      await cluster.join([endpointOf(peer.cluster.localMember())])
       await cluster.setTags({ role: 'web', version: '2' })
       const before = cluster.localMember()
       const own = before.name
@@ -103,7 +103,7 @@ describe('after a crash', { concurrency: 2 }, () => {
       }
       const now = cluster.localMember()
       assert.ok(now.incarnation > before.incarnation, `${now.incarnation} > ${before.incarnation}`)
-      assert.equal(placeOf(now), placeOf(before))
+      assert.equal(endpointOf(now), endpointOf(before))
       assert.deepEqual({ ...now.tags }, { role: 'web', version: '2' })
       assert.equal(cluster.member(peer.cluster.localMember().name)?.status, 'alive')
       await eventually('the peer sees the new incarnation', () => {

@@ -124,20 +124,20 @@ async function mappedTo(t: TestContext, ip: string, to: () => { address: string;
   })
   tcp.listen(0, ip)
   await once(tcp, 'listening')
-  const place = tcp.address()
-  assert.ok(place !== null && typeof place === 'object')
+  const bound = tcp.address()
+  assert.ok(bound !== null && typeof bound === 'object')
   const udp = createSocket('udp4')
   udp.on('message', (packet) => {
     const { address, port } = to()
     udp.send(packet, port, address)
   })
-  udp.bind(place.port, ip)
+  udp.bind(bound.port, ip)
   await once(udp, 'listening')
   t.after(() => {
     udp.close()
     tcp.close()
   })
-  return `${ip}:${place.port}`
+  return `${ip}:${bound.port}`
 }
 
 test('probes a member at its advertised address behind a mapped port', {

@@ -35,36 +35,36 @@ test('drops unencrypted input, and survives malformed encrypted input', async (t
     compression: false,
   })
   t.after(() => cluster.shutdown())
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const { socket, received } = await listener(t)
   const count = async (counter: string) => (await cluster.stats()).detector[counter] ?? 0
 
-  const { answer } = await ask(place, sealed('stream', nothing))
+  const { answer } = await ask(target, sealed('stream', nothing))
   const reply = decodeStream(answer, { keys })
   assert.ok(reply.type === 'encrypt' && reply.inner.type === 'message' && reply.inner.name === 'err')
-  const plain = await ask(place, encodeTree(ping))
+  const plain = await ask(target, encodeTree(ping))
   assert.ok(plain.isClosed)
 
   const before = await count('drop.decrypt')
   const lies = [0xff, 0, 17].map((padding) => sealedAsIs(new Uint8Array(16).fill(padding)))
-  for (const bytes of lies) socket.send(bytes, place.port, place.address)
+  for (const bytes of lies) socket.send(bytes, target.port, target.address)
   await until(
     async () => (await count('drop.decrypt')) >= before + lies.length,
     'padding that lies is not opened',
   )
-  socket.send(sealed('packet', nothing), place.port, place.address)
+  socket.send(sealed('packet', nothing), target.port, target.address)
   await until(async () => (await count('drop.empty')) > 0, 'sealed nothing is dropped')
 
   const inputs = new Inputs(new SeededRandom(20_261_125))
   for (let i = 0; i < 2_000; i++) {
     const bytes = inputs.next().subarray(0, 60_000)
-    socket.send(bytes, place.port, place.address)
+    socket.send(bytes, target.port, target.address)
     if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve))
   }
   received.length = 0
   let tries = 0
   await until(() => {
-    if (tries++ % 25 === 0) socket.send(sealed('packet', ping), place.port, place.address)
+    if (tries++ % 25 === 0) socket.send(sealed('packet', ping), target.port, target.address)
     return received.length > 0
   }, 'a sealed ping is answered')
   assert.deepEqual(

@@ -86,20 +86,20 @@ const PACKETS: [what: string, bytes: Uint8Array, actor: 'detector' | 'gossip', c
 test('counts each malformed packet by its reason', async (t) => {
   const cluster = await Cluster.create({ nodeName: 'alpha', bind: '127.0.0.1:0', compression: false })
   t.after(() => cluster.shutdown())
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const { socket } = await listener(t)
   const count = async (actor: 'detector' | 'gossip', counter: string) =>
     (await cluster.stats())[actor][counter] ?? 0
   for (const [what, bytes, actor, counter] of PACKETS) {
     assert.ok(bytes.length < 65_000, what)
     const before = await count(actor, counter)
-    socket.send(bytes, place.port, place.address)
+    socket.send(bytes, target.port, target.address)
     await until(
       async () => (await count(actor, counter)) > before,
       `${what}: ${JSON.stringify(await cluster.stats())}`,
     )
   }
-  await assertAnswersPing(t, place)
+  await assertAnswersPing(t, target)
   assert.deepEqual(
     cluster.members().map(({ name, status, incarnation }) => [name, status, incarnation < LAST]),
     [['alpha', 'alive', true]],
@@ -128,7 +128,7 @@ test('reads all parts of compounds with 128, 255 and 1,000 parts', async (t) => 
 test('drops 64 KiB of random bytes in little time and memory', async (t) => {
   const cluster = await Cluster.create({ nodeName: 'alpha', bind: '127.0.0.1:0', compression: false })
   t.after(() => cluster.shutdown())
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const { socket } = await listener(t)
   const fills = [0x00, 0x07, 0x09, 0x80, 0x81, 0x90, 0x91, 0xa0, 0xc0, 0xdd, 0xdf, 0xff]
   const before = process.memoryUsage().rss
@@ -136,9 +136,9 @@ test('drops 64 KiB of random bytes in little time and memory', async (t) => {
     for (const fill of fills) {
       const bytes = new Uint8Array(65_000).fill(fill)
       bytes[0] = type
-      socket.send(bytes, place.port, place.address)
+      socket.send(bytes, target.port, target.address)
     }
-  await assertAnswersPing(t, place)
+  await assertAnswersPing(t, target)
   assert.equal(cluster.memberCount, 1)
   assert.ok(process.memoryUsage().rss - before < 100 * 1024 * 1024)
 })

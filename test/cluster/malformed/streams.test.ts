@@ -11,7 +11,7 @@ import { encodeTree } from 'folkmoot/wire'
 import { MAX_INBOUND_STREAMS } from '../../../src/gossip/streams/stream-limits.ts'
 import { compress } from '../../../src/wire/framing/lzw.ts'
 import { wrapCompressed } from '../../../src/wire/framing/packet.ts'
-import { ask, assertAnswersPing, type Place, until } from '../../helpers/malformed-input.ts'
+import { ask, assertAnswersPing, type Endpoint, until } from '../../helpers/malformed-input.ts'
 import { startMember } from '../../helpers/members.ts'
 import { IS_RELEASE } from '../../helpers/scale.ts'
 import { fromHex } from '../../helpers/vectors.ts'
@@ -26,16 +26,16 @@ const dropped = async (cluster: Cluster, reason: string) =>
 
 test('stops a decompression bomb at its limit, and answers with an error', async (t) => {
   const cluster = await member(t, 'alpha', 20_000)
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const bomb = wrapCompressed(compress(new Uint8Array(45 * MEBIBYTE)))
   assert.ok(bomb.length < 100_000, `${bomb.length}`)
   const before = process.memoryUsage().rss
   for (let i = 0; i < 3; i++) {
-    const { answer, isClosed } = await ask(place, bomb)
+    const { answer, isClosed } = await ask(target, bomb)
     assert.ok(isClosed)
     assert.equal(answer[0], 13, 'an err')
   }
-  await assertAnswersPing(t, place)
+  await assertAnswersPing(t, target)
   assert.equal(await dropped(cluster, 'compress'), 3)
   const grown = process.memoryUsage().rss - before
   t.diagnostic(`three bombs of 45 MiB: ${Math.round(grown / MEBIBYTE)} MiB more`)
@@ -45,7 +45,7 @@ test('stops a decompression bomb at its limit, and answers with an error', async
 // A length that is possible waits for its bytes until the deadline, without taking memory.
 test('refuses impossible lengths at once', async (t) => {
   const cluster = await member(t, 'alpha')
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const before = process.memoryUsage().rss
   const header = (Nodes: number, UserStateLen: number) =>
     encodeTree({
@@ -64,20 +64,20 @@ test('refuses impossible lengths at once', async (t) => {
     [fromHex('0982a4416c676f00a3427566db01000000'), 'timeout'],
     [fromHex('0683a44a6f696ec2a54e6f646573'), 'timeout'],
   ]
-  const outcomes = await Promise.all(lies.map(([bytes]) => ask(place, bytes)))
+  const outcomes = await Promise.all(lies.map(([bytes]) => ask(target, bytes)))
   assert.ok(outcomes.every(({ isClosed }) => isClosed))
   for (const reason of new Set(lies.map(([, reason]) => reason))) {
     const expected = lies.filter((lie) => lie[1] === reason).length
     assert.equal(await dropped(cluster, reason), expected, reason)
   }
   assert.ok(process.memoryUsage().rss - before < 64 * MEBIBYTE)
-  await assertAnswersPing(t, place)
+  await assertAnswersPing(t, target)
 })
 
 test('closes silent and slow streams at their deadline', async (t) => {
   const cluster = await member(t, 'alpha')
-  const place = cluster.localMember()
-  const drip = connect({ host: place.address, port: place.port })
+  const target = cluster.localMember()
+  const drip = connect({ host: target.address, port: target.port })
   drip.on('error', () => undefined)
   const bytes = encodeTree({
     type: 'message',
@@ -88,7 +88,7 @@ test('closes silent and slow streams at their deadline', async (t) => {
   const timer = setInterval(() => drip.write(bytes.subarray(at, ++at)), 50)
   t.after(() => clearInterval(timer))
   const gone = new Promise((resolve) => drip.once('close', resolve))
-  const silent = await ask(place, new Uint8Array(0))
+  const silent = await ask(target, new Uint8Array(0))
   await gone
   assert.ok(silent.isClosed && silent.answer.length === 0)
   assert.ok(at < bytes.length, 'it had not finished')
@@ -96,7 +96,7 @@ test('closes silent and slow streams at their deadline', async (t) => {
 })
 
 /** Connects and sends nothing. Every end of the connection is expected. */
-function idle({ address, port }: Place, from: string, all: Set<Socket>): Promise<void> {
+function idle({ address, port }: Endpoint, from: string, all: Set<Socket>): Promise<void> {
   const socket = connect({ host: address, port, localAddress: from })
   all.add(socket)
   socket.once('close', () => all.delete(socket))
@@ -111,7 +111,7 @@ const WAVES = IS_RELEASE ? 50 : 20
 
 test(`accepts a join beside ${WAVES * 200} silent connections`, async (t) => {
   const cluster = await member(t, 'alpha', 10_000)
-  const place = cluster.localMember()
+  const target = cluster.localMember()
   const other = await member(t, 'beta', 10_000)
   const open = new Set<Socket>()
   t.after(() => {
@@ -120,11 +120,11 @@ test(`accepts a join beside ${WAVES * 200} silent connections`, async (t) => {
   let most = 0
   for (let wave = 0; wave < WAVES; wave++) {
     const from = wave % 2 === 0 ? '127.0.0.9' : `127.0.1.${wave}`
-    await Promise.all(Array.from({ length: 200 }, () => idle(place, from, open)))
+    await Promise.all(Array.from({ length: 200 }, () => idle(target, from, open)))
     const { gossip } = await cluster.stats()
     most = Math.max(most, gossip.streams)
-    if (wave % 10 === 5) await assertAnswersPing(t, place)
-    if (wave === WAVES - 10) await other.join([`${place.address}:${place.port}`])
+    if (wave % 10 === 5) await assertAnswersPing(t, target)
+    if (wave === WAVES - 10) await other.join([`${target.address}:${target.port}`])
   }
   await until(() => cluster.memberCount === 2, 'the join')
   assert.ok(most <= MAX_INBOUND_STREAMS + 2, `${most} streams were open`)

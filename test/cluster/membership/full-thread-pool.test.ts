@@ -35,10 +35,10 @@ for (const kind of ['per-actor', 'one', 'shared'] as const) {
   test(`starts, restarts and meets others (threads: ${kind})`, { skip }, async (t) => {
     const dns = await FakeDns.start(t, { ips: { 'peer.example.org': ['127.0.0.1'] } })
     const pool = fillPool(t)
-    const placeOf = (nodeName: string) =>
+    const placementOf = (nodeName: string) =>
       kind === 'shared' ? { share: join(folderOf(t), nodeName) } : { threads: kind }
     const create = (nodeName: string) =>
-      Cluster.create({ nodeName, bind: '127.0.0.1:0', dnsServers: [dns.address], ...placeOf(nodeName) })
+      Cluster.create({ nodeName, bind: '127.0.0.1:0', dnsServers: [dns.address], ...placementOf(nodeName) })
     const name = `crashing-${kind}`
     const faults = plant(name)
     const [peer, crashing] = await Promise.all([create('peer'), create(name)])

@@ -17,7 +17,7 @@ const member = (t: TestContext, options: ClusterOptions = {}) =>
   startMember(t, { bind: `${freshIp()}:0`, ...options })
 
 /** A server that accepts connections and never answers. */
-async function startSilentServer(t: TestContext): Promise<{ place: string; sockets: Set<Socket> }> {
+async function startSilentServer(t: TestContext): Promise<{ endpoint: string; sockets: Set<Socket> }> {
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {
     sockets.add(socket)
@@ -33,7 +33,7 @@ async function startSilentServer(t: TestContext): Promise<{ place: string; socke
     server.close()
   })
   const address = server.address()
-  return { place: `${ip}:${address !== null && typeof address === 'object' ? address.port : 0}`, sockets }
+  return { endpoint: `${ip}:${address !== null && typeof address === 'object' ? address.port : 0}`, sockets }
 }
 
 test('joins a member by its name, and by an SRV name with its port', async (t) => {
@@ -68,7 +68,10 @@ test('joins although 32 other seeds never answer', async (t) => {
   const holes = await Promise.all(Array.from({ length: 32 }, () => startSilentServer(t)))
   const good = await member(t, { nodeName: 'good' })
   const newcomer = await member(t, { nodeName: 'newcomer' })
-  const { reached, outcomes } = await newcomer.join([...holes.map(({ place }) => place), addressOf(good)])
+  const { reached, outcomes } = await newcomer.join([
+    ...holes.map(({ endpoint }) => endpoint),
+    addressOf(good),
+  ])
   // If the join had waited for these addresses, they would have an outcome. The bound of two
   // seconds is tested in virtual time.
   assert.equal(reached, 1)
@@ -79,7 +82,7 @@ test('rejects a cancelled join with the reason of its signal', async (t) => {
   const hole = await startSilentServer(t)
   const lone = await member(t, { nodeName: 'lone' })
   const aborter = new AbortController()
-  const join = lone.join([hole.place], { signal: aborter.signal })
+  const join = lone.join([hole.endpoint], { signal: aborter.signal })
   await eventually('a connection', () => hole.sockets.size === 1)
   aborter.abort(new Error('enough'))
   await assert.rejects(join, /enough/)
@@ -123,13 +126,13 @@ test('resolves its advertised name again while alone', async (t) => {
     ...DETECTING,
   })
   const seed = await member(t, { nodeName: 'seed', ...DETECTING })
-  const place = addressOf(seed)
-  await named.join([place])
+  const endpoint = addressOf(seed)
+  await named.join([endpoint])
   await eventually('the seed has it', () => seed.member('named')?.address === before)
   dns.records = { ips: { 'me.example.org': [after] } }
   await seed.shutdown()
   await eventually('it is alone and has moved', () => named.localMember().address === after)
-  const again = await member(t, { nodeName: 'again', bind: place, ...DETECTING })
+  const again = await member(t, { nodeName: 'again', bind: endpoint, ...DETECTING })
   await eventually('it is found there', () => again.member('named')?.address === after)
   await eventually('and acks', async () => (await again.paths())[0]?.direct > 0)
 })

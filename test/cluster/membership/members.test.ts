@@ -101,10 +101,10 @@ test('reports a restart too fast to be noticed as an update', async (t) => {
   ])
   await until('the restart', () => restarts.length > 0)
   const { incarnation } = one.member('two') ?? {}
-  const place = { ip: address, port }
-  const previous = { ...place, incarnation: 1 }
+  const endpoint = { ip: address, port }
+  const previous = { ...endpoint, incarnation: 1 }
   assert.deepEqual(restarts, [
-    { type: 'member-restart', name: 'two', ...place, incarnation, process: again.processId, previous },
+    { type: 'member-restart', name: 'two', ...endpoint, incarnation, process: again.processId, previous },
   ])
   assert.deepEqual(others, [])
 })

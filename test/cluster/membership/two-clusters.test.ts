@@ -20,8 +20,8 @@ for (const threads of THREADS) {
     const create = (nodeName: string, pool: ClusterOptions) => startMember(t, { nodeName, threads, ...pool })
     const lan = [await create('gate', LAN), await create('lan-2', LAN)]
     const wan = [await create('gate', WAN), await create('wan-2', WAN)]
-    const place = (cluster: Cluster) => `127.0.0.1:${cluster.localMember().port}`
-    await Promise.all([lan[1].join([place(lan[0])]), wan[1].join([place(wan[0])])])
+    const seedOf = (cluster: Cluster) => `127.0.0.1:${cluster.localMember().port}`
+    await Promise.all([lan[1].join([seedOf(lan[0])]), wan[1].join([seedOf(wan[0])])])
     const names = (cluster: Cluster) => cluster.members().map(({ name }) => name)
     // The joined member gets the state of this one a moment later.
     const both = [...lan, ...wan]
@@ -32,7 +32,7 @@ for (const threads of THREADS) {
       ['gate', 'wan-2'],
       ['gate', 'wan-2'],
     ])
-    await assert.rejects(lan[0].join([place(wan[1])]), { code: 'ERR_JOIN_REFUSED' })
+    await assert.rejects(lan[0].join([seedOf(wan[1])]), { code: 'ERR_JOIN_REFUSED' })
 
     const received: string[] = []
     const told = new Promise<void>((resolve) => wan[1].on('user-event', () => resolve()))

@@ -57,10 +57,10 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
   // A damaged snapshot is replaced, like one that has grown too long.
   writeFileSync(join(folder, 'snapshot'), 'clock: many\n')
   const one = await start('one', { snapshotPath: join(folder, 'snapshot') })
-  const place = (cluster: Cluster) => `${cluster.localMember().address}:${cluster.localMember().port}`
+  const seedOf = (cluster: Cluster) => `${cluster.localMember().address}:${cluster.localMember().port}`
   const two = await start('two')
-  const bind = place(two)
-  await two.join([place(one)])
+  const bind = seedOf(two)
+  await two.join([seedOf(one)])
   await two.setTags({ role: 'b' })
   for (const cluster of [one, two]) cluster.on('query', (query) => query.respond('x'))
   // With the other member as a relay, every response comes twice.
@@ -74,7 +74,7 @@ test("shows exactly Serf's metrics under Serf's names", async (t) => {
   await two.shutdown()
   await until(() => one.member('two')?.status === 'failed', 'two has failed')
   const again = await start('two', { bind })
-  await again.join([place(one)])
+  await again.join([seedOf(one)])
   await until(() => one.member('two')?.status === 'alive', 'two is back')
   await again.leave()
   await until(() => one.member('two')?.status === 'left', 'two has left')

@@ -40,14 +40,14 @@ export function inNamespace(namespace = ''): string[] {
 }
 
 /** Where a process can run: a namespace and an address in it. */
-export interface Place {
+export interface Machine {
   namespace: string
   ip: string
 }
 
 let made = 0
 
-export class NetworkNamespace implements Place {
+export class NetworkNamespace implements Machine {
   readonly namespace: string
   /** Its address, if a `VirtualNetwork` gave it one. */
   readonly ip: string

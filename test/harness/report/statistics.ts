@@ -8,9 +8,9 @@ import type { Cell, Series, Spread } from './report.ts'
 export function quantile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   if (sorted.length === 0) return Number.NaN
-  const place = (sorted.length - 1) * share
-  const [below, above] = [sorted[Math.floor(place)], sorted[Math.ceil(place)]]
-  return below === above ? below : below + (above - below) * (place % 1)
+  const rank = (sorted.length - 1) * share
+  const [below, above] = [sorted[Math.floor(rank)], sorted[Math.ceil(rank)]]
+  return below === above ? below : below + (above - below) * (rank % 1)
 }
 
 export function median(values: readonly number[]): number {
@@ -26,8 +26,8 @@ export function spreadOf(values: readonly number[]): Spread {
 export function medianWithin(values: readonly number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b)
   const n = sorted.length
-  const place = Math.max(0, Math.floor(n / 2 - 0.98 * Math.sqrt(n)))
-  return { median: median(values), low: sorted[place], high: sorted[n - 1 - place] }
+  const rank = Math.max(0, Math.floor(n / 2 - 0.98 * Math.sqrt(n)))
+  return { median: median(values), low: sorted[rank], high: sorted[n - 1 - rank] }
 }
 
 /**

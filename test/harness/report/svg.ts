@@ -15,7 +15,7 @@ const COLOURS = ['#0072b2', '#d55e00', '#009e73', '#cc79a7', '#8a6d00', '#56b4e9
 const MAX_TICKS = 6
 
 interface Scale {
-  place(value: number): number
+  position(value: number): number
   ticks: number[]
 }
 
@@ -58,9 +58,9 @@ function scale(values: number[], axis: Axis, from: number, to: number): Scale {
   const ticks = axis.scale === 'log' ? decades(Math.min(...known), most) : steps(most)
   const measure = axis.scale === 'log' ? Math.log10 : (value: number) => value
   const [first, last] = [measure(ticks[0]), measure(ticks[ticks.length - 1])]
-  const place = (value: number) =>
+  const position = (value: number) =>
     from + ((measure(Math.max(value, ticks[0])) - first) / (last - first || 1)) * (to - from)
-  return { place, ticks }
+  return { position, ticks }
 }
 
 /** Ticks from zero to the highest value, in steps of 1, 2 or 5 times a power of ten. */
@@ -80,11 +80,11 @@ function decades(least: number, most: number): number[] {
 function grid(x: Scale, y: Scale, plot: Plot): string {
   const bottom = HEIGHT - BOTTOM
   const rows = y.ticks.map((tick) => {
-    const at = round(y.place(tick))
+    const at = round(y.position(tick))
     return `<path d="M${LEFT} ${at}H${WIDTH - RIGHT}" stroke="#ddd"/>${text(LEFT - 8, at + 4, formatNumber(tick), 'text-anchor="end" fill="#444"')}`
   })
   const columns = x.ticks.map((tick) => {
-    const at = round(x.place(tick))
+    const at = round(x.position(tick))
     return `<path d="M${at} ${TOP}V${bottom}" stroke="#eee"/>${text(at, bottom + 18, formatNumber(tick), 'text-anchor="middle" fill="#444"')}`
   })
   const middle = (TOP + bottom) / 2
@@ -110,12 +110,12 @@ function legend({ series }: Plot): string {
 }
 
 function line(points: Point[], x: Scale, y: Scale, colour: string): string {
-  const places = points.filter((point) => Number.isFinite(middleOf(point)))
-  const path = places.map(
-    (point, i) => `${i === 0 ? 'M' : 'L'}${round(x.place(point.x))} ${round(y.place(middleOf(point)))}`,
+  const finite = points.filter((point) => Number.isFinite(middleOf(point)))
+  const path = finite.map(
+    (point, i) => `${i === 0 ? 'M' : 'L'}${round(x.position(point.x))} ${round(y.position(middleOf(point)))}`,
   )
-  const marks = places.map((point) => {
-    const [at, middle] = [round(x.place(point.x)), round(y.place(middleOf(point)))]
+  const marks = finite.map((point) => {
+    const [at, middle] = [round(x.position(point.x)), round(y.position(middleOf(point)))]
     return `${whisker(point.y, at, y, colour)}<circle cx="${at}" cy="${middle}" r="3.5" fill="${colour}"><title>${formatNumber(point.x)}: ${formatNumber(middleOf(point))}</title></circle>`
   })
   return `<path d="${path.join('')}" fill="none" stroke="${colour}" stroke-width="2"/>\n${marks.join('\n')}`
@@ -123,7 +123,7 @@ function line(points: Point[], x: Scale, y: Scale, colour: string): string {
 
 function whisker(value: number | Spread, at: number, y: Scale, colour: string): string {
   if (typeof value === 'number' || value.low === value.high) return ''
-  return `<path d="M${at} ${round(y.place(value.low))}V${round(y.place(value.high))}" stroke="${colour}" stroke-width="1.5" opacity="0.6"/>`
+  return `<path d="M${at} ${round(y.position(value.low))}V${round(y.position(value.high))}" stroke="${colour}" stroke-width="1.5" opacity="0.6"/>`
 }
 
 function text(x: number, y: number, what: string, attributes: string): string {

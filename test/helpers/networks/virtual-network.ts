@@ -2,15 +2,15 @@
 import {
   hasNamespaces,
   inNamespace,
+  type Machine,
   NetworkNamespace,
-  type Place,
   run,
   type Scope,
   works,
 } from '../../harness/processes/namespaces.ts'
 import { IS_CI } from '../scale.ts'
 
-export { hasNamespaces, inNamespace, NetworkNamespace, type Place, type Scope }
+export { hasNamespaces, inNamespace, type Machine, NetworkNamespace, type Scope }
 
 /** Whether firewalls can be used as well. */
 export const hasFirewalls = works('nft', '--version') && hasNamespaces()
@@ -29,8 +29,8 @@ export function pair(t: Scope, options: { ipv6?: boolean } = {}): [NetworkNamesp
 
 /** The packets that the firewall drops. They must match every given field. */
 export interface FirewallRule {
-  from?: Place
-  to?: Place
+  from?: Machine
+  to?: Machine
   /** Both if it is missing. */
   protocol?: 'udp' | 'tcp'
   /** With `tcp`: only the connections that have this port at either end. */

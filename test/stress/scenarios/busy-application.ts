@@ -60,15 +60,15 @@ export const calls: Scenario = {
   name: 'calls',
   title: 'Every kind of call, for as long as asked',
   about: `One member sends events and queries, aborts calls and reads its metrics, while guests with and without threads come and go in the same process. Its heap is judged from \`--for ${MIN_JUDGED_MINUTES}m\` on.`,
-  places: 0,
+  machines: 0,
   needsFirewall: false,
   duration: 20_000,
   async play(pool) {
-    const { record, places } = pool
-    const host = await Cluster.create({ ...OPTIONS, bind: `${places.own}:0`, nodeName: 'host' })
+    const { record, machines } = pool
+    const host = await Cluster.create({ ...OPTIONS, bind: `${machines.own}:0`, nodeName: 'host' })
     host.on('query', ({ name, respond }) => (name === 'ask' ? respond('fine') : undefined))
     host.on('restarted', ({ actor, error }) => record.errors.push(`${actor} crashed: ${error}`))
-    const closedAddress = `${places.own}:${await freePort(places.own)}`
+    const closedAddress = `${machines.own}:${await freePort(machines.own)}`
     // One signal for all queries, as a service has for its shutdown.
     const { signal } = new AbortController()
     const until = pool.end()

@@ -4,7 +4,7 @@
 
 import { ChurningMembers, DIRECT_RECEIVERS, respondingSocket } from '../../harness/fake-members.ts'
 import type { Scenario, StressPool } from '../pool.ts'
-import { FolkmootMember, type HostProcess, MADE_UP } from '../pool-members.ts'
+import { FAKE_PREFIX, FolkmootMember, type HostProcess } from '../pool-members.ts'
 
 /** Changes per second that are of real members. */
 const REAL_CHANGES = 4
@@ -46,9 +46,9 @@ export async function comeAndGo(
 
 /** Fake members behind one socket of this process. */
 async function startFakeMembers(pool: StressPool) {
-  const members = new ChurningMembers(MADE_UP, 'made-up')
+  const members = new ChurningMembers(FAKE_PREFIX, 'made-up')
   for (const name of members.names) pool.visitors.add(name)
-  const socket = await respondingSocket(pool.places.own, 0, members.isRunning)
+  const socket = await respondingSocket(pool.machines.own, 0, members.isRunning)
   const own = socket.address()
   const send = (packet: Uint8Array, receivers: StressPool['members']) => {
     for (const [ip, port] of receivers.map(({ address }) => address.split(':')))
@@ -100,7 +100,7 @@ class Visitors {
 
   async #live(host: HostProcess, name: string): Promise<void> {
     const { record, members } = this.#pool
-    const bind = `${host.place.ip}:0`
+    const bind = `${host.machine.ip}:0`
     this.#begun += 1
     const visitor = await FolkmootMember.in(host, name, record, { bind, threads: 'none' }, this.#begun)
     // One of these may have been killed.
@@ -121,7 +121,7 @@ export const churn: Scenario = {
   title: 'Members come and go, 50 changes a second',
   about:
     'Three members of Folkmoot and three Serf agents stay. Made-up and real members come and go, and one in eight ends without a leave.',
-  places: 7,
+  machines: 7,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {

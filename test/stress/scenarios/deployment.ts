@@ -5,7 +5,7 @@ import type { Scenario, StressPool } from '../pool.ts'
 
 const REPLICAS = 3
 /** The replicas, their replacements, and the first pod of staging. */
-const PLACES = 2 * REPLICAS + 1
+const MACHINES = 2 * REPLICAS + 1
 const WAIT = { within: 90_000, every: 200 }
 
 export const deployment: Scenario = {
@@ -13,7 +13,7 @@ export const deployment: Scenario = {
   title: 'The deployment guide on a container platform',
   about:
     'docs/examples/server.mjs behind a load balancer, with a caching name server, on IPv4 and on IPv6: all pods start at once, then come a rolling update, a kill, and the reuse of an address by another environment.',
-  places: 2 * PLACES,
+  machines: 2 * MACHINES,
   needsFirewall: true,
   duration: 240_000,
   hasFixedDuration: true,
@@ -30,7 +30,7 @@ export const deployment: Scenario = {
 }
 
 async function deploy(
-  { places, record, log }: StressPool,
+  { machines, record, log }: StressPool,
   platform: Platform,
   family: Family,
 ): Promise<void> {
@@ -56,28 +56,28 @@ async function deploy(
     log(`${family}: one view after ${step}`)
   }
 
-  const staging = platform.run('staging', places.next())
-  const pods = Array.from({ length: REPLICAS }, () => platform.run('production', places.next()))
+  const staging = platform.run('staging', machines.next())
+  const pods = Array.from({ length: REPLICAS }, () => platform.run('production', machines.next()))
   await Promise.all([staging, ...pods].map(ready))
   platform.startTraffic()
   await agree('the start', pods)
 
   const statuses: (number | null)[] = []
   for (const [i, old] of [...pods].entries()) {
-    pods[i] = await ready(platform.run('production', places.next()))
+    pods[i] = await ready(platform.run('production', machines.next()))
     statuses.push(await old.stop('SIGTERM'))
   }
   await agree('the rolling update', pods)
 
   await pods[0].stop('SIGKILL')
-  pods[0] = await ready(platform.run('production', pods[0].place))
+  pods[0] = await ready(platform.run('production', pods[0].machine))
   await agree('the kill', pods)
 
   // The cache still lists the address of the pod that has left when staging gets it.
   const release = platform.holdCache()
   statuses.push(await pods[1].stop('SIGTERM'))
-  const reusing = await ready(platform.run('staging', pods[1].place))
-  pods[1] = await ready(platform.run('production', platform.freePlace()))
+  const reusing = await ready(platform.run('staging', pods[1].machine))
+  pods[1] = await ready(platform.run('production', platform.freeMachine()))
   await eventually('a dial of the reused address', () => /label/.test(reusing.output), WAIT)
   release()
   await agree('the reuse, in production', pods)

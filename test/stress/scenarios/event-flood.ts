@@ -52,7 +52,7 @@ export const flood: Scenario = {
   name: 'flood',
   title: 'A flood of user events',
   about: `${MEMBERS} members of Folkmoot try to send ${EVENTS_PER_SECOND} user events a second together, and await each of them.`,
-  places: MEMBERS,
+  machines: MEMBERS,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {

@@ -42,7 +42,7 @@ export const everything: Scenario = {
   title: 'All of it at once, for as long as asked',
   about:
     'Nine members without keys and four with keys, of both kinds. In rounds of a minute: churn, traffic, loss, flapping links, freezes, kills, slow listeners, malformed and forged packets, and key rotations. Memory is sampled after each round.',
-  places: 14,
+  machines: 14,
   needsFirewall: true,
   duration: 150_000,
   async play(pool) {

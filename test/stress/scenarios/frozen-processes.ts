@@ -45,7 +45,7 @@ export const freeze: Scenario = {
   title: 'Three of sixteen frozen again and again',
   about:
     'Eight members of Folkmoot and eight Serf agents. Three of them, of both kinds, are stopped at random for up to five seconds. No member may declare any of the others failed.',
-  places: 16,
+  machines: 16,
   needsFirewall: false,
   duration: 60_000,
   async play(pool) {

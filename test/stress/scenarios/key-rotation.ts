@@ -70,7 +70,7 @@ export const keys: Scenario = {
   name: 'keys',
   title: 'Keys rotated under load',
   about: `Three members of Folkmoot and three Serf agents with encryption. ${LOST}% of all datagrams are lost if there is a firewall. Random members rotate the keys while events and queries go on.`,
-  places: 6,
+  machines: 6,
   needsFirewall: false,
   duration: 40_000,
   async play(pool) {
@@ -79,7 +79,7 @@ export const keys: Scenario = {
     const until = pool.end()
     const [last] = await Promise.all([
       rotations(pool, first, until),
-      ...(pool.places.hasFirewall ? [loss(pool, LOST, until)] : []),
+      ...(pool.machines.hasFirewall ? [loss(pool, LOST, until)] : []),
       pool.sendEvents(15, until, () => pool.members),
       pool.sendQueries(2, until, () => pool.members),
     ])

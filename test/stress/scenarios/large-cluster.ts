@@ -66,13 +66,13 @@ export const crowd: Scenario = {
   name: 'crowd',
   title: 'A slow listener among 10,000 members',
   about: `${CHANGES_PER_SECOND} times a second one of ${MEMBERS} made-up members joins or fails. In the middle half of the time a listener takes ${LISTENER_DELAY_MS} ms for each event. Memory is judged from \`--for 4m\` on.`,
-  places: 1,
+  machines: 1,
   needsFirewall: false,
   duration: 40_000,
   async play(pool) {
     const host = await pool.host()
-    const address = await host.call('start', { nodeName: NAME, bind: `${host.place.ip}:0` }, 'errors')
-    const crowd = await Crowd.start(MEMBERS, pool.places.own, address)
+    const address = await host.call('start', { nodeName: NAME, bind: `${host.machine.ip}:0` }, 'errors')
+    const crowd = await Crowd.start(MEMBERS, pool.machines.own, address)
     for (const member of crowd.members) crowd.announce(member)
     let changes = 0
     const churn = (share: number) => {

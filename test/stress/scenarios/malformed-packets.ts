@@ -86,8 +86,8 @@ function forgery(pool: StressPool): Make {
     const kind = random.below(3)
     if (kind < 2) return { type: 'message', name: kind === 0 ? 'dead' : 'suspect', fields: about }
     const { Node, Incarnation } = about
-    const place = { Addr: Uint8Array.of(127, 99, 0, 1), Port: 1, Meta: new Uint8Array(0) }
-    const fields = { Node, Incarnation, ...place, Vsn: Uint8Array.of(1, 5, 2, 2, 5, 5) }
+    const machine = { Addr: Uint8Array.of(127, 99, 0, 1), Port: 1, Meta: new Uint8Array(0) }
+    const fields = { Node, Incarnation, ...machine, Vsn: Uint8Array.of(1, 5, 2, 2, 5, 5) }
     return { type: 'message', name: 'alive', fields }
   }
   const inputs = new Inputs(random.fork())
@@ -196,7 +196,7 @@ export const hostile: Scenario = {
   name: 'hostile',
   title: 'Malformed packets, no key',
   about: `Three members of Folkmoot and two Serf agents without encryption. Folkmoot gets ${PACKETS} malformed packets a second and streams of the same, and all get two suspicions a second of live members.`,
-  places: 5,
+  machines: 5,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {
@@ -211,7 +211,7 @@ export const forged: Scenario = {
   name: 'forged',
   title: 'Forged packets against keys',
   about: `Three members of Folkmoot and two Serf agents with a key. All get ${PACKETS} packets a second: forged messages about members, plain or encrypted with another key, and mutated recordings.`,
-  places: 5,
+  machines: 5,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {
@@ -226,13 +226,13 @@ export const fuzz: Scenario = {
   name: 'fuzz',
   title: 'The inputs of the fuzz tests, at real sockets',
   about: `One member without a key gets ${FUZZED_PER_SECOND} mutated recordings a second, and one in a hundred as a stream. \`--for 100s\` sends a million.`,
-  places: 1,
+  machines: 1,
   // Some inputs are valid and name any address, which the member probes. A namespace contains that.
   needsFirewall: true,
   duration: 20_000,
   async play(pool) {
     // The recordings are about a member of this name.
-    const member = await FolkmootMember.start('alpha', pool.places.next(), {}, pool.record)
+    const member = await FolkmootMember.start('alpha', pool.machines.next(), {}, pool.record)
     pool.add(member)
     const inputs = new Inputs(pool.random.fork())
     const before = memoryOf(member.pid).resident

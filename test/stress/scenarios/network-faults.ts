@@ -35,9 +35,9 @@ const nameOf = ({ name }: PoolMember) => name
 
 /** Drops this percentage of all datagrams between members. */
 export async function loss(pool: StressPool, share: number, until: number): Promise<void> {
-  pool.places.drop('loss', [{ protocol: 'udp', share }])
+  pool.machines.drop('loss', [{ protocol: 'udp', share }])
   await pool.pause(Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER, until)
-  pool.places.drop('loss', [])
+  pool.machines.drop('loss', [])
 }
 
 /**
@@ -50,10 +50,10 @@ export async function flaps(pool: StressPool, until: number): Promise<number> {
     for (; performance.now() < until; count++) {
       const [one, ...others] = pool.pickSome(pool.members, pool.members.length)
       const isWhole = pool.random.below(ALL_LINKS) === 0
-      const cut = (isWhole ? others : others.slice(0, 1)).map(({ place }) => place)
-      pool.places.drop(`flap ${link}`, between([one.place], cut))
+      const cut = (isWhole ? others : others.slice(0, 1)).map(({ machine }) => machine)
+      pool.machines.drop(`flap ${link}`, between([one.machine], cut))
       await pool.pause(FLAP.from, isWhole ? FLAP.to / 2 : FLAP.to)
-      pool.places.drop(`flap ${link}`, [])
+      pool.machines.drop(`flap ${link}`, [])
       await pool.pause(FLAP.from, FLAP.to / 2, until)
     }
     return count
@@ -77,15 +77,15 @@ export async function split(
     pool.record.expectFailure(there.map(nameOf), here.map(nameOf)),
   ]
   const cutAt = wallClock()
-  pool.places.drop(
+  pool.machines.drop(
     'partition',
     between(
-      here.map(({ place }) => place),
-      there.map(({ place }) => place),
+      here.map(({ machine }) => machine),
+      there.map(({ machine }) => machine),
     ),
   )
   await pool.pause(length, length)
-  pool.places.drop('partition', [])
+  pool.machines.drop('partition', [])
   return {
     cutAt,
     healed: () => {
@@ -128,7 +128,7 @@ export const lossy: Scenario = {
   title: '30% of all datagrams lost',
   about:
     'Eight members of Folkmoot and eight Serf agents lose three of ten datagrams. One is killed, is declared failed by all others, and comes back from its snapshot.',
-  places: 16,
+  machines: 16,
   needsFirewall: true,
   duration: 60_000,
   async play(pool) {
@@ -161,7 +161,7 @@ export const flap: Scenario = {
   name: 'flap',
   title: 'Links that flap',
   about: `Four members of Folkmoot and four Serf agents. ${LINKS} links at a time are cut for up to three seconds.`,
-  places: 8,
+  machines: 8,
   needsFirewall: true,
   duration: 45_000,
   async play(pool) {
@@ -183,7 +183,7 @@ export const partition: Scenario = {
   title: 'A minute of three against seven',
   about:
     'Five members of Folkmoot and five Serf agents. Three of them, of both kinds, are cut off for a minute.',
-  places: 10,
+  machines: 10,
   needsFirewall: true,
   duration: PARTITION,
   hasFixedDuration: true,
@@ -203,7 +203,7 @@ export const halves: Scenario = {
   title: 'Forty seconds of eight against eight',
   about:
     'Eight members of Folkmoot and eight Serf agents, half of each on either side. All must declare the other side failed within 22 s, and all must be alive everywhere 29 s after the partition ends.',
-  places: 16,
+  machines: 16,
   needsFirewall: true,
   duration: HALVES,
   hasFixedDuration: true,

@@ -28,7 +28,7 @@ class Operator {
       const kind = this.#programs[i % this.#programs.length]
       const name = `${kind}-${i + 1}`
       const options = pool.optionsOf(name, { key: this.key })
-      this.#agents.push(await AgentMember.start(kind, name, pool.places.next(), options, pool.record))
+      this.#agents.push(await AgentMember.start(kind, name, pool.machines.next(), options, pool.record))
     }
     pool.add(...this.#agents)
     await pool.start({ folkmoot: 0, serf: 0 })
@@ -123,7 +123,7 @@ export const commands: Scenario = {
   title: 'Random commands at agents of both kinds',
   about:
     'Three Folkmoot agents and three Serf agents with a key get random commands from both command lines: events, queries, tags, joins, leaves and key rotations. At the end both print the same members at all agents.',
-  places: AGENTS,
+  machines: AGENTS,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {

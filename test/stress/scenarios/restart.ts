@@ -75,7 +75,7 @@ export const restart: Scenario = {
   title: 'kill -9, and back from the snapshot',
   about:
     'Three members of Folkmoot and three Serf agents with snapshots. One after the other is killed and starts again without seeds after up to nine seconds.',
-  places: 6,
+  machines: 6,
   needsFirewall: false,
   duration: 45_000,
   async play(pool) {

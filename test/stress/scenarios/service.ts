@@ -25,7 +25,7 @@ export const service: Scenario = {
   title: 'A web service with tenants',
   about:
     'Five Fastify processes keep a tenant in AsyncLocalStorage, send JSON to owners and publish on 2,000 topics. Some handlers are slow or throw. In turn, the processes are paused, blocked with a backlog, flooded and sent garbage. Then two restart quickly. In network namespaces, a TCP flow is dropped and a process is partitioned too. `--package` selects the build.',
-  places: REPORTING.length,
+  machines: REPORTING.length,
   needsFirewall: false,
   duration: 60_000,
   async play(pool) {
@@ -44,14 +44,14 @@ export const service: Scenario = {
   },
 }
 
-const canPlay = ({ needsFirewall }: { needsFirewall: boolean }, { places }: StressPool) =>
-  places.hasFirewall || !needsFirewall
+const canPlay = ({ needsFirewall }: { needsFirewall: boolean }, { machines }: StressPool) =>
+  machines.hasFirewall || !needsFirewall
 
 async function start(pool: StressPool, tally: Tally): Promise<Instance[]> {
   const library = pool.build === undefined ? 'folkmoot' : installPacked(pool.build, pool.folder)
   const instances = REPORTING.map(
     (reporting, i) =>
-      new Instance({ library, name: `web-${i + 1}`, place: pool.places.next(), reporting, tally }),
+      new Instance({ library, name: `web-${i + 1}`, machine: pool.machines.next(), reporting, tally }),
   )
   await Promise.all(instances.map((instance) => instance.start()))
   for (const instance of instances.slice(1)) await instance.call('join', instances[0].address)

@@ -16,14 +16,14 @@ export const mix: Scenario = {
   title: 'A short mix of all, for the tests',
   about:
     'Four members of Folkmoot, three of them in one thread, and a Serf agent: churn, events, queries, push/pulls and malformed packets. One member is killed and comes back from its snapshot.',
-  places: 3,
+  machines: 3,
   needsFirewall: false,
   duration: 4_000,
   async play(pool) {
     const host = await pool.host()
     // These share an event loop with each other, which a busy machine can stall for seconds.
     const tolerant = { suspicionMult: 100, pushPullInterval: 2_000 }
-    const options = { bind: `${host.place.ip}:0`, threads: 'none', ...tolerant } as const
+    const options = { bind: `${host.machine.ip}:0`, threads: 'none', ...tolerant } as const
     const inside: FolkmootMember[] = []
     for (const name of ['inside-1', 'inside-2', 'inside-3'])
       inside.push(await FolkmootMember.in(host, name, pool.record, options))

@@ -21,7 +21,7 @@ export const simulated: Scenario = {
   title: 'Hours of all faults in virtual time',
   about:
     'A plain and an encrypted cluster of nine simulated members, in rounds of twelve virtual minutes: kills, freezes, loss, flapping links, visitors, traffic, tags and keys. It plays as many rounds as fit its time, and judges memory from the seventh virtual hour on: `--for 2h`.',
-  places: 0,
+  machines: 0,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {

@@ -26,7 +26,7 @@ export const storm: Scenario = {
   name: 'storm',
   title: 'A storm of events and queries',
   about: `Four members of Folkmoot and four Serf agents send ${EVENTS} user events and ${QUERIES} queries a second, more than gossip with their settings can carry.`,
-  places: 8,
+  machines: 8,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {
@@ -105,7 +105,7 @@ export const pushPull: Scenario = {
   name: 'pushpull',
   title: 'A storm of push/pulls',
   about: `Strangers ask four members of Folkmoot and four Serf agents for their states ${STATES} times a second. Members join each other ${JOINS} times a second. Events go on.`,
-  places: 8,
+  machines: 8,
   needsFirewall: false,
   duration: 30_000,
   async play(pool) {

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { Pool } from 'undici'
 import { Calls, freeze, isRunning, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { inNamespace, type Place } from '../../harness/processes/namespaces.ts'
+import { inNamespace, type Machine } from '../../harness/processes/namespaces.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import type { Controls, Reporting } from './application.ts'
 import { FORGED_LINE, TENANT_HEADER } from './contract.ts'
@@ -19,7 +19,7 @@ export interface InstanceOptions {
   /** The specifier of the build of Folkmoot to run. */
   library: string
   name: string
-  place: Place
+  machine: Machine
   reporting: Reporting
   tally: Tally
 }
@@ -32,7 +32,7 @@ export class Instance {
   logLines = 0
   /** Where its member listens. */
   address = ''
-  readonly place: Place
+  readonly machine: Machine
   readonly #options: InstanceOptions
   #child: ChildProcess
   #calls: Calls<Controls>
@@ -41,7 +41,7 @@ export class Instance {
   constructor(options: InstanceOptions) {
     this.name = options.name
     this.reporting = options.reporting
-    this.place = options.place
+    this.machine = options.machine
     this.#options = options
     this.#child = this.#fork(0)
     this.#calls = new Calls(this.#child, this.name)
@@ -53,9 +53,9 @@ export class Instance {
   }
 
   #fork(port: number): ChildProcess {
-    const { library, name, place, reporting, tally } = this.#options
-    const [execPath, ...execArgv] = [...inNamespace(place.namespace), process.execPath]
-    const child = fork(PROGRAM, [library, name, place.ip, reporting, String(port)], {
+    const { library, name, machine, reporting, tally } = this.#options
+    const [execPath, ...execArgv] = [...inNamespace(machine.namespace), process.execPath]
+    const child = fork(PROGRAM, [library, name, machine.ip, reporting, String(port)], {
       execPath,
       execArgv,
       serialization: 'advanced',

@@ -49,29 +49,29 @@ async function restart({ victim, instances, tally }: Stage): Promise<void> {
 }
 
 /** A firewall forgets the open connections to a member's port. New ones pass. */
-async function dropFlows({ victim, sender, tally }: Stage, { places }: StressPool): Promise<void> {
+async function dropFlows({ victim, sender, tally }: Stage, { machines }: StressPool): Promise<void> {
   await timeToServe(sender, victim)
   const ports = sender.portsConnectedTo(victim)
-  places.drop(
+  machines.drop(
     'flows',
     ports.flatMap((port) =>
-      between([sender.place], [victim.place]).map((rule) => ({ ...rule, protocol: 'tcp', port })),
+      between([sender.machine], [victim.machine]).map((rule) => ({ ...rule, protocol: 'tcp', port })),
     ),
   )
-  const took = await timeToServe(sender, victim).finally(() => places.drop('flows', []))
+  const took = await timeToServe(sender, victim).finally(() => machines.drop('flows', []))
   const measured = `served after ${(took / 1000).toFixed(1)} s, with ${ports.length} flows dropped`
   tally.measure('droppedFlow', ports.length > 0 && took <= MAX_REPLACEMENT_MS, measured)
 }
 
 /** Both sides publish. The recovery afterwards finds posts that are missing without a report. */
-async function partition(stage: Stage, { places }: StressPool): Promise<void> {
+async function partition(stage: Stage, { machines }: StressPool): Promise<void> {
   const { victim, sender, instances, customers, tally } = stage
-  const others = instances.filter((instance) => instance !== victim).map(({ place }) => place)
-  places.drop('partition', between([victim.place], others))
+  const others = instances.filter((instance) => instance !== victim).map(({ machine }) => machine)
+  machines.drop('partition', between([victim.machine], others))
   const posts = instances.map((instance) => customers.post(instance, POST))
   const isCut = !(await sender.call('isServedBy', victim.name))
   await sleep(PARTITION_MS)
-  places.drop('partition', [])
+  machines.drop('partition', [])
   await Promise.all(posts)
   const took = Math.max(await timeToServe(sender, victim), await timeToServe(victim, sender))
   const measured = `served ${(took / 1000).toFixed(1)} s after it`

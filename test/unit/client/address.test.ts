@@ -31,8 +31,8 @@ const RIGHT: Record<string, AgentAddress> = {
 }
 
 test('reads addresses as people type them', () => {
-  for (const [address, place] of Object.entries(RIGHT))
-    assert.deepEqual(addressToDial(address), place, address)
+  for (const [address, endpoint] of Object.entries(RIGHT))
+    assert.deepEqual(addressToDial(address), endpoint, address)
 })
 
 test('lets a server listen on all addresses, and on any port', () => {

@@ -58,11 +58,11 @@ test('merges changes of the connection that wait for a slow application', () => 
 
 test('keeps 256 notices, and always the change of the connection', () => {
   const waiting = new WaitingNotices()
-  const place = { ip: '127.0.0.1', port: 7946 }
+  const endpoint = { ip: '127.0.0.1', port: 7946 }
   const conflict = (name: string): NameConflict => ({
     ...{ type: 'name-conflict', about: 'member', name },
-    existing: place,
-    other: place,
+    existing: endpoint,
+    other: endpoint,
   })
   waiting.add(change('isolated', 'joined'))
   for (let i = 0; i < 1_000; i++) waiting.add(conflict(`m${i}`))

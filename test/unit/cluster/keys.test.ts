@@ -1,4 +1,4 @@
-/** `cluster.keys`, with made-up members that answer, refuse or do not answer. */
+/** `cluster.keys`, with fake members that answer, refuse or do not answer. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'

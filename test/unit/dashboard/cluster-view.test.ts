@@ -8,8 +8,8 @@ import { withMethods } from '../../../src/mail/payload.ts'
 const RANGE = { min: 2, max: 5, current: 5 }
 
 function member(name: string, status: MemberStatus = 'alive'): Member {
-  const place = { address: '10.0.0.1', port: 7946, tags: {}, incarnation: 1, statusTime: 1 }
-  return { name, status, ...place, protocol: RANGE, delegate: RANGE }
+  const fields = { address: '10.0.0.1', port: 7946, tags: {}, incarnation: 1, statusTime: 1 }
+  return { name, status, ...fields, protocol: RANGE, delegate: RANGE }
 }
 
 function entry(name: string, change: Change, ago: number, accuser = ''): HistoryEntry {

@@ -9,8 +9,8 @@ const RANGE = { min: 2, max: 5, current: 5 }
 function members(...names: string[]): MemberRecord[] {
   return names.map((name) => {
     const versions = { serf: RANGE, memberlist: RANGE }
-    const place = { address: '10.0.0.1', port: 7946, status: 'alive', tags: {}, incarnation: 1 } as const
-    return { name, ...place, versions, changedAt: null }
+    const fields = { address: '10.0.0.1', port: 7946, status: 'alive', tags: {}, incarnation: 1 } as const
+    return { name, ...fields, versions, changedAt: null }
   })
 }
 

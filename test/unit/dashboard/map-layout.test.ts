@@ -30,18 +30,18 @@ test('puts members of one place beside each other, and leaves them there', () =>
   const layout = new MapLayout()
   const members = Array.from({ length: 60 }, (_, i) => path(`m${i}`, 10 + (i % 7), (i % 3) * 120 + (i % 10)))
   const angleOf = ({ x, y }: Point) => Math.atan2(y, x)
-  const place = () => {
+  const arrange = () => {
     const { points } = layout.layOut([path('self', null), ...members], 'self')
     return members.map(({ name }) => angleOf(points.get(name) ?? { x: 0, y: 0 }))
   }
-  const first = place()
+  const first = arrange()
   const apart = (a: number, b: number) => Math.abs(Math.atan2(Math.sin(a - b), Math.cos(a - b)))
   for (let i = 3; i < 60; i++)
     assert.ok(apart(first[i], first[i % 3]) < 1.8, `${first[i]} and ${first[i % 3]}`)
   const order = members.map((_, i) => i).sort((a, b) => first[a] - first[b])
   const changes = order.filter((member, i) => member % 3 !== order[(i + 1) % 60] % 3)
   assert.ok(changes.length <= 4, 'the three places are three sectors')
-  const second = place()
+  const second = arrange()
   assert.ok(first.every((angle, i) => apart(angle, second[i]) < 0.1))
 })
 

@@ -65,8 +65,8 @@ test('ignores packets that are not encrypted with its keys', () => {
     fc.constantFrom(...messages).map((message) => writePacket(message, 'crc', framing))
   // Valid packets with one wrong bit. The version byte after the label is left out, since it
   // is not authenticated.
-  const turned = fc.tuple(sealed(ours), fc.nat(), fc.nat(7)).map(([packet, place, bit]) => {
-    const at = place % packet.length
+  const turned = fc.tuple(sealed(ours), fc.nat(), fc.nat(7)).map(([packet, offset, bit]) => {
+    const at = offset % packet.length
     packet[at === 6 ? 7 : at] ^= 1 << bit
     return packet
   })

@@ -74,8 +74,8 @@ const broken = fc
     fc.constantFrom('', ',', ':', '"', '[', '}', '7', 'x', '\\', '\n', '\t', '-'),
   )
   .map(([text, at, gone, piece]) => {
-    const place = at % (text.length + 1)
-    return text.slice(0, place) + piece + text.slice(place + gone)
+    const position = at % (text.length + 1)
+    return text.slice(0, position) + piece + text.slice(position + gone)
   })
 
 test('finds the first invalid character in any text', () => {
@@ -93,11 +93,11 @@ test('finds the first invalid character in any text', () => {
       assert.throws(
         () => parseJson(text),
         (error) => {
-          const place = /^line (\d+), column (\d+): (.+)$/.exec(
+          const position = /^line (\d+), column (\d+): (.+)$/.exec(
             String(error instanceof Error && error.message),
           )
-          assert.ok(place, String(error))
-          const [, line, column, why] = place
+          assert.ok(position, String(error))
+          const [, line, column, why] = position
           const lines = text.split('\n')
           const at =
             lines.slice(0, Number(line) - 1).join('\n').length +

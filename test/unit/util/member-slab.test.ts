@@ -31,13 +31,13 @@ for (const [title, make] of [
         const numbers = new NumberColumn(31)
         const isUsed = new Uint8Array(31)
         const model: number[][][] = []
-        for (const [place, name, address, meta, isKept] of steps) {
-          if (isUsed[place] === 1) records.drop(numbers.get(place))
-          isUsed[place] = Number(isKept)
+        for (const [slot, name, address, meta, isKept] of steps) {
+          if (isUsed[slot] === 1) records.drop(numbers.get(slot))
+          isUsed[slot] = Number(isKept)
           if (isKept) {
             const added = add(records, name, address, NOTHING)
-            numbers.set(place, renew(records, added, address, meta))
-            model[place] = [[...name], [...address], [...meta]]
+            numbers.set(slot, renew(records, added, address, meta))
+            model[slot] = [[...name], [...address], [...meta]]
           }
           records.compact(numbers, isUsed, 31)
         }

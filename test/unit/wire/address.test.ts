@@ -100,9 +100,9 @@ const TABLE: readonly (readonly [text: string, name?: string, host?: string, ip?
 
 for (const [text, nodeName, host, ip, port] of TABLE) {
   test(`${host === undefined ? 'rejects' : 'parses'} the place '${text.slice(0, 60)}'`, () => {
-    const place = parseAddress(text)
-    if (host === undefined) assert.equal(place, undefined)
-    else assert.deepEqual(place, { nodeName, host, ip, port })
+    const parsed = parseAddress(text)
+    if (host === undefined) assert.equal(parsed, undefined)
+    else assert.deepEqual(parsed, { nodeName, host, ip, port })
   })
 }
 
@@ -118,8 +118,8 @@ test('parses every address that it has formatted', () => {
   fc.assert(
     fc.property(address, fc.integer({ min: 0, max: 65_535 }), (bytes, port) => {
       const ip = formatIp(bytes)
-      const place = parseAddress(formatAddress(ip, port))
-      assert.deepEqual([place?.ip, place?.port], [ip, port])
+      const parsed = parseAddress(formatAddress(ip, port))
+      assert.deepEqual([parsed?.ip, parsed?.port], [ip, port])
       assert.equal(literalOf(ip), ip)
       const again = parseIp(ip)
       assert.ok(again !== undefined && formatIp(again) === ip)
@@ -136,8 +136,8 @@ test('never throws, and returns only places with a host', () => {
         fc.array(letters).map((all) => all.join('')),
       ),
       (text) => {
-        const place = parseAddress(text)
-        assert.ok(place === undefined || place.host.length > 0)
+        const parsed = parseAddress(text)
+        assert.ok(parsed === undefined || parsed.host.length > 0)
       },
     ),
   )

@@ -5,15 +5,15 @@ import { ownerOf, ownersOf as rankedOwners } from '../../../../src/cluster/membe
 import { Cluster } from '../../../../src/index.ts'
 import type { Member } from '../../../../src/mail/member.ts'
 import { eventually } from '../../../helpers/eventually.ts'
-import { madeUpMember } from '../../../helpers/member-record.ts'
+import { memberRecord } from '../../../helpers/member-record.ts'
 
-const members = Array.from({ length: 10 }, (_, i) => madeUpMember(`web-${i}`))
+const members = Array.from({ length: 10 }, (_, i) => memberRecord(`web-${i}`))
 const keys = Array.from({ length: 10_000 }, (_, i) => `user-${i}`)
 const ownersOf = (candidates: readonly Member[]) => keys.map((key) => ownerOf(key, candidates)?.name)
 
 // Members of all versions must agree.
 test('gives known keys the same owners in every version', () => {
-  const named = ['anna', 'bert', 'cleo', 'Zoë'].map(madeUpMember)
+  const named = ['anna', 'bert', 'cleo', 'Zoë'].map(memberRecord)
   const known = ['', 'a', 'nightly report', 'user-1', 'Schlüssel', '열쇠'].map(
     (key) => ownerOf(key, named)?.name,
   )
@@ -57,7 +57,7 @@ test('ranks members in the order in which they would become the owner', () => {
 
 test('ranks members with equal scores by name', () => {
   // These names have the same FNV-1a hash, and so the same score for every key.
-  const tied = ['liquid', 'costarring'].map(madeUpMember)
+  const tied = ['liquid', 'costarring'].map(memberRecord)
   assert.equal(ownerOf('a', tied)?.name, 'costarring')
   assert.deepEqual(rankedOwners('a', 1, tied), [tied[1]])
   assert.deepEqual(rankedOwners('a', 2, tied), tied.toReversed())

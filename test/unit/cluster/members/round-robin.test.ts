@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RoundRobin } from '../../../../src/cluster/members/round-robin.ts'
 import type { Member } from '../../../../src/mail/member.ts'
-import { madeUpMember } from '../../../helpers/member-record.ts'
+import { memberRecord } from '../../../helpers/member-record.ts'
 
-const listOf = (names: string): readonly Member[] => [...names].map(madeUpMember)
+const listOf = (names: string): readonly Member[] => [...names].map(memberRecord)
 const picked = (turns: RoundRobin, members: readonly Member[], times: number) =>
   Array.from({ length: times }, () => turns.next(members)?.name).join('')
 

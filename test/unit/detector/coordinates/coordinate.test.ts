@@ -354,8 +354,8 @@ function errors(clients: Vivaldi[], truth: Truth): { average: number; greatest: 
 /** The distance between the origin and the middle of all clients. */
 function drift(clients: Vivaldi[]): number {
   const middle = [0, 1].map((axis) => {
-    const places = clients.map(({ own }) => own.vector[axis])
-    return (Math.min(...places) + Math.max(...places)) / 2
+    const positions = clients.map(({ own }) => own.vector[axis])
+    return (Math.min(...positions) + Math.max(...positions)) / 2
   })
   return magnitude(middle)
 }

@@ -11,7 +11,7 @@ import { World } from '../../../harness/simulated/simulator.ts'
 import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
-const PLACE = { vector: [0.01, 0, 0, 0, 0, 0, 0, 0], error: 0.5, adjustment: 0, height: 1e-5 }
+const COORDINATE = { vector: [0.01, 0, 0, 0, 0, 0, 0, 0], error: 0.5, adjustment: 0, height: 1e-5 }
 
 /** The payload of the ack that a ping gets now. */
 function ackedPayload(lone: LoneDetector): Uint8Array | null | undefined {
@@ -39,7 +39,7 @@ test('sends its coordinate in acks, and moves it by those of peers', () => {
   lone.peers(1)
   const fresh = ackedPayload(lone)
   assert.deepEqual(fresh && readCoordinate(fresh, 8), originOf(VIVALDI))
-  answer(lone, writeCoordinate(PLACE))
+  answer(lone, writeCoordinate(COORDINATE))
   const moved = ackedPayload(lone)
   assert.notDeepEqual(moved, fresh)
   assert.equal(moved, ackedPayload(lone) && moved, 'and is encoded once')
@@ -48,11 +48,11 @@ test('sends its coordinate in acks, and moves it by those of peers', () => {
 
 test('counts refused payloads by their reason', () => {
   const bad: [Uint8Array, string][] = [
-    [writeCoordinate({ ...PLACE, error: Number.NaN }), 'range'],
-    [writeCoordinate({ ...PLACE, height: Number.POSITIVE_INFINITY }), 'range'],
-    [writeCoordinate({ ...PLACE, adjustment: 1e308 }), 'range'],
-    [writeCoordinate({ ...PLACE, vector: [1, 2] }), 'dimensions'],
-    [Uint8Array.of(9, ...writeCoordinate(PLACE).slice(1)), 'version'],
+    [writeCoordinate({ ...COORDINATE, error: Number.NaN }), 'range'],
+    [writeCoordinate({ ...COORDINATE, height: Number.POSITIVE_INFINITY }), 'range'],
+    [writeCoordinate({ ...COORDINATE, adjustment: 1e308 }), 'range'],
+    [writeCoordinate({ ...COORDINATE, vector: [1, 2] }), 'dimensions'],
+    [Uint8Array.of(9, ...writeCoordinate(COORDINATE).slice(1)), 'version'],
     [Uint8Array.of(1, 0xc1), 'malformed'],
   ]
   for (const [payload, reason] of bad) {
@@ -74,7 +74,7 @@ test('ignores acks without a coordinate', () => {
   const lone = new LoneDetector({ coordinates: false })
   lone.peers(1)
   assert.equal(ackedPayload(lone), null)
-  answer(lone, writeCoordinate(PLACE))
+  answer(lone, writeCoordinate(COORDINATE))
   assert.equal(lone.stats().coordinates, undefined)
   const other = new LoneDetector()
   other.peers(1)
@@ -86,9 +86,9 @@ test('ignores acks without a coordinate', () => {
 test('forgets the coordinate of a peer with its member', () => {
   const lone = new LoneDetector({ tcpFallbackPings: false })
   lone.peers(1)
-  answer(lone, writeCoordinate(PLACE), 700)
+  answer(lone, writeCoordinate(COORDINATE), 700)
   assert.equal(lone.stats().coordinates, 0, 'the ping had been given up for the helpers')
-  answer(lone, writeCoordinate(PLACE))
+  answer(lone, writeCoordinate(COORDINATE))
   lone.peer(1, 'gone')
   assert.deepEqual(
     [lone.stats().coordinates, lone.stats()['paths.known']],
@@ -98,7 +98,7 @@ test('forgets the coordinate of a peer with its member', () => {
   lone.peer(1, 'forgotten')
   assert.deepEqual([lone.stats().coordinates, lone.stats()['paths.known']], [0, 0])
   lone.peer(1, 'alive', { instance: 2 })
-  answer(lone, writeCoordinate(PLACE))
+  answer(lone, writeCoordinate(COORDINATE))
   lone.peer(1, 'alive', { instance: 3 })
   assert.equal(lone.stats().coordinates, 0, 'somebody else lives in its row')
 })

@@ -8,7 +8,7 @@ import { EVENT } from '../../../../src/mail/event-records.ts'
 import { LoneSnapshot, memberEvents, PATH, userEvents, utf8 } from '../../../helpers/actors/snapshot-alone.ts'
 import fc from '../../../helpers/fast-check.ts'
 
-const places = (map: ReadonlyMap<string, string>) => Object.fromEntries(map)
+const addresses = (map: ReadonlyMap<string, string>) => Object.fromEntries(map)
 
 function lived(leaves: 'forget' | 'keep' = 'forget'): LoneSnapshot {
   const lone = new LoneSnapshot(1, leaves)
@@ -27,7 +27,7 @@ test('restores Lamport times and members', () => {
   for (let start = 0; start < 2; start++) {
     const { clocks, alive, failed } = lone.restart()
     assert.deepEqual(clocks, { member: 100, event: 42, query: 0 })
-    assert.deepEqual(places(alive), { foo: '127.0.0.1:5000' })
+    assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
     assert.equal(failed.size, 0)
     lone.run(1_000)
   }
@@ -59,7 +59,7 @@ test('keeps everything after a leave with rejoinAfterLeave', () => {
   lone.run(1_000)
   const { clocks, alive } = lone.restart('keep')
   assert.deepEqual(clocks, { member: 100, event: 42, query: 0 })
-  assert.deepEqual(places(alive), { foo: '127.0.0.1:5000' })
+  assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
 })
 
 test('replaces a long file', () => {
@@ -74,7 +74,7 @@ test('replaces a long file', () => {
   assert.ok(lone.text.length < 131_072, `${lone.text.length} bytes`)
   const { clocks, alive } = lone.restart()
   assert.equal(clocks.event, 12_000)
-  assert.deepEqual(places(alive), { foo: '127.0.0.1:5000' })
+  assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
 })
 
 test('keeps failed members until they are reaped', () => {
@@ -85,8 +85,8 @@ test('keeps failed members until they are reaped', () => {
   lone.run(1_000)
   assert.match(lone.text, /\nnot-alive: foo\n# failed: foo 127\.0\.0\.1:5000\n/)
   const first = lone.restart()
-  assert.deepEqual(places(first.failed), { foo: '127.0.0.1:5000' })
-  assert.deepEqual(places(first.alive), { bar: '127.0.0.2:5000' })
+  assert.deepEqual(addresses(first.failed), { foo: '127.0.0.1:5000' })
+  assert.deepEqual(addresses(first.alive), { bar: '127.0.0.2:5000' })
   lone.snapshot.addEvents(memberEvents([EVENT.memberReap, 'foo', 1]))
   lone.run(1_000)
   assert.equal(lone.restart().failed.size, 0)
@@ -130,7 +130,7 @@ test('ignores a line that a crash has cut off', () => {
   lone.run(1_000)
   const { clocks, alive } = lone.restart()
   assert.deepEqual(clocks, { member: 0, event: 41, query: 0 })
-  assert.deepEqual(places(alive), { foo: '127.0.0.1:5000' })
+  assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
 })
 
 test('replaces a damaged file at the start', () => {
@@ -193,7 +193,7 @@ test('appends everything when the file cannot be replaced', () => {
   lone.run(1_000)
   const { clocks, alive } = lone.restart()
   assert.equal(clocks.event, 8)
-  assert.deepEqual(places(alive), { foo: '127.0.0.1:5000' })
+  assert.deepEqual(addresses(alive), { foo: '127.0.0.1:5000' })
 })
 
 test('loses no member while the disk is stuck', () => {

@@ -7,9 +7,9 @@ import { LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 
 /** The addresses to which a query was sent again since the last call. */
 function again(lone: LoneDispatch): string[] {
-  const places = lone.toGossip.flatMap((mail) => (mail.type === 'resend-query' ? mail.addresses : []))
+  const endpoints = lone.toGossip.flatMap((mail) => (mail.type === 'resend-query' ? mail.addresses : []))
   lone.toGossip.length = 0
-  return places.map(({ ip }) => ip).sort()
+  return endpoints.map(({ ip }) => ip).sort()
 }
 
 test('sends a query again to live members that have not answered', () => {
@@ -55,12 +55,12 @@ test('sends the same message again', () => {
   lone.gossip.receive({ type: 'start-query', number: 1, query: question }, lone.now)
   lone.advance(0)
   lone.toDetector.length = 0
-  const places = [{ ip: '127.0.0.9', port: 999 }]
-  lone.gossip.receive({ type: 'resend-query', lamportTime: 1, addresses: places }, lone.now)
+  const endpoints = [{ ip: '127.0.0.9', port: 999 }]
+  lone.gossip.receive({ type: 'resend-query', lamportTime: 1, addresses: endpoints }, lone.now)
   const [message] = lone.sentTo(999)
   const heard = new LoneGossip()
   for (let i = 0; i < 2; i++) heard.receive(Buffer.from(message, 'hex'))
   assert.deepEqual(heard.events.slice(1), ['query q@1'])
-  lone.gossip.receive({ type: 'resend-query', lamportTime: 99, addresses: places }, lone.now)
+  lone.gossip.receive({ type: 'resend-query', lamportTime: 99, addresses: endpoints }, lone.now)
   assert.deepEqual(lone.sentTo(999), [], 'of one that is unknown there is nothing to send')
 })

@@ -19,8 +19,8 @@ for (const how of ['command', 'stall'] as const) {
     if (how === 'command') lone.command({ type: 'leave' })
     else lone.gossip.receive({ type: 'main-thread', state: 'stalled' }, lone.now)
     const { lookup } = lone.lookups[lone.lookups.length - 1]
-    const places = [{ ip: '127.0.0.6', port: 0 }]
-    lone.gossip.receive({ type: 'resolved', lookup, addresses: places, error: '' }, lone.now)
+    const endpoints = [{ ip: '127.0.0.6', port: 0 }]
+    lone.gossip.receive({ type: 'resolved', lookup, addresses: endpoints, error: '' }, lone.now)
     lone.advance(600_000)
     assert.equal(lone.dialled.length, dialled)
     assert.equal(lone.stats().joins, 0)

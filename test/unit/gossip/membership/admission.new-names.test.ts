@@ -1,5 +1,5 @@
 /**
- * Floods of made-up members: how many names the table takes, how many each source may bring, and
+ * Floods of fake members: how many names the table takes, how many each source may bring, and
  * which names do not count.
  */
 import assert from 'node:assert/strict'

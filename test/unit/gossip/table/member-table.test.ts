@@ -146,7 +146,7 @@ test('keeps exactly the listed rows in the node list', () => {
         if (!isWanted && model.has(row)) list.remove(row)
         if (isWanted) model.add(row)
         else model.delete(row)
-        const rows = Array.from({ length: list.size }, (_, place) => list.at(place))
+        const rows = Array.from({ length: list.size }, (_, index) => list.at(index))
         assert.deepEqual(rows.sort(), [...model].sort())
       }
     }),

@@ -90,8 +90,8 @@ test('agrees with another node after the same messages in another order', () => 
   fc.assert(
     fc.property(fc.array(received, { maxLength: 30 }), fc.integer(), (claims, seed) => {
       const shuffled = claims
-        .map((claim, i) => ({ claim, place: Math.sin(seed + i) }))
-        .sort((a, b) => a.place - b.place)
+        .map((claim, i) => ({ claim, rank: Math.sin(seed + i) }))
+        .sort((a, b) => a.rank - b.rank)
         .map(({ claim }) => claim)
       const newest: Message = { kind: 'alive', incarnation: 7, from: '' }
       const [one, other] = [claims, shuffled].map((order) => {

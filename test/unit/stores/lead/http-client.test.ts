@@ -45,7 +45,7 @@ describe('requests to a store', () => {
     })
     const client = clientOf(
       t,
-      ['127.0.0.1:9', hung, leaderless, good].map((place) => `http://${place}`),
+      ['127.0.0.1:9', hung, leaderless, good].map((endpoint) => `http://${endpoint}`),
     )
     const answer = await client.ask({ path: '/', timeout })
     assert.deepEqual(answer, { status: 200, body: { a: 1 }, index: 7 })
@@ -90,27 +90,27 @@ describe('requests to a store', () => {
   test('log once that no server answers, and that one answers again', async (t) => {
     const log: string[] = []
     let status = 503
-    const place = await serve(t, (_, response) => void response.writeHead(status).end())
-    const client = clientOf(t, [`http://${place}`], log)
+    const endpoint = await serve(t, (_, response) => void response.writeHead(status).end())
+    const client = clientOf(t, [`http://${endpoint}`], log)
     for (let i = 0; i < 3; i++) await assert.rejects(client.ask({ path: '/', timeout }), StoreUnavailable)
     status = 200
     await client.ask({ path: '/', timeout })
     assert.deepEqual(log, [
-      `store is unavailable: http://${place} (503: )`,
-      `store: http://${place} is reachable again`,
+      `store is unavailable: http://${endpoint} (503: )`,
+      `store: http://${endpoint} is reachable again`,
     ])
   })
 
   test('show neither tokens nor passwords in errors', async (t) => {
     const log: string[] = []
     let status = 403
-    const place = await serve(t, async (request, response) => {
+    const endpoint = await serve(t, async (request, response) => {
       const chunks: unknown[] = []
       for await (const chunk of request) chunks.push(chunk)
       // A proxy that repeats all that it got.
       response.writeHead(status).end(`${JSON.stringify(request.headers)} ${chunks.join('')}`)
     })
-    const client = clientOf(t, [`http://user:in-the-url@${place}`], log)
+    const client = clientOf(t, [`http://user:in-the-url@${endpoint}`], log)
     const secret = 'a password'
     const authorization = { 'x-consul-token': 'a token' }
     const request = { path: '/', timeout, body: secret, secret, authorization }

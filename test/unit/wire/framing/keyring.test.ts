@@ -127,11 +127,11 @@ test('decrypts with any key of the ring, in both versions', () => {
       fc.constantFrom(...VERSIONS),
       fc.uint8Array({ maxLength: 40 }),
       fc.integer({ min: 0, max: keys.length - 1 }),
-      (plain, version, extra, place) => {
-        const sealed = seal(new Keyring([keys[place]], fill), plain, version, extra)
+      (plain, version, extra, keyIndex) => {
+        const sealed = seal(new Keyring([keys[keyIndex]], fill), plain, version, extra)
         assert.ok(sealed.length <= plain.length + SEAL_OVERHEAD[version])
         assert.deepEqual(Uint8Array.from(new Keyring(keys, fill).open(sealed, extra) ?? [0]), plain)
-        const others = keys.filter((_, i) => i !== place)
+        const others = keys.filter((_, i) => i !== keyIndex)
         assert.equal(new Keyring(others, fill).open(sealed, extra), undefined)
       },
     ),

@@ -24,7 +24,7 @@ const info = (address: string, name = '') => ({
 /** Whether two addresses are in one network: the same but for their last part. */
 const isNear = (one: string, other: string) => one.replace(/[^.:]+$/, '') === other.replace(/[^.:]+$/, '')
 
-/** A made-up machine with these interfaces, routes and host names. */
+/** A fake machine with these interfaces, routes and host names. */
 function machineWith(
   interfaces: Record<string, string[]>,
   routes: string[],

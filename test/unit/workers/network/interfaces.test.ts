@@ -1,4 +1,4 @@
-/** Bridges inside a machine, recognised by made-up files as in /sys/class/net. */
+/** Bridges inside a machine, recognised by fake files as in /sys/class/net. */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
