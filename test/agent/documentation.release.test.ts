@@ -123,7 +123,7 @@ function masked(output: string): string {
     .join('\n')
 }
 
-test('does the same as Serf for the commands of its documentation', {
+test('behaves like Serf for the commands in Serf’s documentation', {
   skip: withoutNamespaces || withoutSerf,
 }, async (t) => {
   const [real, ours] = await Promise.all([runCommands(t, 'serf'), runCommands(t, 'folkmoot')])

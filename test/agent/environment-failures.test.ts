@@ -55,7 +55,7 @@ function started(t: TestContext, child: ChildProcess): () => string {
 const isServed = async (rpc: string) => (await folkmoot('members', `-rpc-addr=${rpc}`)).exit === 0
 const event = (rpc: string, name: string) => folkmoot('event', `-rpc-addr=${rpc}`, '-coalesce=false', name)
 
-describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
+describe('failures of the environment', { concurrency: 2, skip: withoutPosix }, () => {
   test('keeps running when its terminal closes', {
     skip: withoutLinux || withoutProgram('script'),
   }, async (t) => {
@@ -93,7 +93,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
     assert.deepEqual(await ended(reader), [0, null])
   })
 
-  test('handles signals that come during the start afterwards', async (t) => {
+  test('defers signals that arrive during startup', async (t) => {
     const [reloaded, left] = await Promise.all(
       (['SIGHUP', 'SIGINT'] as const).map(async (signal) => {
         const { rpc, args } = await agentSetup()
@@ -236,7 +236,7 @@ describe('surroundings', { concurrency: 2, skip: withoutPosix }, () => {
   })
 })
 
-describe('surroundings that need root', { concurrency: 2, skip: withoutNamespaces }, () => {
+describe('failures of the environment that need root', { concurrency: 2, skip: withoutNamespaces }, () => {
   test('starts with -discover although another program holds port 5353', async (t) => {
     const setup = new VirtualNetwork(t).add()
     const hold = `require('node:dgram').createSocket('udp4').bind(5353, '0.0.0.0', () => console.log('held'))`

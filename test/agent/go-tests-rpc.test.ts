@@ -45,7 +45,7 @@ async function found<Item>(feed: AsyncIterator<Item>, fits: (item: Item) => bool
   throw new Error('the feed ended')
 }
 
-test('TestAgent_eventHandler: the handler of a fresh agent hears one event, its own join', async (t) => {
+test('TestAgent_eventHandler: the handler of a new agent receives one event, its own join', async (t) => {
   const file = fresh('heard')
   const { client } = await served(t, 'n1', ['-event-handler', `echo $SERF_EVENT >> ${file}; cat >> ${file}`])
   await eventually('heard', () => existsSync(file) && readFileSync(file, 'utf8').includes('n1'), WAIT)
@@ -54,7 +54,7 @@ test('TestAgent_eventHandler: the handler of a fresh agent hears one event, its 
   assert.match(readFileSync(file, 'utf8'), /^member-join\nn1\t127\.\S+\t\t\nuser\n$/)
 })
 
-test('TestAgentShutdown_multiple: five times give no error', async (t) => {
+test('TestAgentShutdown_multiple: five calls return no error', async (t) => {
   const cluster = await startPeer(t, 'n1')
   const files = { read: () => '', list: () => undefined }
   const config = configure(parseFlags(agentFlags(), []), files, 'n1')
@@ -84,7 +84,7 @@ test('TestAgentTagsFile: tags set on one agent are those of the next that uses t
   await next.agent.prints(`Restored 2 tag(s) from ${file}`)
 })
 
-test('TestAgentKeyringFile: a file of three keys gives three keys, and keeps what changes', async (t) => {
+test('TestAgentKeyringFile: loads the three keys of a file, and saves changes', async (t) => {
   const file = fresh('keys.json')
   writeFileSync(file, JSON.stringify([KEY, OTHER, THIRD]))
   const { agent, client } = await served(t, 'n1', [`-keyring-file=${file}`])
@@ -105,14 +105,14 @@ test('TestCommandRun_join: -join with -replay leads to two members', async (t) =
   )
 })
 
-test('TestCommandRun_advertiseAddr: members are told the advertised address, in four bytes', async (t) => {
+test('TestCommandRun_advertiseAddr: members receive the advertised address, in four bytes', async (t) => {
   const { client, agent } = await served(t, 'n1', ['-advertise=127.0.0.10:12345'])
   const [member] = await client.call('members')
   assert.deepEqual([member.addr, member.port], [Uint8Array.of(127, 0, 0, 10), 12_345])
   assert.match(agent.output, /^ {4}Advertise addr: '127\.0\.0\.10:12345'$/m)
 })
 
-test('TestRPCClientJoin, TestRPCClientMembers: one member, a join by name/ip says 1, then two', async (t) => {
+test('TestRPCClientJoin, TestRPCClientMembers: one member, a join by name/ip returns 1, then two members', async (t) => {
   const [one, two] = await Promise.all([served(t, 'n1'), startPeer(t, 'n2')])
   assert.equal((await one.client.call('members')).length, 1)
   assert.equal(
@@ -127,7 +127,7 @@ test('TestRPCClientJoin, TestRPCClientMembers: one member, a join by name/ip say
   )
 })
 
-test('TestRPCClientMembersFiltered: names, tags, and who is made to leave', async (t) => {
+test('TestRPCClientMembersFiltered: filters by name, tags and status', async (t) => {
   // With these flags half a minute passes until n1 declares a member dead that stands still.
   const patient = ['-profile=wan', '-broadcast-timeout=30s']
   const one = await served(t, 'n1', ['-tag=tag1=val1', '-tag=tag2=val2', ...patient])
@@ -148,7 +148,7 @@ test('TestRPCClientMembersFiltered: names, tags, and who is made to leave', asyn
   assert.deepEqual([await count({}, 'alive', ''), await count({}, 'leaving', '')], [1, 1])
 })
 
-test('TestRPCClientForceLeave, TestRPCClientForceLeave_prune: who failed becomes left, and then is gone', async (t) => {
+test('TestRPCClientForceLeave, TestRPCClientForceLeave_prune: a failed member becomes left, and is then pruned', async (t) => {
   const one = await served(t, 'n1')
   const two = await startPeer(t, 'n2')
   await two.join([one.agent.ip])
@@ -285,7 +285,7 @@ describe('an agent that the tests share', () => {
     await assert.rejects(client.query({ ...query, name: '_serf_test' }), /cannot contain the '_serf_' prefix/)
   })
 
-  test('TestRPCClientMonitor: the remembered lines come first, a join of nobody is logged', async (t) => {
+  test('TestRPCClientMonitor: buffered lines come first, and a failed join is logged', async (t) => {
     const client = await dial(t)
     const { pushed: feed } = await client.monitor('debug')
     await found(feed, (line) => line.includes('Accepted client'))
@@ -293,7 +293,7 @@ describe('an agent that the tests share', () => {
     await found(feed, (line) => line.includes('joining'))
   })
 
-  test('TestRPCClientStream_User: a stream of several filters tells what passes, in whole records', async (t) => {
+  test('TestRPCClientStream_User: a stream with several filters delivers matching events as whole records', async (t) => {
     const client = await dial(t)
     const { pushed: feed } = await client.stream('user:foobar,member-leave,query:deploy')
     const time = Number((await client.call('stats')).serf.event_time)

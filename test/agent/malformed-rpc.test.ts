@@ -90,7 +90,7 @@ const OWN_COMMANDS: [string, Record<string, unknown>][] = [
 const NO_RECORDS: unknown[] = [42, -1, 'text', true, 1.5, new Uint8Array([1, 2, 3])]
 const BODILESS = ['members', 'leave', 'list-keys', 'stats']
 
-describe('bodies that are none', { skip: withoutSerf }, () => {
+describe('invalid bodies', { skip: withoutSerf }, () => {
   const scope = suiteScope()
   const agents = new Map<Program, SerfAgent>()
   const at = (kind: Program): SerfAgent => {

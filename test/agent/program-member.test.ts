@@ -82,14 +82,14 @@ describe('the member of a program', { concurrency: 2 }, () => {
     })
   }
 
-  test('tells why members changed, and what doctor finds', async (t) => {
+  test('reports why members changed, and the findings of doctor', async (t) => {
     const { cluster, command } = await served(t)
     await cluster.join([addressOf(await startMember(t, { nodeName: 'db' }))])
     assert.match((await command('folkmoot', 'why', 'db')).text, /db +alive/)
     await eventually('doctor finds no problem', async () => (await command('folkmoot', 'doctor')).exit === 0)
   })
 
-  test('gives a client the events of the program, and lets it answer', async (t) => {
+  test('delivers the events of the program to a client, which can respond', async (t) => {
     const { cluster, agent } = await served(t, { token: 'open-sesame' })
     await assert.rejects(connect(agent.address, { token: 'guess' }), { code: 'ERR_AGENT_REFUSED' })
     const client = await connect(agent.address, { token: 'open-sesame' })

@@ -45,7 +45,7 @@ test('accepts a key with a line feed in -encrypt', async (t) => {
   await agent.prints('Encrypted: true')
 })
 
-test('names the place of an error in a file without showing keys', async (t) => {
+test('names the position of an error in a file without showing keys', async (t) => {
   const path = join(folderOf(t), 'file.json')
   const wrong: [flag: string, content: string | Buffer, reason: RegExp][] = [
     [

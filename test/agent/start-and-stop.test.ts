@@ -115,7 +115,7 @@ test('keeps run-time tags during a reload, and its configuration if the file is 
   assert.match((await folkmootAt(agent, 'members')).stdout, /role=db/)
 })
 
-test('TestCommandRun_joinFail: who joins nobody at start ends with status 1', async () => {
+test('TestCommandRun_joinFail: exits with status 1 if the join at startup fails', async () => {
   const ip = freshIp()
   const { stdout, exit } = await run('folkmoot', [
     'agent',
@@ -146,7 +146,7 @@ test('TestCommandRun_retry_joinFail: retry-join gives up after its attempts', as
   assert.match(stdout, /\[ERR\] agent: maximum retry join attempts made, exiting/)
 })
 
-test('TestCommandRun_retry_join: retry-join finds a member that comes later', async (t) => {
+test('TestCommandRun_retry_join: retry-join finds a member that starts later', async (t) => {
   const late = freshIp()
   const first = await SerfAgent.run(t, {
     program: 'folkmoot',

@@ -11,7 +11,7 @@ import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 /** An agent that hangs ends itself after 6 s. */
 const MAX_EXIT_MS = 5_000
 
-test('an agent ends while a handler runs, and the handler goes on', {
+test('an agent exits while a handler runs, and the handler keeps running', {
   skip: process.platform === 'win32' && 'the handler needs a POSIX shell',
 }, async (t) => {
   const folder = folderOf(t)

@@ -23,7 +23,7 @@ function tolerance(name: string, expected: number): number {
   return name.startsWith('allocated') ? Math.max(MIN_GARBAGE_BYTES, expected * GARBAGE_TOLERANCE) : 0
 }
 
-test('counts what counts.json expects', () => {
+test('message sizes, memory and allocations match counts.json', () => {
   const baseline: Record<string, number> = JSON.parse(readFileSync(FILE, 'utf8'))
   const counted = count()
   assert.deepEqual(Object.keys(counted), Object.keys(baseline), HOW_TO_UPDATE)

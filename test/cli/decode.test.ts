@@ -113,7 +113,7 @@ test('decrypts a packet with its key', async () => {
   assert.match(closed.stdout, /dropped at .*none of 1 keys opens it/)
 })
 
-test('prints the packets of a live port as they come', async (t) => {
+test('prints the packets of a live port as they arrive', async (t) => {
   const ip = freshIp()
   const port = await freePort(ip)
   const decode = new Running('folkmoot', ['decode', `-listen=${ip}:${port}`, '-format=json'])

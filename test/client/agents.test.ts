@@ -34,7 +34,7 @@ function configWithToken(t: TestContext): string {
   return file
 }
 
-describe('all that the client of Serf can do', { concurrency: 2, skip: withoutSerf }, () => {
+describe('the whole API of the Serf client', { concurrency: 2, skip: withoutSerf }, () => {
   for (const program of ['serf', 'folkmoot'] as const) {
     test(`works with an agent of ${program}`, async (t) => {
       const key = newKey()

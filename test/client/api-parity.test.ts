@@ -39,7 +39,7 @@ async function program(cluster: Cluster | Client): Promise<unknown[]> {
   return [heard, how, members, typeof rtt, unknown, code]
 }
 
-test('gives a program the same results as a cluster', { skip: withoutSerf }, async (t) => {
+test('returns the same results as a Cluster', { skip: withoutSerf }, async (t) => {
   const agent = await SerfAgent.run(t, { name: 'one' })
   const beside = await program(await connect(agent.rpc))
   const alone = await program(await Cluster.create({ nodeName: 'one', bind: '127.0.0.1:0', threads: 'none' }))

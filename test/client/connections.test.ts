@@ -18,7 +18,7 @@ import { Relay, strangerWith } from './relay.ts'
 const UNAVAILABLE = { code: 'ERR_AGENT_UNAVAILABLE' }
 
 describe('a connection', { concurrency: 2, skip: withoutSerf }, () => {
-  test('comes back, and tells what was missed', async (t) => {
+  test('reconnects, and reports the missed changes', async (t) => {
     const [agent, two, three] = await Promise.all(
       ['one', 'two', 'three'].map((name) => SerfAgent.run(t, { name })),
     )
@@ -193,7 +193,7 @@ test('rejects at its timeout when nothing responds', async (t) => {
   await assert.rejects(connect('/nowhere.sock', { connectTimeout: 100 }), UNAVAILABLE)
 })
 
-test('says what is wrong with an option', async () => {
+test('explains why an option is invalid', async () => {
   const wrong: Parameters<typeof connect>[] = [
     ['http://127.0.0.1:7373'],
     ['127.0.0.1', { timeout: 0 }],

@@ -18,7 +18,7 @@ import { startNode } from './start-node.ts'
 const AWAY = 2_000
 
 describe('joining a pool of Consul', { concurrency: 2, skip: without('consul') }, () => {
-  test('is refused for another datacenter, by way of any member', async (t) => {
+  test('is refused for another datacenter, through any member', async (t) => {
     const server = await ConsulAgent.start(t)
     const member = await startNode(t, 'web-1')
     await member.join([server.ip])
@@ -54,7 +54,7 @@ describe('joining a pool of Consul', { concurrency: 2, skip: without('consul') }
 
   // Consul takes about 40 s to release the name.
   if (IS_RELEASE)
-    test('waits until Consul gives the name of a killed process free', async (t) => {
+    test('waits until Consul releases the name of a killed process', async (t) => {
       const server = await ConsulAgent.start(t)
       const other = await startNode(t, 'web-2')
       await other.join([server.ip])

@@ -15,7 +15,7 @@ import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 const FORWARDED = { 'x-forwarded-for': '10.0.0.9' }
 const WITH_TOKEN = { authorization: 'Bearer secret' }
 
-test('asks everybody for http_token, and is open on the same machine without one', async (t) => {
+test('requires http_token from every client, and accepts local clients if none is set', async (t) => {
   const folder = folderOf(t)
   writeFileSync(join(folder, 'token.json'), JSON.stringify({ http_token: 'secret' }))
   const start = async (name: string, ...args: string[]) => {

@@ -76,7 +76,7 @@ function parsed(message: string): Message {
   return { id: field('id'), type: field('event') || 'message', data: JSON.parse(field('data')) }
 }
 
-test('lists members, shows one with its history, and gives round trips', async (t) => {
+test('lists members, shows one with its history, and returns round-trip times', async (t) => {
   const one = await member(t, 'one')
   const url = await serve(t, dashboard(one, { open: true }))
   const two = await member(t, 'two', one)

@@ -96,7 +96,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     await page.getByText('declared failed').waitFor()
   })
 
-  test('goes on after a lost connection, and misses nothing', async (t) => {
+  test('resumes after a lost connection without missing an event', async (t) => {
     const sim = new SimulatedCluster('web-1', positions(6))
     const { url, server } = await serve(t, sim.cluster)
     const page = await open(t, url)
@@ -114,7 +114,7 @@ describe('the page', { skip: withoutBrowser }, () => {
     assert.equal(await lines.count(), 1)
   })
 
-  test('filters and sorts as one types, keeps that over a reload, and works by keyboard', async (t) => {
+  test('filters and sorts while typing, keeps both across a reload, and supports the keyboard', async (t) => {
     const sim = new SimulatedCluster('web-1', positions(60))
     const page = await open(t, (await serve(t, sim.cluster)).url)
     const names = () => page.locator('[role=gridcell].member').allInnerTexts()
@@ -147,7 +147,7 @@ describe('the page', { skip: withoutBrowser }, () => {
       .waitFor()
   })
 
-  test('shows texts of strangers as texts', async (t) => {
+  test('escapes text from other members', async (t) => {
     const markup = '<img src=x onerror=alert(1)><script>alert(2)</script>'
     const reversed = 'evil\u202egpj.exe'
     const long = 'x'.repeat(512)

@@ -8,7 +8,7 @@ import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
 
-describe('meeting through etcd', { concurrency: 2, skip: without('etcd') }, () => {
+describe('discovery through etcd', { concurrency: 2, skip: without('etcd') }, () => {
   test('five processes that start at the same time become one cluster', async (t) => {
     const server = await EtcdServer.start(t)
     const members = await Promise.all(Array.from({ length: 5 }, () => StoreMember.start(t)))

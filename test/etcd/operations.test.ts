@@ -69,7 +69,7 @@ async function goesOn(seen: ReturnType<typeof writing>, within = 20_000): Promis
   assert.equal(seen.problem, '')
 }
 
-describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, () => {
+describe('etcd in operation', { concurrency: 2, skip: without('etcd') }, () => {
   test('signed tokens are old after each change of users, and are replaced', async (t) => {
     const folder = folderOf(t)
     const { publicKey, privateKey } = generateKeyPairSync('rsa', {
@@ -148,7 +148,7 @@ describe('etcd as it is operated', { concurrency: 2, skip: without('etcd') }, ()
     )
   })
 
-  test('renewed certificates are used, and one with a common name says why it is refused', {
+  test('renewed certificates are used, and the refusal of one with a common name is explained', {
     skip: without('consul'),
   }, async (t) => {
     const folder = folderOf(t)

@@ -41,14 +41,14 @@ function localMembers(t: TestContext): Promise<Cluster[]> {
   return Promise.all(['one', 'two'].map((name) => localMember(t, name)))
 }
 
-test('works beside a Serf agent', { skip: withoutSerf }, async (t) => {
+test('exchanges messages in a cluster with a Serf agent', { skip: withoutSerf }, async (t) => {
   const agent = await SerfAgent.start(t, { name: 'agent' })
   await exchangeBeside('agent', agent.address, await localMembers(t))
   await agent.sees('two', 'alive')
   assert.doesNotMatch(agent.output, COMPLAINT)
 })
 
-test('works beside a Consul server', { skip: without('consul') }, async (t) => {
+test('exchanges messages in a cluster with a Consul server', { skip: without('consul') }, async (t) => {
   const consul = await ConsulAgent.start(t)
   // Members from `consulPool()` itself accept no links, so these only take its tags.
   const start = (nodeName: string) => {
@@ -67,7 +67,9 @@ test('works beside a Consul server', { skip: without('consul') }, async (t) => {
   assert.doesNotMatch(consul.server.output.slice(logBefore), COMPLAINT)
 })
 
-test('works beside a member of the last release', { skip: withoutReleased }, async (t) => {
+test('exchanges messages in a cluster with a member of the last release', {
+  skip: withoutReleased,
+}, async (t) => {
   const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
   const log: string[] = []
   const host = await MemberHost.start(

@@ -48,7 +48,7 @@ test('sends at the call, so that values keep their order among untyped messages'
   assert.deepEqual(received, [1, undefined, 2, 3])
 })
 
-test('works with another codec and with asynchronous schemas', async (t) => {
+test('supports another codec and asynchronous schemas', async (t) => {
   const [one, two] = await localPair(t)
   const date = z.date().refine(async (value) => value.getTime() > 0)
   const schemas = { topics: { next: { request: date, response: date } } }

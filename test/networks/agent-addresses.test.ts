@@ -27,7 +27,7 @@ const RELEASE_CASES: readonly Case[] = [
   ['-advertise=10.1.2.3:7946', '10.1.2.3'],
 ]
 
-describe('an agent tells its address', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
+describe('an agent reports its address', { concurrency: 2, skip: withoutNamespaces || withoutSerf }, () => {
   for (const [flags, address] of [...CASES, ...(IS_RELEASE ? RELEASE_CASES : [])]) {
     test(`advertises ${address} ${flags === '' ? 'without flags' : `with ${flags}`}`, async (t) => {
       const [host, other] = pair(t)

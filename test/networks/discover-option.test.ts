@@ -41,7 +41,7 @@ test('finds members and agents of the same name without seeds', {
   assert.deepEqual(await stranger.listed('alive'), ['stranger'])
 })
 
-test('goes on without multicast, and names the cause', async (t) => {
+test('keeps running without multicast, and logs the cause', async (t) => {
   t.mock.method(os, 'networkInterfaces', () => {
     throw new Error('A system error occurred: uv_interface_addresses returned Unknown system error 97')
   })

@@ -51,7 +51,7 @@ test('does not join another cluster at the address of a failed or remembered mem
   assert.deepEqual(await y1.listed('alive'), ['y1', 'y2'])
 })
 
-test('sends no news of its cluster to a stranger at the address of a failed member', {
+test('sends no gossip to a foreign node at the address of a failed member', {
   skip: withoutNamespaces || withoutSerf,
 }, async (t) => {
   const network = new VirtualNetwork(t)

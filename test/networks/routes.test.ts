@@ -53,7 +53,7 @@ describe('the routes of a machine', { concurrency: 2, skip: withoutNamespaces ||
       for (const member of [a, b, c]) assert.deepEqual(await member.failures(), [])
     })
 
-  test('decide for a member without seeds when the first peer comes', async (t) => {
+  test('determine the address of a member without seeds when the first peer connects', async (t) => {
     const [one, two] = pair(t)
     one.configure('addr add 10.0.3.1/24 dev eth0')
     two.configure('addr add 10.0.3.2/24 dev eth0')

@@ -114,7 +114,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
     for (const agent of pool) assert.ok(agent.isRunning, agent.name)
   })
 
-  test('lets all versions and Serf hear the same', async (t) => {
+  test('delivers the same events to all versions and to Serf', async (t) => {
     const network = new VirtualNetwork(t)
     // Two members of each version, so that one can be killed.
     const versions: Program[] = [...VERSIONS.map(programOf), 'folkmoot']
@@ -157,7 +157,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
     }
   })
 
-  test('gives released members an ack over TCP that they accept', async (t) => {
+  test('sends acks over TCP that released versions accept', async (t) => {
     const network = new VirtualNetwork(t)
     const [seed, ...machines] = Array.from({ length: VERSIONS.length + 1 }, () => network.add())
     network.drop({ protocol: 'udp' })

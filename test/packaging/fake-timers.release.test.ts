@@ -37,7 +37,7 @@ async function folderWith(t: TestContext, tools: string, files: Record<string, s
   return folder
 }
 
-test('goes on in Sinon', { skip }, async (t) => {
+test('members join, query and leave under the fake timers of Sinon', { skip }, async (t) => {
   // As an ES module Sinon leaves the modules of Node alone.
   const program = `import { createRequire } from 'node:module'
 const sinon = createRequire(import.meta.url)('sinon')
@@ -65,7 +65,7 @@ console.log(met.join(' '))
     )
 })
 
-test('goes on in Jest', { skip }, async (t) => {
+test('members join, query and leave under the fake timers of Jest', { skip }, async (t) => {
   const suite = `${MEET}
 for (const options of [{}, { legacyFakeTimers: true }])
   for (const order of ['first', 'last'])
@@ -85,7 +85,7 @@ for (const options of [{}, { legacyFakeTimers: true }])
   assert.match(output, /12 passed, 12 total/)
 })
 
-test('goes on in Vitest', { skip }, async (t) => {
+test('members join, query and leave under the fake timers of Vitest', { skip }, async (t) => {
   const suite = `import { expect, test, vi } from 'vitest'
 ${MEET}
 const METHODS = ['setTimeout', 'setInterval', 'setImmediate', 'Date', 'performance', 'queueMicrotask']

@@ -355,7 +355,7 @@ test('has all released methods of a cluster', async (t) => {
   )
 })
 
-test('knows all released options', async () => {
+test('accepts all released options', async () => {
   for (const name of OPTIONS) {
     // An unknown option is rejected before the value of another one is checked.
     const options = { [name]: undefined, nodeName: '' }

@@ -130,7 +130,7 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 3 }, () => 
     )
   })
 
-  test('works with the table of a migration and few rights, and rejects on permanent errors', async (t) => {
+  test('accepts the table of a migration and minimal privileges, and rejects on permanent errors', async (t) => {
     const database = await server.database()
     const admin = server.url(database)
     const refuses = (store: Postgres, detail: RegExp) =>

@@ -28,7 +28,7 @@ async function isRefused(member: Cluster, seed: string, reason: Refusal): Promis
   return error
 }
 
-describe('joins that are none', WITH_SERF, () => {
+describe('invalid joins', WITH_SERF, () => {
   test('rejects a join with a wrong, missing or superfluous key', async (t) => {
     const sealed = await SerfAgent.start(t, { name: 'sealed', encrypt: key() })
     const plain = await SerfAgent.start(t, { name: 'plain' })

@@ -68,7 +68,7 @@ async function refusal(joined: Promise<unknown>): Promise<JoinRefused> {
   return error
 }
 
-describe('versions that do not go together', { concurrency: 2 }, () => {
+describe('incompatible versions', { concurrency: 2 }, () => {
   for (const [what, versions, complaint] of RANGES) {
     test(`rejects a join to ${what}`, async (t) => {
       const member = await lightMember(t, { nodeName: 'folk' })

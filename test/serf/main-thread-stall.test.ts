@@ -56,7 +56,7 @@ async function assertNobodyAccused(host: MemberProcess, agents: readonly SerfAge
   assert.deepEqual(await host.listed('alive'), ['agent-one', 'agent-two', 'host'])
 }
 
-describe('a host that stands still', WITH_SERF, () => {
+describe('a stalled host', WITH_SERF, () => {
   test('shows a tag while the main thread hangs with hostStall tag', async (t) => {
     const { agents, host } = await hostWithAgents(t, { hostStall: { after: STALL_AFTER_MS, action: 'tag' } })
     const showsTag = (value: string | undefined) =>

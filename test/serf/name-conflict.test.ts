@@ -10,7 +10,7 @@ import { addressOf, lightMember, listed, twoAgents, WITH_SERF } from '../helpers
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 
 describe('name conflicts', WITH_SERF, () => {
-  test('TestSerf_NameResolution: a member of ours that comes with the name of an agent loses it, and is closed', async (t) => {
+  test('TestSerf_NameResolution: a member that joins with the name of an agent loses it, and is closed', async (t) => {
     const [one, two] = await twoAgents(t)
     const rival = await lightMember(t, { nodeName: 'agent-one', deadNodeReclaimTime: 0 })
     const lost: ConflictLost[] = []
@@ -25,7 +25,7 @@ describe('name conflicts', WITH_SERF, () => {
     assert.equal((await two.sees('agent-one', 'alive')).addr, one.address)
   })
 
-  test('TestSerf_NameResolution: an agent that comes with the name of a member of ours loses it', async (t) => {
+  test('TestSerf_NameResolution: an agent that joins with the name of a member loses it', async (t) => {
     const [one, two] = [
       await lightMember(t, { nodeName: 'folk-one' }),
       await lightMember(t, { nodeName: 'folk-two' }),

@@ -20,7 +20,7 @@ async function sendAll(member: Cluster): Promise<void> {
 }
 
 describe('user events with numbers', { skip: withoutSerf }, () => {
-  test('come once and in order, and agents log no warning', async (t) => {
+  test('arrive once and in order, and agents log no warning', async (t) => {
     const agents = await twoAgents(t)
     const members = await Promise.all(
       ['folk-1', 'folk-2'].map((nodeName) => lightMember(t, { nodeName, pushPullInterval: 5_000 })),

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
 import { SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
 
-test('processes that start at once have one member, and all of the cluster works in each', async (t) => {
+test('processes that start at once have one member, and each can use the whole API', async (t) => {
   const share = shareFolder(t)
   const other = await SharingProcess.start(t, { nodeName: 'other', bind: '127.0.0.1:0' })
   const seeds = [await other.call('address')]

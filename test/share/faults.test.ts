@@ -23,7 +23,7 @@ function optionsFor(t: Scope): ClusterOptions & { share: string } {
 
 const refused = (message: RegExp, code = 'ERR_SHARE_FAILED') => ({ code, message })
 
-test('a process with another name, label or user is refused, and told why', async (t) => {
+test('a process with another name, label or user is refused with the reason', async (t) => {
   const options = optionsFor(t)
   const first = await Cluster.create(options)
   t.after(() => first.shutdown())
@@ -65,7 +65,7 @@ test('bytes that are no mail of a process end only their connection', async (t) 
   assert.ok((await first.call('userEvent', 'alive')) > 0)
 })
 
-test('files of processes that were killed are in nobody’s way', async (t) => {
+test('files of killed processes do not block a start', async (t) => {
   const options = optionsFor(t)
   const killed = [await SharingProcess.start(t, options), await SharingProcess.start(t, options)]
   await Promise.all(killed.map((one) => one.kill()))

@@ -710,8 +710,9 @@ async function play(t: TestContext, rows: typeof ROWS, start: (kind: Kind) => Pr
 
 describe(KINDS.join(', '), { concurrency: 2 }, () => {
   const isJoined = ([, { scene }]: (typeof ROWS)[number]) => scene === undefined || scene === 'ending'
-  test('in a cluster', (t) => play(t, ROWS.filter(isJoined), (kind) => joinedScene(t, kind)))
-  test('alone', (t) =>
+  test('every call has the documented result in a cluster', (t) =>
+    play(t, ROWS.filter(isJoined), (kind) => joinedScene(t, kind)))
+  test('every call has the documented result on a lone member', (t) =>
     play(
       t,
       ROWS.filter((row) => !isJoined(row)),

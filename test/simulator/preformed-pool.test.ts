@@ -10,7 +10,7 @@ import { type SimulatedNode, World } from '../harness/simulated/simulator.ts'
 const MEMBERS = 512
 const FEW = 128
 
-test('starts 512 members that know each other, without news or failures', () => {
+test('starts 512 members that list each other, without gossip or failures', () => {
   const options = { compression: false }
   const world = new World({ seed: 3, handling: 'share', applications: 'light', options, keep: isTold })
   const nodes = world.preformedPool(MEMBERS)

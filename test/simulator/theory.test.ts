@@ -19,12 +19,12 @@ for (const [members, loss] of [
   [60, 0.25],
   ...LARGE_CLUSTERS.flatMap((members) => [0, 0.1, 0.25].map((loss) => [members, loss])),
 ]) {
-  test(`spreads an event to ${members} as fast as theory says at ${loss * 100}% loss`, () => {
+  test(`spreads an event to ${members} as fast as theory predicts at ${loss * 100}% loss`, () => {
     assertWithinFormulas(spread({ seed: 1, members, loss, events: members > 100 ? 12 : scaled(10) }))
   })
 }
 
-test('detects a death in the period that the SWIM paper gives', () => {
+test('detects a death in the period that the SWIM paper predicts', () => {
   const kills = scaled(IS_RELEASE ? 40 : 15)
   const { firstPeriod, swimPeriod, silent, suspicion, allFailed, falsePositives } = detection({
     seed: 7,

@@ -34,7 +34,7 @@ async function scene(t: TestContext, nsp = '/') {
   return { one, two, three, clients, received }
 }
 
-test('knows all servers as soon as createAdapter() has resolved', async () => {
+test('lists all servers as soon as createAdapter() has resolved', async () => {
   assert.deepEqual(await Promise.all(servers.map(({ call }) => call('serverCount'))), [3, 3, 3])
 })
 

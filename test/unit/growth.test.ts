@@ -27,7 +27,7 @@ test('a filter that is asked again looks at no member again', () => {
   assert.equal(selection.select(members, { tags: { a: 'b' } }).length, 0)
 })
 
-test('a queue gives its items in order, whatever comes between', () => {
+test('a queue returns its items in order under any sequence of operations', () => {
   const queue = new Fifo<number>()
   const plain: number[] = []
   for (let i = 0; i < 10_000; i++) {

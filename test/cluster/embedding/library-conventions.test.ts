@@ -87,7 +87,7 @@ test('keeps its files where they were after process.chdir()', async (t) => {
   assert.match(readFileSync(join(folder, 'snapshot'), 'utf8'), /alive: one/)
 })
 
-test('says which signal is wrong, and takes those of polyfills', async (t) => {
+test('rejects an invalid signal by name, and accepts those of polyfills', async (t) => {
   const cluster = await tolerantMember(t, { nodeName: 'one' })
   const wrong = JSON.parse('{ "signal": {} }')
   for (const call of [
@@ -111,7 +111,7 @@ test('says which signal is wrong, and takes those of polyfills', async (t) => {
   })
 })
 
-test('gives no warning of a leak for many typed events, or for a signal of many calls', async (t) => {
+test('emits no leak warning for many typed events, or for a signal that many calls share', async (t) => {
   const warnings: string[] = []
   const onWarning = ({ message }: Error) => warnings.push(message)
   process.on('warning', onWarning)
@@ -140,7 +140,7 @@ test('gives no warning of a leak for many typed events, or for a signal of many 
   await eventually('a warning', () => warnings.join().includes('11 user-event listeners'))
 })
 
-test('says without a logger that no seed answers, and that it was refused', async (t) => {
+test('warns without a logger when no seed responds, and when a join is refused', async (t) => {
   const warnings: string[] = []
   // The real main thread, with less patience.
   const hasty = {

@@ -28,7 +28,7 @@ test('reads events, queries and answers as text and as JSON', async (t) => {
   )
 })
 
-test('says whose payload is no text or no JSON', async (t) => {
+test('names the event whose payload is not text or not JSON', async (t) => {
   const cluster = await lone()
   t.after(() => cluster.shutdown())
   const errorsFor = async (payload?: Uint8Array | string) => {
@@ -53,7 +53,7 @@ test('says whose payload is no text or no JSON', async (t) => {
   assert.match(json, /is not JSON: Unexpected end of JSON input$/)
 })
 
-test('gives events that can be cloned and posted to a worker', async (t) => {
+test('emits events that can be cloned and posted to a worker', async (t) => {
   const cluster = await lone()
   t.after(() => cluster.shutdown())
   const next = nextEvent(cluster)

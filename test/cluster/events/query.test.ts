@@ -56,7 +56,7 @@ for (const threads of THREADS) {
   })
 }
 
-test('gives listeners the sender and the deadline of a query', async (t) => {
+test('passes to listeners the sender and the deadline of a query', async (t) => {
   const asking = await tolerantMember(t, { nodeName: 'asking' })
   const received = once(asking, 'query')
   const before = Date.now()

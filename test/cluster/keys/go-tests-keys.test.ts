@@ -92,7 +92,7 @@ test('TestSerf_Join_Cancel: where both modules refuse every cluster the join fai
   assert.deepEqual([s1.memberCount, s2.memberCount], [1, 1], 'nobody but itself')
 })
 
-test('TestSerf_Coordinates: members know each other after some probes, forget who was erased, and one without coordinates knows none', async (t) => {
+test('TestSerf_Coordinates: members have the coordinates of peers after some probes, drop those of reaped members, and have none if disabled', async (t) => {
   const options = { probeInterval: 50, probeTimeout: 25, reapInterval: 100, tombstoneTimeout: 0 }
   const s1 = await tolerantMember(t, { nodeName: 's1', ...options })
   const s2 = await tolerantMember(t, { nodeName: 's2', ...options })
@@ -117,7 +117,7 @@ test('TestSerf_Coordinates: members know each other after some probes, forget wh
   assert.deepEqual([await s1.rtt('s3'), await s3.coordinate('s1')], [undefined, undefined])
 })
 
-test('TestSerf_Leave_SnapshotRecovery: who left stays left, and comes back alone', async (t) => {
+test('TestSerf_Leave_SnapshotRecovery: a member that left stays left, and restarts alone', async (t) => {
   const snapshotPath = join(folderOf(t), 'snapshot')
   const s1 = await tolerantMember(t, { nodeName: 's1' })
   const s2 = await tolerantMember(t, { nodeName: 's2', snapshotPath })
@@ -131,7 +131,7 @@ test('TestSerf_Leave_SnapshotRecovery: who left stays left, and comes back alone
   assert.deepEqual([again.memberCount, s1.member('s2')?.status], [1, 'left'])
 })
 
-test('TestSerf_SnapshotRecovery: who died and was removed is back by itself after a restart, and hears no old event', async (t) => {
+test('TestSerf_SnapshotRecovery: a failed and removed member rejoins after a restart, and receives no old event', async (t) => {
   const snapshotPath = join(folderOf(t), 'snapshot')
   const options = { probeInterval: 50, probeTimeout: 25, suspicionMult: 20 }
   const s1 = await tolerantMember(t, { nodeName: 's1', ...options })

@@ -63,7 +63,7 @@ describe('commands', { concurrency: 2 }, () => {
       assert.deepEqual(codes, ['ERR_RESPONSE_TOO_LARGE', 'ERR_QUERY_ANSWERED'])
     })
 
-    test(`rejects events under way when gossip ends (threads: ${threads})`, async (t) => {
+    test(`rejects in-flight events when gossip ends (threads: ${threads})`, async (t) => {
       const { cluster, faults } = await lone(t, threads)
       const restarted = new Promise((resolve) => cluster.once('restarted', resolve))
       let isOver = false

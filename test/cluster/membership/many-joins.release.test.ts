@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster, MemoryNetwork } from 'folkmoot'
 
-test('lets all members join that join one member at the same moment', async (t) => {
+test('accepts all members that join one seed simultaneously', async (t) => {
   const network = new MemoryNetwork()
   // Long intervals, so that a slow machine has enough time.
   const options = { profile: 'wan', threads: 'none', tcpTimeout: 120_000 } as const

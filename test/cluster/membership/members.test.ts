@@ -50,7 +50,7 @@ test('TestSerf_LocalMember, TestSerfProtocolVersion: own name, tags and version,
   assert.equal(cluster.localMember().tags.role, 'b')
 })
 
-test('TestSerf_reconnect_sameIP: who comes back on the same port of the same address is found without joining', async (t) => {
+test('TestSerf_reconnect_sameIP: a member that restarts at the same address and port is reconnected without a join', async (t) => {
   const received: string[] = []
   const options = { probeInterval: 100, probeTimeout: 50, suspicionMult: 20, reconnectInterval: 200 }
   const one = await tolerantMember(t, { nodeName: 'one', ...options })

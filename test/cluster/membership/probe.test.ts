@@ -6,7 +6,7 @@ import { eventually } from '../../helpers/eventually.ts'
 import { addressOf } from '../../helpers/local.ts'
 import { MemberProcess } from '../../helpers/processes/member-process.ts'
 
-test('says whether a member lives, and tells the others when it is dead', async (t) => {
+test('reports whether a member is alive, and broadcasts its failure', async (t) => {
   const gateway = await Cluster.create({ nodeName: 'gateway', bind: '127.0.0.1:0' })
   t.after(() => gateway.shutdown())
   const start = async (nodeName: string) => {

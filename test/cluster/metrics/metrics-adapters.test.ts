@@ -152,7 +152,7 @@ async function scrapedBuckets(durations: readonly number[]): Promise<Map<string,
   return new Map([...lines].map(([, bound, count]) => [bound, Number(count)]))
 }
 
-test('gives the same buckets on all members, so that they can be added', async () => {
+test('uses the same buckets on all members, so that they can be added', async () => {
   // One member in ten is slow. No other member has a value in its buckets, and no two members
   // have the same values.
   const members = Array.from({ length: 10 }, (_, member) =>

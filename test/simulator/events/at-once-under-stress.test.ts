@@ -7,12 +7,12 @@ import { IS_RELEASE } from '../../helpers/scale.ts'
 
 const TRIES = { loss: 0, seed: 1, repeat: 30, options: {} }
 
-test('knows within 3 s of 24 of 30 processes that are killed at once', () => {
+test('detects within 3 s that 24 of 30 processes were killed at once', () => {
   const times = deathsKnown({ ...TRIES, members: 30, repeat: IS_RELEASE ? 5 : 2 }, 24, 'killed')
   assert.ok(Math.max(...times) <= 3_000, times.join())
 })
 
-test('knows within 20 s of 8 of 10 members that fall silent, nine times in ten', () => {
+test('detects within 20 s that 8 of 10 members fell silent, nine times in ten', () => {
   const times = deathsKnown({ ...TRIES, members: 10 }, 8, 'silent')
   assert.ok(quantile(times, 0.9) <= 20_000, times.join())
 })

@@ -51,7 +51,7 @@ function timesOf(
   })
 }
 
-test('tells 30 members of events and tags within 30 ms', () => {
+test('spreads events and tags to 30 members within 30 ms', () => {
   const event = (cluster: Pool) =>
     timesOf(cluster, 30, (node, i) => {
       cluster.world.event(node, `event-${i}`)
@@ -70,7 +70,7 @@ test('tells 30 members of events and tags within 30 ms', () => {
   }
 })
 
-test('tells 30 members of a join within 30 ms', () => {
+test('spreads a join to 30 members within 30 ms', () => {
   const times = [1, 2, 3].map((seed) => {
     const { world, nodes } = pool(30, NOW, seed)
     const joining = world.startOne()
@@ -174,7 +174,7 @@ test('sends as many packets as Serf at one event a second, and at most twice as 
   assert.ok(ten[1] <= 2 * ten[0], `${ten[1]}, before ${ten[0]}`)
 })
 
-test('tells events soon while a cluster three times as large is merged', () => {
+test('spreads events quickly while a cluster three times as large is merged', () => {
   const medianTime = (options: Options) => {
     const { world, nodes } = pool(20, options)
     const others = world.pool(60)

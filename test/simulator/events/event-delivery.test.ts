@@ -477,7 +477,7 @@ test('begins a late subscription with the members delivered so far', async () =>
   assert.equal(names.length, 20)
 })
 
-test('begins with the members of the events so far, since later events may tell of no others', async () => {
+test('begins with the members of the events so far, since later events may name no others', async () => {
   const fixture = new DeliveryFixture(ON)
   fixture.happen(0, 0)
   fixture.pass()

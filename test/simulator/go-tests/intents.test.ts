@@ -99,7 +99,7 @@ test('returns tags with any keys and values unchanged', () => {
   assert.deepEqual({ ...decodeTags(Uint8Array.of(0x66, 0xff, 0xfe)) }, { role: 'f\ufffd\ufffd' })
 })
 
-test('TestSerf_join_pendingIntent: a join that came before the member gives it its time', () => {
+test('TestSerf_join_pendingIntent: a join intent that precedes the member sets its status time', () => {
   const lone = new LoneGossip()
   lone.receive(joinIntent('peer', 5), PEER)
   assert.deepEqual(lastState(lone, 'peer'), { status: 'alive', statusTime: 5 })

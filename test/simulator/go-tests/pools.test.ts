@@ -80,14 +80,14 @@ test('TestSerf_eventsJoin: a newcomer is one join', () => {
   assert.deepEqual(eventsOf(world, nodes[0], nodes[1]), ['join'])
 })
 
-test('TestSerf_eventsFailed: who ends without a word is join, failed, reap', () => {
+test('TestSerf_eventsFailed: a member that exits without leaving causes join, failed and reap events', () => {
   const { world, nodes } = pool(2)
   nodes[1].kill()
   eventually(world, 'it is forgotten', () => !nodes[0].members.has('n2'))
   assert.deepEqual(eventsOf(world, nodes[0], nodes[1]), ['join', 'failed', 'reap'])
 })
 
-test('TestSerf_eventsLeave: who leaves is join, leave, and left', () => {
+test('TestSerf_eventsLeave: a member that leaves causes join and leave events, and is listed as left', () => {
   const { world, nodes } = pool(2, { reapInterval: 30_000 })
   leave(world, nodes[1])
   eventually(world, 'it has left', () => statusOf(nodes[0], nodes[1]) === 'left')
@@ -114,7 +114,7 @@ function withoutJoinIntents(actor: Actor<ToGossip>): Actor<ToGossip> {
   }
 }
 
-test('TestSerf_eventsLeave_avoidInfiniteLeaveRebroadcast: a second leave that some hear without the join between comes to rest', () => {
+test('TestSerf_eventsLeave_avoidInfiniteLeaveRebroadcast: the rebroadcast of a second leave ends, even if some members missed the join before it', () => {
   const { world, nodes } = pool(
     4,
     { tombstoneTimeout: 30_000 },
@@ -201,7 +201,7 @@ for (const [line, options] of [
   })
 }
 
-test('TestSerf_reconnect: who comes back under its name and address is found without joining: join, failed, join', () => {
+test('TestSerf_reconnect: a member that restarts with its name and address is reconnected without a join: join, failed, join', () => {
   const { world, nodes } = pool(2, { reconnectTimeout: HOUR })
   nodes[1].kill()
   eventually(world, 'it failed', () => statusOf(nodes[0], nodes[1]) === 'failed')
@@ -252,7 +252,7 @@ test('TestSerfRemoveFailedNode_ourself: removing an unknown name is refused, whe
   )
 })
 
-test('TestSerf_joinLeaveJoin: who left and joins again is a member, and none is left', () => {
+test('TestSerf_joinLeaveJoin: a member that rejoins after leaving is alive, and none is listed as left', () => {
   const { world, nodes } = pool(2, { reapInterval: 30_000, tombstoneTimeout: HOUR })
   leave(world, nodes[1])
   eventually(world, 'it has left', () => statusOf(nodes[0], nodes[1]) === 'left')
@@ -262,14 +262,14 @@ test('TestSerf_joinLeaveJoin: who left and joins again is a member, and none is 
   assert.deepEqual(nodes[0].inStatus('left'), [])
 })
 
-test('TestSerf_perNodeReconnectTimeout: a rule for a member counts in place of the timeout of all', () => {
+test('TestSerf_perNodeReconnectTimeout: a rule for a member overrides the general timeout', () => {
   const { world, nodes } = pool(2, { reconnectTimeout: 30_000, reapRules: [{ tags: {}, after: 0 }] })
   nodes[1].kill()
   eventually(world, 'it is forgotten', () => !nodes[0].members.has('n2'))
   assert.deepEqual(eventsOf(world, nodes[0], nodes[1]), ['join', 'failed', 'reap'])
 })
 
-test('TestSerf_joinLeave_ltime: a join has the time 1, and a leave moves the clock of who hears it on', () => {
+test('TestSerf_joinLeave_ltime: a join has the time 1, and a leave advances the clock of its receiver', () => {
   const { world, nodes } = pool(2)
   const clock = () => statsIn(done(world, nodes[0].command({ type: 'metrics' }))).member_time
   world.run(500)

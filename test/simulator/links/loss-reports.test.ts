@@ -41,7 +41,7 @@ test('reports nothing for a late subscription to a topic that was not published 
   assert.deepEqual(log, [])
 })
 
-test('tells a new member of messages that were published before their sender listed it', async (t) => {
+test('reports to a new member the messages that were published before their sender listed it', async (t) => {
   for (const isBusy of [false, true]) {
     const { sim, a } = await scene(t)
     await a.publish('news', 'before the join')
@@ -61,7 +61,7 @@ test('tells a new member of messages that were published before their sender lis
   }
 })
 
-test('goes on sending in leave() while a slow subscriber makes progress', async (t) => {
+test('keeps sending in leave() while a slow subscriber makes progress', async (t) => {
   const { sim, log, a, b } = await scene(t)
   let handled = 0
   b.subscribe('jobs', () => sleep(1_000).then(() => handled++))

@@ -17,7 +17,7 @@ async function atRest(t: TestContext, nodes: number) {
   return { sim, failures }
 }
 
-test('does not believe a member that comes back from a partition and declares others dead', async (t) => {
+test('distrusts the dead messages of a member that returns from a partition', async (t) => {
   const { sim, failures } = await atRest(t, 7)
   const [alone, ...others] = sim.nodes
   sim.partition([alone], others)

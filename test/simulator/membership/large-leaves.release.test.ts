@@ -79,7 +79,7 @@ function traffic(world: World, time: number): number {
   return world.network.counters.get('bytes') - before
 }
 
-test('tells 99% of the members of a leave within two seconds', (t) => {
+test('spreads a leave to 99% of the members within two seconds', (t) => {
   t.diagnostic(JSON.stringify(leaves(SEED)))
 })
 

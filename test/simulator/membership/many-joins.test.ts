@@ -17,7 +17,7 @@ test('joins 60 members at once within 3 s although a tenth of packets is lost', 
  * Seed 921: the last member learns nearly all others by its push/pull, and hears of too few by
  * gossip to notice the mass join. The rest would come 30 s later.
  */
-test('gives the last member of a mass join all others', () => {
+test('the last member of a mass join lists all others', () => {
   assert.ok(joinAtOnce(921, 60) <= 3_000)
 })
 

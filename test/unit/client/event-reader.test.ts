@@ -29,7 +29,7 @@ async function read(reader: ClientEventIterator, count: number): Promise<string[
   return events
 }
 
-test('begins with the members, and gives the events that were asked for', async () => {
+test('begins with the members, and yields the requested events', async () => {
   const { reader } = readerOf({ types: ['members', 'user-event'] })
   for (const event of [user('a'), joined, user('b')]) reader.push(event)
   assert.deepEqual(await read(reader, 3), ['members', 'a', 'b'])
@@ -43,7 +43,7 @@ test('drops the events of members first, and then the oldest', async () => {
   assert.deepEqual(await read(reader, 4), ['lagged 2', 'e', 'f', 'g'])
 })
 
-test('tells when somebody waits, and ends', async () => {
+test('reports a waiting reader, and ends', async () => {
   const controller = new AbortController()
   const { reader, log } = readerOf({ initial: 'none', signal: controller.signal })
   const [first, second] = [reader.next(), reader.next()]

@@ -37,7 +37,7 @@ class Bench {
   }
 }
 
-test('tells what has changed while the connection was lost', async () => {
+test('reports what has changed while the connection was lost', async () => {
   const bench = new Bench()
   const agent = await bench.connect('one', 'two')
   assert.deepEqual(await bench.heard(), [])

@@ -62,7 +62,7 @@ class Bench {
   }
 }
 
-test('connects again after longer and longer waits, and gives the session to those that wait', async () => {
+test('reconnects with backoff, and passes the session to waiting calls', async () => {
   const bench = new Bench()
   await bench.link.start()
   await bench.pass(60_000)

@@ -44,7 +44,7 @@ const CHANGES: [before: string, now: string, events: string[]][] = [
   ['left', '', ['member-reap a left']],
 ]
 
-test('tells by events what has changed between two lists', () => {
+test('emits events for the differences between two lists', () => {
   const listOf = (status: string) => (status === '' ? [] : [record('a', status)])
   for (const [before, now, events] of CHANGES) {
     const members = new MemberList()
@@ -70,7 +70,7 @@ test('puts changes of one kind into one event, and shows what an update has repl
   )
 })
 
-test('leaves out events that a list has told already', () => {
+test('leaves out events that a list has already reported', () => {
   const members = new MemberList()
   members.replace([record('a'), record('b', 'failed')])
   assert.deepEqual(members.apply('member-join', [record('a')]), [])
@@ -81,7 +81,7 @@ test('leaves out events that a list has told already', () => {
   assert.equal(members.size, 2)
 })
 
-test('keeps members that an agent does not know yet', () => {
+test('keeps members that an agent does not list yet', () => {
   const members = new MemberList()
   members.replace([record('a'), record('b')])
   assert.deepEqual(shown(members.replace([record('a', 'failed')], 'stay')), ['member-failed a failed'])

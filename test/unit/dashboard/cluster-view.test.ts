@@ -41,7 +41,7 @@ test('takes each entry of the history once', () => {
   )
 })
 
-test('says that a suspected member has answered, and not that a failed one has', () => {
+test('reports a refutation for a suspected member, but not for a failed one', () => {
   const view = new ClusterView('a', 'e')
   view.apply({ type: 'members', members: [member('a'), member('b'), member('c')] }, 0)
   const back = [entry('b', 'suspect', 30, 'c'), entry('b', 'alive', 20)]
@@ -54,7 +54,7 @@ test('says that a suspected member has answered, and not that a failed one has',
   ])
 })
 
-test('knows when members changed before it was there, as far as the history goes', () => {
+test('takes the times of earlier changes from the member history', () => {
   const view = new ClusterView('a', 'e')
   view.apply({ type: 'members', members: [member('a'), member('b')] }, 10_000)
   view.learn([entry('b', 'alive', 9_000), entry('b', 'left', 6_000), entry('b', 'alive', 4_000)], 10_000)

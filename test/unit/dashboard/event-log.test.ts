@@ -9,7 +9,7 @@ function idsIn(text: string | undefined): string[] | undefined {
   return text === undefined ? undefined : [...text.matchAll(/^id: (.*)$/gm)].map(([, id]) => id)
 }
 
-test('gives the events after a number, and no text where some are gone', () => {
+test('returns the events after a number, and no text if some were dropped', () => {
   const log = new EventLog('e', 4)
   for (let at = 1; at <= 20; at++) log.add(event(at))
   assert.deepEqual(idsIn(log.textAfter(18)), ['e-19', 'e-20'])
@@ -30,7 +30,7 @@ test('sends every reader back to a snapshot after an interruption', () => {
   assert.equal(log.textAfter(log.last), '')
 })
 
-test('knows its own ids alone', () => {
+test('accepts only its own IDs', () => {
   const log = new EventLog('e')
   assert.equal(log.seqOf('e-7'), 7)
   for (const id of ['', 'f-7', 'e-x', 'e--1', 'e-1.5', '7']) assert.equal(log.seqOf(id), undefined, id)

@@ -14,7 +14,7 @@ function members(...names: string[]): MemberRecord[] {
   })
 }
 
-test('says what happened in a sentence', () => {
+test('describes each event in a sentence', () => {
   const failed = { type: 'member-failed', at: 0 } as const
   assert.equal(eventText({ ...failed, members: members('a'), accusers: ['c'] }), 'a failed · suspected by c')
   assert.equal(eventText({ ...failed, members: members('a', 'b'), accusers: [null, null] }), 'a and b failed')

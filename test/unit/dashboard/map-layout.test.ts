@@ -26,7 +26,7 @@ test('puts this member in the centre, near ones around it, and those without a c
   )
 })
 
-test('puts members of one place beside each other, and leaves them there', () => {
+test('puts members of one location beside each other, and leaves them there', () => {
   const layout = new MapLayout()
   const members = Array.from({ length: 60 }, (_, i) => path(`m${i}`, 10 + (i % 7), (i % 3) * 120 + (i % 10)))
   const angleOf = ({ x, y }: Point) => Math.atan2(y, x)

@@ -62,7 +62,7 @@ test('shows a suspicion until it is refuted or the member fails, and probes that
   assert.equal(table.size, 1)
 })
 
-test('knows open suspicions from the events of a snapshot', () => {
+test('derives open suspicions from the events of a snapshot', () => {
   const table = new MemberTable()
   const members = [member('a'), { ...member('b'), changedAt: 20 }, { ...member('c'), changedAt: 5 }]
   const suspicion = (name: string) => ({ type: 'suspect', at: 10, member: name, accuser: 'a' }) as const

@@ -48,7 +48,7 @@ test('drops a ping for another node', () => {
   assert.equal(lone.stats()['drop.ping-for-another'], 1)
 })
 
-test('takes no news from a packet that is for another node', () => {
+test('ignores the gossip in a packet that is for another node', () => {
   const lone = new LoneDetector()
   const packet = (node: string) =>
     makeCompound([writePing({ seqNo: 70, node: utf8(node), ...NO_SOURCE }), aliveMessage(7, 7946)])

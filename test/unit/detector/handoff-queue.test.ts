@@ -125,7 +125,7 @@ test('drops messages beyond handoffQueueDepth', () => {
   assert.ok(stats['drop.handoff-others'] >= 14, JSON.stringify(stats))
 })
 
-test('wakes gossip for news, and lets duplicates wait without losing one', () => {
+test('wakes gossip for new messages, and lets duplicates wait without losing one', () => {
   const lone = new LoneDetector()
   const weights = () => lone.toGossip.map((mail) => mail.type === 'messages' && mail.weight)
   const hear = (...events: number[]) => {

@@ -145,7 +145,7 @@ test('asks one peer after the other, and divides the packets for all others', ()
   }
 })
 
-test('forgets the way to a peer that is gone, and all ways with a new address of its own', () => {
+test('forgets the path to a removed peer, and all paths when its own address changes', () => {
   const lone = quiet()
   const isKnown = () => {
     lone.advance(200)

@@ -61,7 +61,7 @@ test('hands the messages of each tick to the detector, for piggybacking', () => 
   assert.equal(copiesOf(lone, peer), 4, 'one for each of its four sends')
 })
 
-test('piggybacks its refutation while it knows no other member, and keeps its sends', () => {
+test('piggybacks its refutation while it lists no other member, and keeps its sends', () => {
   const lone = new LoneGossip()
   lone.receive(suspect('self', 1, 'stranger'))
   const { members, self, broadcasts } = lone.gossip.context
@@ -72,7 +72,7 @@ test('piggybacks its refutation while it knows no other member, and keeps its se
   assert.equal(broadcasts.membership.bytesSentLess(1, 'first'), refutation.length)
 })
 
-test('tells a dead member that it is dead, and nothing else', () => {
+test('sends a dead member only its own dead message', () => {
   for (const extraGossipRounds of [0, 200]) {
     const lone = new LoneGossip({ extraGossipRounds, pushPullInterval: 0, reconnectInterval: 0 })
     for (const i of [2, 3]) {

@@ -148,7 +148,7 @@ test('replaces a moved link without a loss when its key is removed', async () =>
   assert.deepEqual([old.map(({ isClosed }) => isClosed), pathsOf(a)], [[true, true], ['direct']])
 })
 
-test('ends a moved link whose first connection is closed, also if the peer goes on sending', async () => {
+test('ends a moved link whose first connection is closed, even if the peer keeps sending', async () => {
   const { world, a, b, stream } = await scene()
   b.subscribe('hang', never)
   await stream(100)

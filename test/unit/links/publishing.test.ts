@@ -208,7 +208,7 @@ test('keeps other topics working while one is stalled and its queue is full', as
   assert.equal(await result(a.request('b', 'stalled')), 'full')
 })
 
-test('waits at most two seconds for a blocked subscriber, and tells it where the gap is', async () => {
+test('waits at most two seconds for a blocked subscriber, and reports the gap to it', async () => {
   const { world, a, b } = await pair()
   const c = world.add('c')
   for (const one of [b, c]) one.subscribe('news', ({ payload }) => one.log.push(String(payload[0])))

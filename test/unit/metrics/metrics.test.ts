@@ -7,7 +7,7 @@ import { Counters, flatten } from '../../../src/util/counters.ts'
 import { Histogram, merged, quantile } from '../../../src/util/histogram.ts'
 import fc from '../../helpers/fast-check.ts'
 
-test('gives quantiles that are never too low and at most a fifth too high', () => {
+test('estimates quantiles that are never too low and at most a fifth too high', () => {
   const values = fc.array(fc.double({ min: 0.001, max: 1_000_000, noNaN: true }), {
     minLength: 1,
     maxLength: 200,

@@ -43,7 +43,7 @@ test('uses no keys and no label by default, and verifies both directions', () =>
   )
 })
 
-test('names the place and size of a wrong key, never the key itself', () => {
+test('names the index and size of a wrong key, never the key itself', () => {
   const wrong: [options: object, option: string, value: RegExp][] = [
     [{ encryptionKeys: [SECRET, SECRET.subarray(1)] }, 'encryptionKeys[1]', /a key of 15 bytes/],
     [

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkOptions } from '../../../src/options/options.ts'
 
-test('a shared member runs in one thread, and knows the tags of its process', () => {
+test('a shared member runs in one thread, and has the tags of its process', () => {
   const { share, threads } = checkOptions({ share: 'web', tags: { a: '1' }, fixedTags: { b: '2' } }, 'h')
   assert.deepEqual(
     [share, threads],
@@ -13,7 +13,7 @@ test('a shared member runs in one thread, and knows the tags of its process', ()
   assert.equal(checkOptions({}, 'h').share, undefined)
 })
 
-test('refuses what a shared member cannot have, and says why', () => {
+test('refuses what a shared member cannot have, with the reason', () => {
   const cases: [object, RegExp][] = [
     [{ share: '' }, /a name of up to 48/],
     [{ share: '../web' }, /a name of up to 48/],

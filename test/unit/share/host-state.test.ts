@@ -66,7 +66,7 @@ describe('admission', () => {
     assert.deepEqual(host.got(1, 'reply'), [])
   })
 
-  test('a process of 0.3.0 is told to try again', () => {
+  test('a process of 0.3.0 is asked to retry', () => {
     const host = new LoneHost()
     host.state.hello(1, { version: '0.1.0', pid: 2, nodeName: 'web', label: '', tags: {} })
     assert.deepEqual([host.states(1), host.disconnected], [['later'], [1]])

@@ -99,7 +99,7 @@ const TABLE: readonly (readonly [text: string, name?: string, host?: string, ip?
   ]
 
 for (const [text, nodeName, host, ip, port] of TABLE) {
-  test(`${host === undefined ? 'rejects' : 'parses'} the place '${text.slice(0, 60)}'`, () => {
+  test(`${host === undefined ? 'rejects' : 'parses'} the address '${text.slice(0, 60)}'`, () => {
     const parsed = parseAddress(text)
     if (host === undefined) assert.equal(parsed, undefined)
     else assert.deepEqual(parsed, { nodeName, host, ip, port })

@@ -60,7 +60,7 @@ function application() {
 
 const namesOf = (delivered: DeliveredMembers) => delivered.members().map(({ name }) => name)
 
-test('skips all member events that wait, and then knows the members of the mirror', () => {
+test('skips all member events that wait, and then continues from the members of the mirror', () => {
   const { mirror, delivered, queue, handled, turn } = application()
   for (const delivery of [joinOf(1), joinOf(2)]) {
     mirror.apply(delivery.buffers[0], delivery.through)

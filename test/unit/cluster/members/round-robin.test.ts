@@ -9,14 +9,14 @@ const listOf = (names: string): readonly Member[] => [...names].map(memberRecord
 const picked = (turns: RoundRobin, members: readonly Member[], times: number) =>
   Array.from({ length: times }, () => turns.next(members)?.name).join('')
 
-test('gives each member its turn, from a random one on', () => {
+test('picks each member in turn, from a random start', () => {
   assert.equal(picked(new RoundRobin(() => 0), listOf('abc'), 7), 'abcabca')
   assert.equal(picked(new RoundRobin(() => 200), listOf('abc'), 4), 'cabc')
   assert.equal(picked(new RoundRobin(() => 0), listOf(''), 1), '')
   assert.equal(picked(new RoundRobin(() => 0), listOf('a'), 2), 'aa')
 })
 
-test('goes on with those that were picked longest ago when the list is another one', () => {
+test('continues with the least recently picked members when the list changes', () => {
   const turns = new RoundRobin(() => 0)
   const seen = Array.from({ length: 6 }, () => picked(turns, listOf('ab'), 1)).join('')
   assert.equal(seen, 'ababab')

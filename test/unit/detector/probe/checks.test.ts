@@ -63,7 +63,7 @@ test('finds a member gone soon after its port has refused, if no ack comes', () 
   assert.ok(sent.filter(({ type }) => type === MESSAGE.indirectPing).length >= 3, 'helpers are asked')
 })
 
-test('asks helpers twice if nothing comes', () => {
+test('asks helpers twice if no ack arrives', () => {
   const one = lone()
   check(one)
   one.advance(2_100)
@@ -82,7 +82,7 @@ test('dials again if the connection breaks, as it does while a process ends', ()
   assert.deepEqual(results(one), ['1 refused'])
 })
 
-test('says whether the member has said over TCP that it is watched', () => {
+test('reports whether the member has confirmed over TCP that it is watched', () => {
   const one = lone()
   const said = () => one.toGossip.flatMap((mail) => (mail.type === 'checked' ? [mail.isWatched] : [])).at(-1)
   for (const isWatched of [true, false]) {
@@ -95,7 +95,7 @@ test('says whether the member has said over TCP that it is watched', () => {
   }
 })
 
-test('takes an ack of a helper after a refusal, since firewalls refuse for living members', () => {
+test('takes an ack of a helper after a refusal, since firewalls refuse for live members', () => {
   const one = lone()
   check(one)
   refuse(one)
@@ -106,7 +106,7 @@ test('takes an ack of a helper after a refusal, since firewalls refuse for livin
   assert.deepEqual(results(one), ['1 alive'])
 })
 
-test('waits two seconds if nothing comes, or if the port has never accepted a connection', () => {
+test('waits two seconds if no ack arrives, or if the port has never accepted a connection', () => {
   const one = lone()
   check(one)
   one.advance(1_950)

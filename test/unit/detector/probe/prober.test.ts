@@ -261,7 +261,7 @@ test('probes each peer once per round, in changing order', () => {
   assert.ok(new Set(rounds.map(String)).size > 1)
 })
 
-test('accepts an ack from a stranger with a warning', () => {
+test('accepts an ack from an unknown address with a warning', () => {
   const lone = new LoneDetector({ tcpFallbackPings: false })
   lone.peers(2)
   const [{ seqNo, to }] = lone.nextProbe()

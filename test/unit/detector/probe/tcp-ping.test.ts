@@ -7,7 +7,7 @@ import { StreamReader } from '../../../../src/wire/framing/stream-reader.ts'
 import { writeAck } from '../../../../src/wire/messages/pings.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 
-test('gives up an answer over TCP that expands without end', (t) => {
+test('aborts a TCP response that decompresses without bound', (t) => {
   const lone = new LoneDetector()
   lone.peers(1)
   const [{ seqNo }] = lone.nextProbe()

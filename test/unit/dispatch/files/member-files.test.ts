@@ -33,7 +33,7 @@ test('reads any tags that it has written', () => {
   )
 })
 
-test('says why a file has no tags', () => {
+test('explains why a tags file is invalid', () => {
   assert.match(String(readTags(utf8('{"role": "we'), 5)), /^it is not JSON/)
   assert.equal(readTags(utf8('["role"]'), 5), 'it is not an object')
   assert.equal(readTags(utf8('{"role": 1}'), 5), 'the tag "role" is not a string')
@@ -52,7 +52,7 @@ test('writes keys as Serf does', () => {
   assert.deepEqual(readKeyring(file), KEYS)
 })
 
-test('says why a file has no keys, without showing them', () => {
+test('explains why a keyring file is invalid, without showing keys', () => {
   const secret = Buffer.alloc(32, 7).toString('base64')
   const cases: [string, string][] = [
     [`["${secret}"`, 'it is not JSON: line 1, column 48: the text ends too early'],

@@ -144,7 +144,7 @@ test('expects the live members that fit the filters', () => {
   assert.deepEqual([lone.ended()?.how, lone.ended()?.silent], ['answered', []])
 })
 
-test('waits for names that it does not know', () => {
+test('waits for unknown names', () => {
   const lone = new LoneDispatch()
   lone.members({ name: 'dead', status: STATUS.failed }, { name: 'a' })
   const time = lone.ask({ nodes: ['dead', 'a', 'stranger'], timeout: 500 })

@@ -48,7 +48,7 @@ function send(lone: LoneGossip, name: string, bytes = 0): void {
   lone.command({ type: 'user-event', name, payload: new Uint8Array(bytes), coalesce: false })
 }
 
-test('sends own news once to every member', () => {
+test('sends its own broadcasts once to every member', () => {
   const news: Record<string, (lone: LoneGossip) => void> = {
     event: (lone) => send(lone, 'deploy'),
     tags: (lone) => lone.command({ type: 'set-tags', tags: { version: '2' } }),
@@ -63,7 +63,7 @@ test('sends own news once to every member', () => {
   }
 })
 
-test('keeps sends of its own news for the ticks', () => {
+test('keeps sends of its own broadcasts for the ticks', () => {
   for (const others of [4, 29]) {
     const lone = among(others)
     send(lone, 'deploy')
@@ -96,7 +96,7 @@ test('has no fan-out where a round reaches all, among more than 32, or without e
   }
 })
 
-test('has no fan-out for news of others, or while much is said', () => {
+test('has no fan-out for relayed broadcasts, or under heavy gossip', () => {
   const lone = among(10)
   lone.receive(...[1, 2].map((time) => userEvent('long', time, 'x'.repeat(400))))
   lone.advance(10)
@@ -130,7 +130,7 @@ test('passes a suspicion on at once, however it came', () => {
   assert.ok(packetsOf(lone).length >= 6)
 })
 
-test('tells gossip which messages came after the mark of their packet', () => {
+test('reports to gossip which messages came after the mark of their packet', () => {
   const lone = new LoneDetector()
   lone.receive(makeCompound([FAN_OUT_MARK, userEvent('a', 1), userEvent('b', 2)]))
   lone.receive(makeCompound([writeNack(0), userEvent('c', 3)]))

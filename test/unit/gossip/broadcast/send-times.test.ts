@@ -49,7 +49,7 @@ test('sends the rest at the ticks where memberlist would', () => {
   assert.equal(sendTimes.choice('extra', 3, 8, 20).addedBy(4), Number.NEGATIVE_INFINITY)
 })
 
-test('knows no young messages without other members, with a single send, or without extra rounds', () => {
+test('has no young messages without other members, with a single send, or without extra rounds', () => {
   assert.equal(new SendTimes(LAN, clock).early(4, 0).youngUntil, 0)
   assert.equal(new SendTimes(LAN, clock).early(1, 20).youngUntil, 0)
   const asSerf = new SendTimes({ ...LAN, extraGossipRounds: 0 }, clock)

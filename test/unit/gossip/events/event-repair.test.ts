@@ -402,7 +402,7 @@ test('takes an unknown stream from a ping if it is that of another sender', () =
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
 
-test('takes the end of a previous process from a ping only if it knows that stream', () => {
+test('takes the end of a previous process from a ping only if it tracks that sender', () => {
   const member = new EventMember()
   member.receive(numbered('a', 1), numbered('a', 1, 9, 10))
   member.heard()

@@ -232,7 +232,7 @@ test('waits for the first state, whose replay comes before newer events', () => 
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
 
-test('begins with the event that is its first contact, if it knows no member to ask', () => {
+test('begins with the event that is its first contact, if it has no member to ask', () => {
   const member = newcomer({ restored: SNAPSHOT })
   member.receive(numbered('a', 9, 7, 21), numbered('a', 10, 7, 22))
   member.advance(2_100)

@@ -36,7 +36,7 @@ test('only suspects a member that is reported dead and answers', () => {
   assert.equal(lone.stats()['deaths.disproved'], 1)
 })
 
-test('believes a report after probeTimeout without an answer, however often it comes', () => {
+test('accepts a report after probeTimeout without an ack, however often it is repeated', () => {
   const lone = cluster()
   lone.receive(REPORT)
   lone.advance(480)
@@ -85,7 +85,7 @@ test('checks a verdict that has no witness', () => {
   assert.deepEqual(lone.events, [])
 })
 
-test('needs no check for a report about this node, a stranger, an old incarnation or a leave', () => {
+test('needs no check for a report about this node, an unknown member, an old incarnation or a leave', () => {
   for (const messages of [
     [dead('self', 1, 'other')],
     [dead('stranger', 1, 'other')],

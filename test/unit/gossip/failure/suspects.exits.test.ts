@@ -259,7 +259,7 @@ test('needs no second witness in a cluster of two, but four failed checks', () =
   assert.ok(hasFailed(lone))
 })
 
-test('waits for a restart as long as the option restartGrace says', () => {
+test('waits restartGrace for a restart', () => {
   const lone = cluster({ restartGrace: 3_000 })
   hold(lone)
   end(lone)
@@ -432,7 +432,7 @@ test('leaves a member that is only silent to the regular probes', () => {
   assert.deepEqual([checkedRows(lone), suspicions(lone)], [[], 0])
 })
 
-test('tells the other watchers directly that its connection has ended', () => {
+test('notifies the other watchers directly that its connection has ended', () => {
   const lone = cluster()
   hold(lone)
   end(lone)

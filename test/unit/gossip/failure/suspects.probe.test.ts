@@ -37,7 +37,7 @@ test('answers when the member does, and checks it once for several calls', () =>
   )
 })
 
-test('answers that a member has failed when the cluster knows it', () => {
+test('answers that a member has failed when it is already listed as failed', () => {
   const lone = withPeer()
   const id = probe(lone)
   answer(lone, 'refused')
@@ -63,7 +63,7 @@ test('gives up after two seconds', () => {
   assert.equal(value(lone, id), 'unknown')
 })
 
-test('knows itself, refuses unknown names, and limits the calls', () => {
+test('reports itself as alive, refuses unknown names, and limits the calls', () => {
   const lone = withPeer()
   assert.equal(value(lone, probe(lone, 'self')), 'alive')
   assert.equal(value(lone, probe(lone, 'nobody')), 'ERR_UNKNOWN_MEMBER')

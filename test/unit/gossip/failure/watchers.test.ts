@@ -75,7 +75,7 @@ test('answers a member that wants to be watched, and keeps one stream of it open
   assert.deepEqual(lone.closedStreams, [1, 2])
 })
 
-test('does not take the end of a stream for that of the process if the member says so', () => {
+test('does not treat a closed stream as a process exit if the member has announced the close', () => {
   const lone = new LoneGossip()
   lone.receive(alive({ incarnation: 1, name: 'peer', address: [10, 0, 0, 1] }))
   lone.advance(3_000)

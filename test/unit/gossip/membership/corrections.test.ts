@@ -27,7 +27,7 @@ function settle(lone: LoneGossip): void {
   lone.toDetector.length = 0
 }
 
-test('tells a dead member with an old incarnation that it is listed as dead', () => {
+test('notifies a dead member with an old incarnation that it is listed as dead', () => {
   const lone = quiet()
   lone.receive(dead('peer', 100, 'third'))
   settle(lone)
@@ -37,7 +37,7 @@ test('tells a dead member with an old incarnation that it is listed as dead', ()
   assert.ok(lone.events.includes('join peer alive'), 'its refutation is believed')
 })
 
-test('tells a suspect or left member with an old incarnation its state', () => {
+test('sends a suspect or left member with an old incarnation its state', () => {
   const lone = quiet()
   lone.receive(suspect('peer', 100, 'third'))
   settle(lone)
@@ -99,7 +99,7 @@ test('bounds the memory for suspicions of unknown members', () => {
   assert.equal(lone.stats()['accusations-unknown'], 0)
 })
 
-test('tells a live member that others list it as left', () => {
+test('notifies a live member that others list it as left', () => {
   const lone = quiet()
   lone.receive(dead('peer', 100, 'peer'))
   lone.advance(10)
@@ -144,7 +144,7 @@ test('notifies a suspect from about eight members, whatever the cluster size', (
   assert.ok(told > 0 && told < 40, `${told} of 800, eight on average`)
 })
 
-test('tells a restarted member its last incarnation', () => {
+test('sends a restarted member its last incarnation', () => {
   const lone = quiet()
   lone.receive(alive({ incarnation: 1, name: 'peer', port: PEER }))
   assert.deepEqual(lone.sentTo(PEER), [hex(alive({ incarnation: 100, name: 'peer', port: PEER }))])

@@ -76,7 +76,7 @@ test('warns once of a member whose suspicions are always refuted', () => {
   ])
 })
 
-test('bounds the memory for made-up accusers', () => {
+test('bounds the memory for forged accusers', () => {
   const lone = pool()
   for (let i = 1; i <= 1_000; i++) {
     lone.receive(suspect('peer', i, `ghost{${i},=}`))

@@ -139,7 +139,7 @@ test('restores the 16 bytes after another member shortened the address', () => {
   assert.deepEqual(lone.notices, [])
 })
 
-test('tells a returning member its entry in its present address form', () => {
+test('sends a returning member its entry in its present address form', () => {
   for (const [before, after] of [
     [PEER, SHORT_PEER],
     [SHORT_PEER, PEER],

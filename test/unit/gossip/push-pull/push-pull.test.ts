@@ -105,7 +105,7 @@ test('answers with its state before the merge', () => {
 })
 
 // An agent that hears of a leave after this state must not take it for an old one.
-test('gives the time before its leave for a member that is leaving', () => {
+test('reports the status time from before the leave for a leaving member', () => {
   const lone = quiet()
   lone.receive(alive({ incarnation: 1, name: 'peer' }), joinIntent('peer', 5))
   const timeOf = (stream: number) => {

@@ -21,7 +21,7 @@ describe('consulPool()', () => {
     assert.equal(new Set(ids).size, 3)
   })
 
-  test('gives the version of this package', () => {
+  test('reports the version of this package', () => {
     const manifest = readFileSync(join(checkout, 'package.json'), 'utf8')
     assert.equal(pool('web-1').fixedTags?.build, `${JSON.parse(manifest).version}:folkmoot`)
   })

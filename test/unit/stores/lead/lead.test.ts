@@ -65,7 +65,7 @@ function candidacy(lock: Lock, signal = new AbortController().signal): Candidacy
 }
 
 describe('lead()', () => {
-  test('gives what the work returns or throws, once the lock is free', async () => {
+  test('settles with the result or error of the work, once the lock is free', async () => {
     const lock = new MemoryLock()
     const value = await lead(candidacy(lock), async (term) => {
       void term.write({ a: '1' })

@@ -41,7 +41,7 @@ test('restores any compressed bytes, in slices of any size', () => {
   )
 })
 
-test('clears a full table and goes on', () => {
+test('clears a full table and continues', () => {
   const plain = Uint8Array.from({ length: 300_000 }, (_, i) => (i * i * 31 + (i >> 7)) & 255)
   assert.equal(toHex(expand(compress(plain), plain.length) ?? fromHex('')), toHex(plain))
 })
