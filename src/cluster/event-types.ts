@@ -120,10 +120,7 @@ export interface ForceLeaveOptions {
   prune?: boolean | undefined
 }
 
-/**
- * A user event from any member, including this one. Events of a Folkmoot member are delivered once,
- * in the order sent.
- */
+/** The options of `userEvent()`. */
 export interface UserEventOptions {
   /**
    * Allows receivers to deliver only the newest of several events with this name.

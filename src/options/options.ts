@@ -224,12 +224,12 @@ export interface ClusterOptions
   /** Names of members that are never probed over TCP. */
   tcpFallbackExcept?: readonly string[] | undefined
   /**
-   * Includes the suspicion in pings to a suspect (Lifeguard). For benchmarks.
+   * Includes the suspicion in pings to a suspect (Lifeguard). Legacy, for benchmarks.
    * @default true
    */
   buddy?: boolean | undefined
   /**
-   * The fraction of `probeTimeout` after which an indirect-probe relay sends a nack. For
+   * The fraction of `probeTimeout` after which an indirect-probe relay sends a nack. Legacy, for
    * benchmarks.
    * @default 1
    */

@@ -18,7 +18,7 @@ import { startNode } from './start-node.ts'
 
 const MASTER = '11111111-2222-3333-4444-555555555555'
 
-const guide = join('docs', 'guide', 'consul.md')
+const guide = join('docs', 'reference', 'stores.md')
 /** The rules in the guide, in their order: those of a node, and those of a process that is none. */
 const [NODE, OTHER] = blocksOf(guide)
   .map(({ code }) => code)

@@ -22,7 +22,7 @@ function anchorsOf(page: string): string[] {
 test('leads from every relative link to a file and a heading', () => {
   const dead: string[] = []
   let count = 0
-  for (const page of pages) {
+  for (const page of [...pages, 'CHANGELOG.md']) {
     for (const [, target] of textOf(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)) {
       count += 1
       const [file, anchor] = target.split('#')

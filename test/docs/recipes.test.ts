@@ -9,10 +9,13 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { describe, test } from 'node:test'
+import { describe, type TestContext, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { simulate } from 'folkmoot/simulator'
 import { eventually } from '../helpers/eventually.ts'
 import { programFolder } from '../helpers/local.ts'
 import { startMember } from '../helpers/members.ts'
+import { freshIp } from '../helpers/networks/addresses.ts'
 import { blocksOf } from './pages.ts'
 
 const folder = programFolder()
@@ -84,11 +87,90 @@ describe('recipes', { skip: process.platform === 'win32' && 'the signals of Unix
     assert.deepEqual(client.output.trim().split('\n').sort(), ['host', 'host', 'web-1', 'web-1'])
   })
 
-  test('brings the configuration to members that start later', async (t) => {
-    const one = new Program(t, 'config.mjs', 'a')
-    await one.prints(/a has version 1/)
-    const two = new Program(t, 'config.mjs', 'b', await one.address())
-    await two.prints(/b has version 1/)
-    await Promise.all([one.ends('SIGTERM'), two.ends('SIGTERM')])
+  test('the tutorial prints what it shows', {
+    skip: process.platform !== 'linux' && 'needs 127.0.0.0/8',
+  }, async (t) => {
+    // Its ports are fixed, so it gets an address of its own.
+    const ip = freshIp()
+    const blocks = blocksOf(join('docs', 'guide', 'getting-started.md'))
+    const steps = blocks.filter(({ info }) => info === 'js recipe').map(({ code }) => code)
+    writeFileSync(join(folder, 'visits.mjs'), steps.join('').replaceAll('127.0.0.1', ip))
+    const shown = blocks.filter(({ info }) => info === 'text').map(({ code }) => code.trim())
+    const [first, second] = shown[0].split('\n').map((line) => new RegExp(`^${line}$`, 'm'))
+    const get = async (url: string) => (await fetch(`http://${url.replace('127.0.0.1', ip)}`)).text()
+    const listens = (port: number) =>
+      eventually('it listens', () =>
+        get(`${ip}:${port}/online`).then(
+          (text) => text.startsWith('['),
+          () => false,
+        ),
+      )
+
+    const one = new Program(t, 'visits.mjs', '1')
+    await one.prints(first)
+    const two = new Program(t, 'visits.mjs', '2')
+    await two.prints(second)
+    await Promise.all([listens(3001), listens(3002)])
+    for (const { code, output } of blocks.filter(({ info }) => info === 'sh')) {
+      const responses = output?.split(/(?<=\n)/) ?? []
+      for (const [i, [, url]] of [...code.matchAll(/^curl (.*)$/gm)].entries()) {
+        // A person types more slowly than presence spreads.
+        if (url.endsWith('/online')) await eventually(url, async () => (await get(url)) === responses[i])
+        else assert.equal(await get(url), responses[i], url)
+      }
+    }
+    await Promise.all([one.prints(/reset by ada/), two.prints(/reset by ada/)])
+    await two.ends('SIGINT')
+    await one.prints(new RegExp(shown[shown.length - 1]))
+    await eventually('bob is gone', async () => (await get(`${ip}:3001/online`)) === '["ada"]\n')
+    await one.ends('SIGINT')
+  })
+})
+
+describe('the rate limiter', () => {
+  const LIMIT = 20
+  const WINDOW_MS = 120_000
+  type IsAllowed = (key: string) => Promise<boolean>
+
+  /** Runs the recipe in three processes. `allowed()` tries twice the limit on each of the given ones. */
+  async function limited(t: TestContext) {
+    const { limiter } = await import(pathToFileURL(join(folder, 'limiter.mjs')).href)
+    const limiters = new Map<string, IsAllowed>()
+    const sim = await simulate({
+      program: (cluster, { name }) => limiters.set(name, limiter(cluster, LIMIT, WINDOW_MS)),
+    })
+    t.after(() => sim.end())
+    const owner = sim.nodes.find(({ name, cluster }) => cluster.owner('ada')?.name === name) ?? assert.fail()
+    async function allowed(nodes: readonly { name: string }[]): Promise<number> {
+      const calls = nodes.flatMap(({ name }) =>
+        Array.from({ length: 2 * LIMIT }, () => limiters.get(name)?.('ada')),
+      )
+      return (await sim.settled(Promise.all(calls))).filter(Boolean).length
+    }
+    return { sim, owner, others: sim.nodes.filter((node) => node !== owner), allowed }
+  }
+
+  test('allows exactly the limit in each window while membership is stable', async (t) => {
+    const { sim, allowed } = await limited(t)
+    assert.equal(await allowed(sim.nodes), LIMIT)
+    assert.equal(await allowed(sim.nodes), 0)
+    await sim.advance(WINDOW_MS)
+    assert.equal(await allowed(sim.nodes), LIMIT)
+  })
+
+  test('allows the limit once more after the owner has drained', async (t) => {
+    const { sim, owner, others, allowed } = await limited(t)
+    assert.equal(await allowed(sim.nodes), LIMIT)
+    await sim.settled(owner.cluster.drain())
+    assert.equal(await allowed(others), LIMIT)
+  })
+
+  test('allows the limit once in each process if the owner is cut off', async (t) => {
+    const { sim, owner, others, allowed } = await limited(t)
+    assert.equal(await allowed(sim.nodes), LIMIT)
+    sim.partition([owner], others)
+    assert.equal(await allowed(sim.nodes), others.length * LIMIT)
+    await sim.until(() => others.every(({ cluster }) => cluster.member(owner.name)?.status === 'failed'))
+    assert.equal(await allowed(sim.nodes), 0)
   })
 })

@@ -1,4 +1,4 @@
-/** The programs of the pages about Consul, etcd, PostgreSQL and leaders, with real servers. */
+/** The programs of the guides that use Consul, etcd or PostgreSQL, with real servers. */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,14 +11,15 @@ import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { EtcdServer } from '../helpers/servers/etcd-server.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../helpers/servers/postgres-server.ts'
 import { type Scope, without } from '../helpers/servers/programs.ts'
-import { blocksOf } from './pages.ts'
+import { blocksOf, pages } from './pages.ts'
 
 const folder = programFolder()
 
-function start(t: Scope, page: string, args: readonly string[], env: Record<string, string> = {}): Running {
-  const block = blocksOf(join('docs', 'guide', page)).find(({ info }) => info === 'js recipe')
-  assert.ok(block !== undefined)
-  const path = join(folder, page.replace('.md', '.mjs'))
+const recipes = pages.flatMap(blocksOf).filter(({ info }) => info === 'js recipe')
+
+function start(t: Scope, file: string, args: readonly string[], env: Record<string, string> = {}): Running {
+  const block = recipes.find(({ code }) => code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
+  const path = join(folder, file)
   writeFileSync(path, block.code)
   const program = new Running({ path }, args, { env })
   t.after(() => program.kill())
@@ -29,7 +30,7 @@ describe('recipes', { concurrency: 2 }, () => {
   test('an HTTP service is in the catalog of Consul', { skip: without('consul') }, async (t) => {
     const server = await ConsulAgent.start(t)
     const env = { CONSUL_HTTP_ADDR: `${server.ip}:8500` }
-    const program = start(t, 'consul.md', ['web-1', `${freshIp()}:8311`, `${server.ip}:8301`], env)
+    const program = start(t, 'shop.mjs', ['web-1', `${freshIp()}:8311`, `${server.ip}:8301`], env)
     await program.prints('web-1 is registered')
     assert.deepEqual(await server.passing('shop'), ['web-1'])
     program.child.kill('SIGTERM')
@@ -39,8 +40,8 @@ describe('recipes', { concurrency: 2 }, () => {
 
   test('members find each other through etcd', { skip: without('etcd') }, async (t) => {
     const { url } = await EtcdServer.start(t)
-    await start(t, 'etcd.md', ['one', url]).prints('one sees 1')
-    const two = start(t, 'etcd.md', ['two', url])
+    await start(t, 'member.mjs', ['one', url]).prints('one sees 1')
+    const two = start(t, 'member.mjs', ['two', url])
     await two.prints('two sees 2')
     two.child.kill('SIGTERM')
     assert.equal(await two.ended(), 0, two.output)
@@ -53,19 +54,31 @@ describe('recipes', { concurrency: 2 }, () => {
       eventually(`${name} commits`, async () =>
         (await sql(url, `SELECT FROM reports WHERE author = '${name}'`)).at(0),
       )
-    const one = start(t, 'postgres.md', ['one'], { DATABASE_URL: url })
+    const one = start(t, 'reports.mjs', ['one'], { DATABASE_URL: url })
     await reports('one')
-    start(t, 'postgres.md', ['two'], { DATABASE_URL: url })
+    start(t, 'reports.mjs', ['two'], { DATABASE_URL: url })
     one.child.kill('SIGTERM')
     assert.equal(await one.ended(), 0, one.output)
     await reports('two')
   })
 
+  test('a changed setting reaches all members, and outlives them', { skip: WITHOUT_POSTGRES }, async (t) => {
+    const env = { DATABASE_URL: (await PostgresServer.start(t)).url() }
+    await sql(env.DATABASE_URL, 'CREATE TABLE settings (key text PRIMARY KEY, value text)')
+    const one = start(t, 'settings.mjs', ['one'], env)
+    const seed = await eventually('its address', () => /127\.0\.0\.1:\d+/.exec(one.output)?.[0])
+    const two = start(t, 'settings.mjs', ['two', seed, 'color', 'green'], env)
+    for (const program of [one, two]) await program.prints("{ color: 'green' }")
+    for (const program of [one, two]) program.child.kill('SIGTERM')
+    for (const program of [one, two]) assert.equal(await program.ended(), 0, program.output)
+    await start(t, 'settings.mjs', ['three'], env).prints("{ color: 'green' }")
+  })
+
   test('one process leads, and the next one after a kill', { skip: without('etcd') }, async (t) => {
     const server = await EtcdServer.start(t)
-    const one = start(t, 'leader-election.md', ['one', server.url])
+    const one = start(t, 'nightly.mjs', ['one', server.url])
     await one.prints('one leads')
-    const two = start(t, 'leader-election.md', ['two', server.url])
+    const two = start(t, 'nightly.mjs', ['two', server.url])
     await eventually('it writes', async () => (await server.run('get', 'jobs/nightly')).includes('one at'))
     await one.kill()
     await two.prints('two leads')

@@ -62,6 +62,17 @@ test('lists every metric with its help', () => {
   assert.deepEqual(Object.fromEntries(rows.map(([name, help]) => [name.slice(1, -1), help])), METRIC_HELP)
 })
 
+test('alerts only on metrics that exist', () => {
+  const exported = Object.keys(METRIC_HELP).map((name) => name.replace(/\W/g, '_'))
+  const [, section] = textOf('docs/reference/metrics.md').split('\n## ')
+  const named = section.match(/\b(folkmoot|serf)_\w+/g) ?? []
+  assert.equal(named.length, 10)
+  assert.deepEqual(
+    named.filter((name) => !exported.includes(name.replace(/_total$/, ''))),
+    [],
+  )
+})
+
 test('lists every setting of the agent', () => {
   const rows = Object.entries(SETTINGS).map(
     ([key, { kind, flag, help }]) =>

@@ -19,7 +19,7 @@ import { keptLog } from '../helpers/servers/fake-store.ts'
 import { isDefaultVersion, runServerTool, without } from '../helpers/servers/programs.ts'
 
 const KEY = 'jobs/nightly'
-const guide = join('docs', 'guide', 'etcd.md')
+const guide = join('docs', 'reference', 'stores.md')
 /** The rights that the guide gives to a user. */
 const grants = blocksOf(guide).flatMap(({ code }) => [
   ...code.matchAll(/^etcdctl (role grant-permission .*)$/gm),
@@ -84,7 +84,7 @@ describe('etcd in operation', { concurrency: 2, skip: without('etcd') }, () => {
     const server = await EtcdServer.start(t, { flags: [tokens] })
     const version = await (await fetch(`${server.url}/version`)).text()
     if (isDefaultVersion('etcd'))
-      assert.ok(version.includes(`"${/^\| ([\d.]+) \| CI runs/m.exec(textOf(guide))?.[1]}.`), version)
+      assert.ok(version.includes(`"${/^Tested with etcd ([\d.]+\d)/m.exec(textOf(guide))?.[1]}.`), version)
     const user = await addUser(server)
     await using store = etcd({ url: server.url, user })
     const one = await startMember(t, { nodeName: 'one' })

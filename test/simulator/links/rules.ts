@@ -1,5 +1,5 @@
 /**
- * The guarantees of docs/guide/messaging.md as rules about a history. Each rule yields a description
+ * The guarantees of docs/reference/limits.md as rules about a history. Each rule yields a description
  * of every violation. The number in its name is that of the guarantee.
  */
 import { CHANGING_TOPIC, SLOW_TOPIC } from './application.ts'

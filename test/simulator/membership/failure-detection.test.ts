@@ -1,4 +1,4 @@
-/** The times of `docs/guide/failure-detection.md`, and the firewalls that must not cause failures, through the public API. */
+/** The times of `docs/reference/limits.md`, and the firewalls that must not cause failures, through the public API. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { type SimulatedProcess, type Simulation, type SimulationOptions, simulate } from 'folkmoot/simulator'

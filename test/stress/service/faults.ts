@@ -9,7 +9,7 @@ import { relay } from './relay.ts'
 import type { Tally } from './tally.ts'
 
 export const MIB = 2 ** 20
-/** The limits of docs/guide/messaging.md. */
+/** The limits of docs/reference/limits.md. */
 const MAX_TOPIC_QUEUE_BYTES = 32 * MIB
 const MAX_HANDLERS_PER_SENDER = 16_384
 /** What the customers add to other queues while a fault lasts. */
