@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { createServer, get, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
 import { dashboard } from 'folkmoot/dashboard'
 import { eventually } from '../helpers/eventually.ts'
+import { startMember } from '../helpers/members.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 
 const READERS = 1_000
@@ -15,11 +15,7 @@ const EVENTS = IS_RELEASE ? 100 : 20
 const LONG_TIMEOUTS = { probeInterval: 6_000, probeTimeout: 5_000 }
 
 test('a thousand readers get every event, while the member answers pings', async (t) => {
-  const create = async (nodeName: string) => {
-    const cluster = await Cluster.create({ nodeName, bind: '127.0.0.1:0', ...LONG_TIMEOUTS })
-    t.after(() => cluster.shutdown())
-    return cluster
-  }
+  const create = (nodeName: string) => startMember(t, { nodeName, threads: 'per-actor', ...LONG_TIMEOUTS })
   const [one, two] = await Promise.all([create('one'), create('two')])
   await two.join([`127.0.0.1:${one.localMember().port}`])
   const server = createServer(dashboard(one, { open: true })).listen(0, '127.0.0.1')

@@ -11,7 +11,8 @@ import { Server } from 'socket.io'
 import { z } from 'zod'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
-import { localMember, localPair, PATIENT } from './members.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { localPair, PATIENT } from './members.ts'
 
 const TENANTS = ['red', 'green', 'blue']
 
@@ -46,7 +47,7 @@ function tenants(t: TestContext) {
 
 test('handle() reports failures in the context of create(), and callers keep theirs', async (t) => {
   const { storage, note, atStart, asEach, sawOnlyStartUp } = tenants(t)
-  const one = await atStart(() => localMember(t, 'one'))
+  const one = await atStart(() => tolerantMember(t, { nodeName: 'one' }))
   const module = new URL('./thread-handlers.js', import.meta.url)
   storage.run('set-up', () => {
     one.on('handler-failed', note)
@@ -62,7 +63,7 @@ test('handle() reports failures in the context of create(), and callers keep the
 
 test('typed() calls handlers and `invalid` listeners in the context of create()', async (t) => {
   const { note, atStart, asEach, sawOnlyStartUp } = tenants(t)
-  const one = await atStart(() => localMember(t, 'one'))
+  const one = await atStart(() => tolerantMember(t, { nodeName: 'one' }))
   const slow = z.number().refine(async () => true)
   const checked = typed(one, {
     events: { news: slow },
@@ -85,14 +86,16 @@ test('typed() calls handlers and `invalid` listeners in the context of create()'
 
 test('the logger runs in the context of create()', async (t) => {
   const { logger, atStart, asEach, sawOnlyStartUp } = tenants(t)
-  const one = await atStart(() => localMember(t, 'one', { logger }))
+  const one = await atStart(() => tolerantMember(t, { nodeName: 'one', logger }))
   await asEach(async () => void one.userEvent('large', 'x'.repeat(2_000)))
   await sawOnlyStartUp(TENANTS.length)
 })
 
 test('seed functions run in the context of create(), also those of join()', async (t) => {
   const { storage, note, atStart, sawOnlyStartUp } = tenants(t)
-  const [one, two] = await atStart(() => Promise.all([localMember(t, 'one'), localMember(t, 'two')]))
+  const [one, two] = await atStart(() =>
+    Promise.all([tolerantMember(t, { nodeName: 'one' }), tolerantMember(t, { nodeName: 'two' })]),
+  )
   const seed = () => {
     note()
     return [addressOf(two)]
@@ -103,7 +106,7 @@ test('seed functions run in the context of create(), also those of join()', asyn
 
 test('the selector of waitFor() runs in the context of its call', async (t) => {
   const { storage, note, atStart, sawOnlyStartUp } = tenants(t)
-  const one = await storage.run('another', () => localMember(t, 'one'))
+  const one = await storage.run('another', () => tolerantMember(t, { nodeName: 'one' }))
   const isWeb = ({ tags }: { tags: Readonly<Record<string, string>> }) => {
     note()
     return tags.role === 'web'
@@ -116,7 +119,9 @@ test('the selector of waitFor() runs in the context of its call', async (t) => {
 
 test('the listeners and the logger of a client run in the context of connect()', async (t) => {
   const { note, logger, atStart, asEach, sawOnlyStartUp } = tenants(t)
-  const { address } = await serveAgent(await localMember(t, 'one'), { address: '127.0.0.1:0' })
+  const { address } = await serveAgent(await tolerantMember(t, { nodeName: 'one' }), {
+    address: '127.0.0.1:0',
+  })
   const client = await atStart(() => connect(address, { logger }))
   t.after(() => client.shutdown())
   client.on('user-event', note).on('query', note).on('member-update', note)

@@ -10,9 +10,10 @@ import { Cluster, RequestFailed } from 'folkmoot'
 import { modulePath } from '../helpers/checkout.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { inNamespace, NetworkNamespace, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { freeAddress } from '../share/local-members.ts'
-import { ENCRYPTIONS, localMember, PATIENT, remoteMember } from './members.ts'
+import { ENCRYPTIONS, PATIENT, remoteMember } from './members.ts'
 
 const KEYS = ENCRYPTIONS['with keys']
 
@@ -36,7 +37,7 @@ async function echoUntil(
 /** A receiver in another process. `act` runs when the caller has connected to its direct port, before the token. */
 async function duringMove(t: TestContext, act: () => unknown) {
   const directPort = Number((await freeAddress()).split(':')[1])
-  const caller = await localMember(t, 'caller', KEYS)
+  const caller = await tolerantMember(t, { nodeName: 'caller', ...KEYS })
   const receiver = await remoteMember(t, caller, 'receiver', { ...KEYS, directPort, threads: 'one' })
   let hasActed = false
   const onSocket = (message: unknown) => {
@@ -93,9 +94,12 @@ test('moves the links to each process of a share, although they have one fixed p
     threads: 'one',
     directPort,
   } as const
-  const processes = [await localMember(t, 'web', options), await localMember(t, 'web', options)]
+  const processes = [
+    await tolerantMember(t, { nodeName: 'web', ...options }),
+    await tolerantMember(t, { nodeName: 'web', ...options }),
+  ]
   for (const one of processes) one.subscribe('echo', ({ payload }) => payload)
-  const caller = await localMember(t, 'caller')
+  const caller = await tolerantMember(t, { nodeName: 'caller' })
   await caller.join([addressOf(processes[0])])
   assert.equal(
     await echoUntil(caller, 'web', () => String(outboundPaths(caller)) === 'direct,direct'),
@@ -122,8 +126,8 @@ test('keeps a link where it is if another program has the fixed port', async (t)
   const other = createServer(() => assert.fail('a connection')).listen(0, '127.0.0.1')
   t.after(() => other.close())
   await once(other, 'listening')
-  const receiver = await localMember(t, 'receiver', { directPort: Object(other.address()).port })
-  const caller = await localMember(t, 'caller')
+  const receiver = await tolerantMember(t, { nodeName: 'receiver', directPort: Object(other.address()).port })
+  const caller = await tolerantMember(t, { nodeName: 'caller' })
   receiver.subscribe('echo', ({ payload }) => payload)
   await caller.join([addressOf(receiver)])
   let requests = 0

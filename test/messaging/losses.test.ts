@@ -4,7 +4,8 @@ import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FLOODED } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { localMember, PATIENT, remoteMember } from './members.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { PATIENT, remoteMember } from './members.ts'
 
 const [OLD_KEY, NEW_KEY] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64'))
 /** Longer than a publisher waits for a blocked subscriber. */
@@ -12,7 +13,7 @@ const SLOW_MS = 3_000
 
 describe('a publisher', { concurrency: true }, () => {
   test('is paced by handlers that take seconds', async (t) => {
-    const subscriber = await localMember(t, 'subscriber', { tags: FLOODED })
+    const subscriber = await tolerantMember(t, { nodeName: 'subscriber', tags: FLOODED })
     const seen = { handled: 0, lost: 0 }
     let slowStart: Promise<void> | undefined
     subscriber.on('messages-lost', () => seen.lost++)
@@ -29,7 +30,7 @@ describe('a publisher', { concurrency: true }, () => {
   })
 
   test('sends its backlog to a slow subscriber before drain() is done', async (t) => {
-    const subscriber = await localMember(t, 'subscriber', { tags: FLOODED })
+    const subscriber = await tolerantMember(t, { nodeName: 'subscriber', tags: FLOODED })
     const running: (() => void)[] = []
     let [handled, perTick] = [0, 50]
     const ticks = setInterval(() => {
@@ -56,7 +57,7 @@ describe('a publisher', { concurrency: true }, () => {
 
   test('reports a message that it has skipped while its key was removed, and gets its response', async (t) => {
     const options = { encryptionKeys: [OLD_KEY, NEW_KEY] }
-    const subscriber = await localMember(t, 'subscriber', options)
+    const subscriber = await tolerantMember(t, { nodeName: 'subscriber', ...options })
     let isToldOrServed = false
     let respond: ((text: string) => void) | undefined
     subscriber.on('messages-lost', () => {

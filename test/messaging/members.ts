@@ -1,8 +1,9 @@
 /** Members for the messaging tests. They are stopped after the test. */
 import type { TestContext } from 'node:test'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import type { Cluster, ClusterOptions } from 'folkmoot'
 import { MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 
 /** Request options for a test that is not about timeouts. */
 export const PATIENT = { timeout: 120_000 }
@@ -12,26 +13,12 @@ export const ENCRYPTIONS: Readonly<Record<string, ClusterOptions>> = {
   'with keys': { encryptionKeys: [Buffer.alloc(32, 7).toString('base64')] },
 }
 
-/** A member in the process of the test. */
-export async function localMember(
-  t: TestContext,
-  nodeName: string,
-  options: ClusterOptions = {},
-): Promise<Cluster> {
-  const cluster = await Cluster.create({
-    nodeName,
-    bind: '127.0.0.1:0',
-    ...LOAD_TOLERANT,
-    threads: 'none',
-    ...options,
-  })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
-
 /** Two members in the process of the test that list each other. */
 export async function localPair(t: TestContext): Promise<[Cluster, Cluster]> {
-  const [one, two] = [await localMember(t, 'one'), await localMember(t, 'two')]
+  const [one, two] = [
+    await tolerantMember(t, { nodeName: 'one' }),
+    await tolerantMember(t, { nodeName: 'two' }),
+  ]
   await two.join([addressOf(one)])
   await one.waitFor({}, 2)
   return [one, two]

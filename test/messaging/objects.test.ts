@@ -10,8 +10,9 @@ import { connect } from 'folkmoot/client'
 import { z } from 'zod'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
-import { localMember, localPair, PATIENT } from './members.ts'
+import { localPair, PATIENT } from './members.ts'
 
 const module = new URL('./thread-handlers.js', import.meta.url)
 const VALUES: readonly Sendable[] = [{ id: 7, tags: ['ü'], none: null }, [], 0, 1.5, false, true, null]
@@ -95,7 +96,7 @@ test('passes values and headers to and from handlers in threads', async (t) => {
 })
 
 test('sends values from a client', async (t) => {
-  const cluster = await localMember(t, 'one')
+  const cluster = await tolerantMember(t, { nodeName: 'one' })
   const served = await serveAgent(cluster, { address: '127.0.0.1:0' })
   const client = await connect(served.address)
   t.after(() => client.shutdown())
@@ -142,9 +143,12 @@ test('has headers, processes, subscribers and signals with typed()', async (t) =
 })
 
 test('reaches each process of a share with values and headers, and lets it call back', async (t) => {
-  const peer = await localMember(t, 'peer')
+  const peer = await tolerantMember(t, { nodeName: 'peer' })
   const options = { share: folderOf(t, 'share-'), threads: 'one' } as const
-  const processes = [await localMember(t, 'shared', options), await localMember(t, 'shared', options)]
+  const processes = [
+    await tolerantMember(t, { nodeName: 'shared', ...options }),
+    await tolerantMember(t, { nodeName: 'shared', ...options }),
+  ]
   await processes[1].join([addressOf(peer)])
   await peer.waitFor({}, 2)
   peer.subscribe('back', ({ source, process, headers }) =>
@@ -182,7 +186,7 @@ test('exchanges values with 0.4.0, which gets messages without their headers', {
   const library: typeof import('folkmoot') = await import(
     pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
   )
-  const own = await localMember(t, 'new')
+  const own = await tolerantMember(t, { nodeName: 'new' })
   const old = await library.Cluster.create({
     nodeName: 'old',
     bind: '127.0.0.1:0',

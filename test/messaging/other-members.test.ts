@@ -8,12 +8,13 @@ import { consulPool } from 'folkmoot/consul'
 import { MemberHost } from '../harness/processes/member-host.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { without } from '../helpers/servers/programs.ts'
-import { localMember, PATIENT } from './members.ts'
+import { PATIENT } from './members.ts'
 
 /** What memberlist and Serf would log about a link or a version. Load can cause other warnings. */
 const COMPLAINT =
@@ -38,7 +39,7 @@ async function exchangeBeside(other: string, seed: string, [one, two]: readonly 
 }
 
 function localMembers(t: TestContext): Promise<Cluster[]> {
-  return Promise.all(['one', 'two'].map((name) => localMember(t, name)))
+  return Promise.all(['one', 'two'].map((name) => tolerantMember(t, { nodeName: name })))
 }
 
 test('exchanges messages in a cluster with a Serf agent', { skip: withoutSerf }, async (t) => {
@@ -53,7 +54,8 @@ test('exchanges messages in a cluster with a Consul server', { skip: without('co
   // Members from `consulPool()` itself accept no links, so these only take its tags.
   const start = (nodeName: string) => {
     const { fixedTags: tags = {} } = consulPool({ datacenter: 'dc1', nodeName })
-    return localMember(t, nodeName, {
+    return tolerantMember(t, {
+      nodeName,
       tags,
       bind: `${freshIp()}:8301`,
       probeInterval: 3_000,

@@ -9,7 +9,8 @@ import { createAdapter } from 'folkmoot/socket.io'
 import { z } from 'zod'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
-import { localMember, localPair, PATIENT } from './members.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { localPair, PATIENT } from './members.ts'
 
 const FORGED = '\x1b[2J\nERROR forged'
 const ESCAPED = '\\x1b[2J\\nERROR forged'
@@ -24,7 +25,10 @@ function recorder() {
 
 async function loggingPair(t: TestContext, peerName = 'peer') {
   const { lines, logger } = recorder()
-  const [peer, own] = [await localMember(t, peerName), await localMember(t, 'own', { logger })]
+  const [peer, own] = [
+    await tolerantMember(t, { nodeName: peerName }),
+    await tolerantMember(t, { nodeName: 'own', logger }),
+  ]
   await own.join([addressOf(peer)])
   await peer.waitFor({}, 2)
   return { peer, own, lines }
@@ -90,7 +94,7 @@ test('limits the lines about listeners and responses, whatever names a peer choo
 })
 
 test('the client escapes and limits its lines', async (t) => {
-  const member = await localMember(t, 'one')
+  const member = await tolerantMember(t, { nodeName: 'one' })
   const { lines, logger } = recorder()
   const client = await connect((await serveAgent(member, { address: '127.0.0.1:0' })).address, { logger })
   t.after(() => client.shutdown())

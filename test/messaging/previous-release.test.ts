@@ -6,14 +6,15 @@ import { pathToFileURL } from 'node:url'
 import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
-import { ENCRYPTIONS, localMember, PATIENT } from './members.ts'
+import { ENCRYPTIONS, PATIENT } from './members.ts'
 
 const MESSAGES = 5_000
 
 for (const [name, options] of Object.entries(ENCRYPTIONS)) {
   test(`exchanges requests and messages with 0.4.0 ${name}`, { skip: withoutReleased }, async (t) => {
-    const own = await localMember(t, 'new', { ...options, tags: FLOODED })
+    const own = await tolerantMember(t, { nodeName: 'new', ...options, tags: FLOODED })
     const counts = { received: 0, lost: 0 }
     own.on('messages-lost', () => counts.lost++)
     // More topics than one window holds, so that their list takes several round trips.

@@ -6,8 +6,9 @@ import { RequestFailed } from 'folkmoot'
 import { FLOODED } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { DETECTING } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
-import { ENCRYPTIONS, localMember, PATIENT, remoteMember } from './members.ts'
+import { ENCRYPTIONS, PATIENT, remoteMember } from './members.ts'
 
 const MIB = 2 ** 20
 const CALLERS = 8
@@ -20,7 +21,7 @@ const RELEASE_BLOCK_MS = 15_000
 for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
   describe(encryption, () => {
     test('rejects the pending requests of a killed receiver', async (t) => {
-      const caller = await localMember(t, 'caller', keys)
+      const caller = await tolerantMember(t, { nodeName: 'caller', ...keys })
       const receiver = await remoteMember(t, caller, 'receiver', keys)
       const pending = Promise.allSettled(
         Array.from({ length: 100 }, () => caller.request('receiver', 'hold', '', PATIENT)),
@@ -38,7 +39,7 @@ for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
     })
 
     test('fails no request during a rolling restart, if the caller retries unless mayHaveRun', async (t) => {
-      const caller = await localMember(t, 'caller', keys)
+      const caller = await tolerantMember(t, { nodeName: 'caller', ...keys })
       const tags = { role: 'worker' }
       const start = (name: string) => remoteMember(t, caller, name, { ...keys, tags, threads: 'one' })
       const names = ['worker-1', 'worker-2']
@@ -87,7 +88,7 @@ for (const [encryption, keys] of Object.entries(ENCRYPTIONS)) {
 
     test('keeps a blocked receiver alive, bounds the memory of its sender, and reports the loss', async (t) => {
       const options = { ...keys, ...(IS_RELEASE && DETECTING) }
-      const observer = await localMember(t, 'observer', { ...options, threads: 'one' })
+      const observer = await tolerantMember(t, { nodeName: 'observer', ...options, threads: 'one' })
       const receiver = await remoteMember(t, observer, 'receiver', { ...options, tags: FLOODED })
       const sender = await remoteMember(t, observer, 'sender', { ...options, threads: 'one' })
       await sender.call('connect', 'receiver')

@@ -4,7 +4,8 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { type Cluster, typed } from 'folkmoot'
 import { registerTracing } from 'folkmoot/opentelemetry'
-import { localMember, localPair, PATIENT } from './members.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { localPair, PATIENT } from './members.ts'
 
 const isServed = (cluster: Cluster, topic: string): Promise<boolean> =>
   cluster.request('one', topic, '', PATIENT).then(
@@ -13,7 +14,7 @@ const isServed = (cluster: Cluster, topic: string): Promise<boolean> =>
   )
 
 test('closes a subscription when its signal aborts, or has aborted', async (t) => {
-  const one = await localMember(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const controller = new AbortController()
   const { signal } = controller
   await one.subscribe('t', () => undefined, { signal }).ready
@@ -24,7 +25,7 @@ test('closes a subscription when its signal aborts, or has aborted', async (t) =
 })
 
 test('leaves no listener on a signal after close() or shutdown()', async (t) => {
-  const one = await localMember(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   const { signal } = new AbortController()
   one.subscribe('t', () => undefined, { signal }).close()
   assert.equal(getEventListeners(signal, 'abort').length, 0)
@@ -35,7 +36,7 @@ test('leaves no listener on a signal after close() or shutdown()', async (t) => 
 })
 
 test('closes a subscription at the end of a using block', async (t) => {
-  const one = await localMember(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   {
     using _subscription = one.subscribe('t', () => undefined)
     assert.equal(await isServed(one, 't'), true)
@@ -44,7 +45,7 @@ test('closes a subscription at the end of a using block', async (t) => {
 })
 
 test('rejects unknown options and invalid signals, and subscribes to nothing', async (t) => {
-  const one = await localMember(t, 'one')
+  const one = await tolerantMember(t, { nodeName: 'one' })
   for (const options of [{ queue: 'workers' }, { signal: new AbortController() }, null] as never[])
     assert.throws(() => one.subscribe('t', () => undefined, options), { code: 'ERR_INVALID_ARGUMENT' })
   assert.throws(() => one.subscribe('t', 7 as never), /must be a function/)

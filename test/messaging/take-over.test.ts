@@ -5,11 +5,12 @@ import { RequestFailed } from 'folkmoot'
 import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { localMember, PATIENT } from './members.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { PATIENT } from './members.ts'
 
 /** A member in this process, and a share whose processes each have their name as a topic. */
 async function readerAndShare(t: TestContext, names: string[]) {
-  const reader = await localMember(t, 'reader', { tags: FLOODED })
+  const reader = await tolerantMember(t, { nodeName: 'reader', tags: FLOODED })
   const options = { ...LOAD_TOLERANT, nodeName: 'shared', share: folderOf(t, 'share-') }
   const processes = names.map(() => new MessagingProcess())
   t.after(() => Promise.all(processes.map((one) => one.kill())))

@@ -20,8 +20,9 @@ import { z } from 'zod'
 import { deferred } from '../../src/util/deferred.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
-import { localMember, localPair, PATIENT } from './members.ts'
+import { localPair, PATIENT } from './members.ts'
 
 const exporter = new InMemorySpanExporter()
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
@@ -212,7 +213,7 @@ test('reports a publish() that fails and is not awaited, as without tracing', as
   const warnings: string[] = []
   const ignore = () => undefined
   const logger = { debug: ignore, info: ignore, error: ignore, warn: (line: string) => warnings.push(line) }
-  void (await localMember(t, 'one', { logger })).publish('t', 1n as never)
+  void (await tolerantMember(t, { nodeName: 'one', logger })).publish('t', 1n as never)
   await eventually('the warning', () => warnings.some((line) => line.includes('payload is a bigint')))
 })
 
@@ -300,7 +301,10 @@ test('traces typed() with an asynchronous schema, and handlers in threads', asyn
 test('traces requests between the processes of a share', async (t) => {
   traced(t, { topicNames: true })
   const options = { share: folderOf(t, 'share-'), threads: 'one' } as const
-  const [host, guest] = [await localMember(t, 'shared', options), await localMember(t, 'shared', options)]
+  const [host, guest] = [
+    await tolerantMember(t, { nodeName: 'shared', ...options }),
+    await tolerantMember(t, { nodeName: 'shared', ...options }),
+  ]
   guest.subscribe('get', () => undefined)
   const target = await eventually('the subscriber', async () => (await host.subscribers('get')).at(0))
   await host.request(target, 'get', '', PATIENT)
@@ -322,7 +326,7 @@ test('starts a new trace for a request of 0.4.0, which is served as usual', {
   const library: typeof import('folkmoot') = await import(
     pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
   )
-  const own = await inSpan('start-up', () => localMember(t, 'new'))
+  const own = await inSpan('start-up', () => tolerantMember(t, { nodeName: 'new' }))
   const old = await library.Cluster.create({
     nodeName: 'old',
     bind: '127.0.0.1:0',

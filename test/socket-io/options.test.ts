@@ -1,28 +1,23 @@
 /** The arguments of `createAdapter()`, with servers in this process. */
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
-import { type TestContext, test } from 'node:test'
-import { Cluster, type ClusterOptions } from 'folkmoot'
+import { test } from 'node:test'
+import type { Cluster } from 'folkmoot'
 import { type AdapterOptions, createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { addressOf } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { Deployment, serverCount, TIMEOUT_MS, users } from './local-servers.ts'
 
 const INVALID = { code: 'ERR_INVALID_ARGUMENT' }
-
-async function member(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.create({ ...LOAD_TOLERANT, bind: '127.0.0.1:0', threads: 'none', ...options })
-  t.after(() => cluster.shutdown())
-  return cluster
-}
 
 async function server(cluster: Cluster, options?: AdapterOptions): Promise<Server> {
   return new Server(createServer(), { adapter: await createAdapter(cluster, options) })
 }
 
 test('rejects invalid arguments', async (t) => {
-  const cluster = await member(t)
+  const cluster = await tolerantMember(t)
   const options = [
     { key: 'x' },
     { topic: '' },
@@ -37,7 +32,7 @@ test('rejects invalid arguments', async (t) => {
 })
 
 test('rejects a version of Socket.IO before 4.6, whose server has no `_opts`', async (t) => {
-  const adapter = await createAdapter(await member(t))
+  const adapter = await createAdapter(await tolerantMember(t))
   const namespace = { name: '/', server: {} }
   assert.throws(() => Reflect.construct(adapter, [namespace]), { ...INVALID, message: /4.6 or later/ })
 })
@@ -118,10 +113,10 @@ test('sends no copy of a broadcast to its own process', async (t) => {
 
 test('keeps topics apart, and opens no link to members without the tags', async (t) => {
   const tags = { role: 'web' }
-  const database = await member(t, { nodeName: 'db' })
-  const one = await member(t, { nodeName: 'one', tags, seeds: [addressOf(database)] })
+  const database = await tolerantMember(t, { nodeName: 'db' })
+  const one = await tolerantMember(t, { nodeName: 'one', tags, seeds: [addressOf(database)] })
   await one.waitForJoin()
-  const two = await member(t, { nodeName: 'two', tags, seeds: [addressOf(one)] })
+  const two = await tolerantMember(t, { nodeName: 'two', tags, seeds: [addressOf(one)] })
   const servers = [
     await server(one, { tags }),
     await server(two, { tags }),
@@ -132,7 +127,7 @@ test('keeps topics apart, and opens no link to members without the tags', async 
 })
 
 test('times out with the responses so far, and leaves nothing behind at io.close()', async (t) => {
-  const cluster = await member(t)
+  const cluster = await tolerantMember(t)
   const one = await server(cluster, { requestsTimeout: 50 })
   const two = await server(cluster)
   await assert.rejects(one.serverSideEmitWithAck('unheard'), { message: /timeout reached/, responses: [] })

@@ -6,7 +6,8 @@ import type { Cluster } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
 import { addressOf } from '../../helpers/local.ts'
-import { localMember, PATIENT } from '../../messaging/members.ts'
+import { tolerantMember } from '../../helpers/members.ts'
+import { PATIENT } from '../../messaging/members.ts'
 
 type Call = (signal: AbortSignal) => Promise<unknown>
 
@@ -34,7 +35,10 @@ function commonCalls(cluster: Cluster | Client, seed: string): Call[] {
 }
 
 test('the calls of a member share one listener of their signal', async (t) => {
-  const [cluster, seed] = [await localMember(t, 'one'), await localMember(t, 'two')]
+  const [cluster, seed] = [
+    await tolerantMember(t, { nodeName: 'one' }),
+    await tolerantMember(t, { nodeName: 'two' }),
+  ]
   await assertOneListener([
     (signal) => cluster.waitForJoin({ signal }),
     (signal) => cluster.pings({ signal }).next(),
@@ -43,7 +47,10 @@ test('the calls of a member share one listener of their signal', async (t) => {
 })
 
 test('the calls of a client share one listener of their signal', async (t) => {
-  const [cluster, seed] = [await localMember(t, 'one'), await localMember(t, 'two')]
+  const [cluster, seed] = [
+    await tolerantMember(t, { nodeName: 'one' }),
+    await tolerantMember(t, { nodeName: 'two' }),
+  ]
   const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
   t.after(() => client.shutdown())
   await assertOneListener(commonCalls(client, addressOf(seed)))

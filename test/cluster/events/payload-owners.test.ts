@@ -7,7 +7,8 @@ import { serveAgent } from 'folkmoot/agent'
 import { type Client, connect } from 'folkmoot/client'
 import { utf8 } from '../../harness/text.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { localMember, PATIENT } from '../../messaging/members.ts'
+import { tolerantMember } from '../../helpers/members.ts'
+import { PATIENT } from '../../messaging/members.ts'
 
 const TEXTS = ['first', '', 'second', '', 'x'.repeat(300)]
 
@@ -22,7 +23,7 @@ function consume({ payload }: { payload: Uint8Array }): string {
   return text
 }
 
-const member = (t: TestContext, threads: Threads = 'none') => localMember(t, 'one', { threads })
+const member = (t: TestContext, threads: Threads = 'none') => tolerantMember(t, { nodeName: 'one', threads })
 
 async function client(t: TestContext): Promise<Client> {
   const { address } = await serveAgent(await member(t), { address: '127.0.0.1:0' })

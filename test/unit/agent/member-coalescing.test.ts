@@ -4,18 +4,9 @@ import { test } from 'node:test'
 import type { MemberKind } from '../../../src/agent/event-filters.ts'
 import { AgentCoalescer } from '../../../src/agent/member-coalescing.ts'
 import type { RpcMember } from '../../../src/agent/rpc/records.ts'
+import { rpcMember } from '../../helpers/member-record.ts'
 
-function member(name: string, tags: Record<string, string> = {}): RpcMember {
-  const versions = {
-    protocolMin: 1,
-    protocolMax: 5,
-    protocolCur: 2,
-    delegateMin: 2,
-    delegateMax: 5,
-    delegateCur: 5,
-  }
-  return { name, addr: Uint8Array.of(127, 0, 0, 1), port: 7946, tags, status: 'alive', ...versions }
-}
+const member = (name: string, tags: Record<string, string> = {}) => rpcMember(name, { tags })
 
 /** A coalescer, the events that it has sent, and its timers. */
 function coalescer() {

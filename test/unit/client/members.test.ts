@@ -8,18 +8,10 @@ import { MemberList } from '../../../src/client/members.ts'
 import type { MemberFilter } from '../../../src/cluster/event-types.ts'
 import { MemberSelection } from '../../../src/cluster/members/member-selection.ts'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
+import { rpcMember } from '../../helpers/member-record.ts'
 
-function record(name: string, status = 'alive', tags: Record<string, string> = {}): RpcMember {
-  const versions = {
-    protocolMin: 1,
-    protocolMax: 5,
-    protocolCur: 2,
-    delegateMin: 2,
-    delegateMax: 5,
-    delegateCur: 5,
-  }
-  return { name, addr: Uint8Array.of(10, 0, 0, 1), port: 7946, tags, status, ...versions }
-}
+const record = (name: string, status = 'alive', tags: Record<string, string> = {}) =>
+  rpcMember(name, { status, tags })
 
 const shown = (events: readonly MemberEvent[]) =>
   events.map(({ type, members }) =>

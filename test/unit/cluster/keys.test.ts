@@ -6,16 +6,15 @@ import { Keys } from '../../../src/cluster/keys.ts'
 import type { QueryAnswer } from '../../../src/cluster/queries.ts'
 import { KeyOperationFailed, RotationStopped } from '../../../src/errors/keys.ts'
 import type { QueryRequest } from '../../../src/mail/commands.ts'
-import type { Member, MemberStatus } from '../../../src/mail/member.ts'
+import type { MemberStatus } from '../../../src/mail/member.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
 import { toBase64 } from '../../../src/options/encryption.ts'
 import { KEY_REFUSALS, Keyring } from '../../../src/wire/framing/keyring.ts'
 import { KEY_QUERIES, readKeyRequest, writeKeyResponse } from '../../../src/wire/messages/internal-queries.ts'
+import { memberRecord } from '../../helpers/member-record.ts'
 
 const OLD = new Uint8Array(32).fill(1)
 const NEW = new Uint8Array(32).fill(2)
-
-const VERSIONS = { min: 2, max: 5, current: 5 }
 
 class Members {
   readonly rings = new Map<string, Keyring>()
@@ -38,7 +37,7 @@ class Members {
 
   get keys(): Keys {
     return new Keys({
-      members: () => [...this.statuses].map(([name, status]) => member(name, status)),
+      members: () => [...this.statuses].map(([name, status]) => memberRecord(name, status)),
       mainThread: { sleep: async () => undefined, randomKey: () => this.randomKey() },
       ask: () => Promise.reject(new Error('no member of its own')),
       query: (request) => this.#query(request),
@@ -84,11 +83,6 @@ function responseOf(ring: Keyring, operation: string, request: QueryRequest): Ui
   const refusal = ring.size === 0 ? 'empty' : change()
   const message = refusal === undefined ? '' : KEY_REFUSALS[refusal]
   return writeKeyResponse({ isDone: refusal === undefined, message, keys: [], primaryKey: '' })
-}
-
-function member(name: string, status: MemberStatus): Member {
-  const more = { incarnation: 1, statusTime: 1, protocol: VERSIONS, delegate: VERSIONS }
-  return { name, status, address: '127.0.0.1', port: 7946, tags: {}, ...more }
 }
 
 const ringsOf = (members: Members) => [...members.rings.values()].map((ring) => ring.keys)

@@ -2,15 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterView } from '../../../src/dashboard/cluster-view.ts'
 import type { Change, HistoryEntry } from '../../../src/mail/history-entry.ts'
-import type { Member, MemberStatus } from '../../../src/mail/member.ts'
 import { withMethods } from '../../../src/mail/payload.ts'
-
-const RANGE = { min: 2, max: 5, current: 5 }
-
-function member(name: string, status: MemberStatus = 'alive'): Member {
-  const fields = { address: '10.0.0.1', port: 7946, tags: {}, incarnation: 1, statusTime: 1 }
-  return { name, status, ...fields, protocol: RANGE, delegate: RANGE }
-}
+import { memberRecord } from '../../helpers/member-record.ts'
 
 function entry(name: string, change: Change, ago: number, accuser = ''): HistoryEntry {
   return { name, change, ago, accuser, incarnation: 1, confirmations: 0 }
@@ -18,10 +11,10 @@ function entry(name: string, change: Change, ago: number, accuser = ''): History
 
 test('names the member that suspected a failed one first', () => {
   const view = new ClusterView('a', 'e')
-  view.apply({ type: 'members', members: [member('a'), member('b'), member('c')] }, 1_000)
+  view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b'), memberRecord('c')] }, 1_000)
   const history = [entry('b', 'suspect', 50, 'c'), entry('b', 'dead', 0, 'a')]
   view.learn(history, 2_000)
-  view.apply({ type: 'member-failed', members: [member('b', 'failed')] }, 2_001)
+  view.apply({ type: 'member-failed', members: [memberRecord('b', 'failed')] }, 2_001)
   const [suspicion, failure] = view.log.newest(10)
   assert.deepEqual(suspicion, { type: 'suspect', at: 1_950, member: 'b', accuser: 'c' })
   assert.ok(failure.type === 'member-failed')
@@ -31,7 +24,7 @@ test('names the member that suspected a failed one first', () => {
 
 test('takes each entry of the history once', () => {
   const view = new ClusterView('a', 'e')
-  view.apply({ type: 'members', members: [member('a'), member('b')] }, 0)
+  view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 0)
   view.learn([entry('b', 'suspect', 10, 'a')], 1_000)
   view.learn([entry('b', 'suspect', 1_009, 'a')], 2_000)
   view.learn([entry('b', 'suspect', 2_012, 'a'), entry('a', 'refuted', 5, 'b')], 3_000)
@@ -43,7 +36,7 @@ test('takes each entry of the history once', () => {
 
 test('reports a refutation for a suspected member, but not for a failed one', () => {
   const view = new ClusterView('a', 'e')
-  view.apply({ type: 'members', members: [member('a'), member('b'), member('c')] }, 0)
+  view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b'), memberRecord('c')] }, 0)
   const back = [entry('b', 'suspect', 30, 'c'), entry('b', 'alive', 20)]
   const returned = [entry('c', 'suspect', 10, 'b'), entry('c', 'dead', 5, 'b'), entry('c', 'alive', 1)]
   view.learn([...back, ...returned], 100)
@@ -56,7 +49,7 @@ test('reports a refutation for a suspected member, but not for a failed one', ()
 
 test('takes the times of earlier changes from the member history', () => {
   const view = new ClusterView('a', 'e')
-  view.apply({ type: 'members', members: [member('a'), member('b')] }, 10_000)
+  view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 10_000)
   view.learn([entry('b', 'alive', 9_000), entry('b', 'left', 6_000), entry('b', 'alive', 4_000)], 10_000)
   assert.deepEqual(
     view.members().map(({ changedAt }) => changedAt),
@@ -66,8 +59,8 @@ test('takes the times of earlier changes from the member history', () => {
 
 test('forgets reaped members, and shows payloads that are no text as base64', () => {
   const view = new ClusterView('a', 'e')
-  view.apply({ type: 'members', members: [member('a'), member('b')] }, 0)
-  view.apply({ type: 'member-reap', members: [member('b')] }, 1)
+  view.apply({ type: 'members', members: [memberRecord('a'), memberRecord('b')] }, 0)
+  view.apply({ type: 'member-reap', members: [memberRecord('b')] }, 1)
   assert.equal(view.member('b'), undefined)
   const payload = Uint8Array.of(255, 0)
   view.apply(withMethods({ type: 'user-event', name: 'n', payload, lamportTime: 3, coalesce: false }), 2)

@@ -13,7 +13,7 @@ const ownersOf = (candidates: readonly Member[]) => keys.map((key) => ownerOf(ke
 
 // Members of all versions must agree.
 test('gives known keys the same owners in every version', () => {
-  const named = ['anna', 'bert', 'cleo', 'Zoë'].map(memberRecord)
+  const named = ['anna', 'bert', 'cleo', 'Zoë'].map((name) => memberRecord(name))
   const known = ['', 'a', 'nightly report', 'user-1', 'Schlüssel', '열쇠'].map(
     (key) => ownerOf(key, named)?.name,
   )
@@ -57,7 +57,7 @@ test('ranks members in the order in which they would become the owner', () => {
 
 test('ranks members with equal scores by name', () => {
   // These names have the same FNV-1a hash, and so the same score for every key.
-  const tied = ['liquid', 'costarring'].map(memberRecord)
+  const tied = ['liquid', 'costarring'].map((name) => memberRecord(name))
   assert.equal(ownerOf('a', tied)?.name, 'costarring')
   assert.deepEqual(rankedOwners('a', 1, tied), [tied[1]])
   assert.deepEqual(rankedOwners('a', 2, tied), tied.toReversed())

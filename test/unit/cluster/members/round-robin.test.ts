@@ -5,7 +5,7 @@ import { RoundRobin } from '../../../../src/cluster/members/round-robin.ts'
 import type { Member } from '../../../../src/mail/member.ts'
 import { memberRecord } from '../../../helpers/member-record.ts'
 
-const listOf = (names: string): readonly Member[] => [...names].map(memberRecord)
+const listOf = (names: string): readonly Member[] => [...names].map((name) => memberRecord(name))
 const picked = (turns: RoundRobin, members: readonly Member[], times: number) =>
   Array.from({ length: times }, () => turns.next(members)?.name).join('')
 
