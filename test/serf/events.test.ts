@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import type { UserEvent } from 'folkmoot'
+import { textOf } from '../harness/text.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import {
@@ -17,8 +18,6 @@ import {
   WITH_SERF,
 } from '../helpers/processes/pool.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
-
-const text = new TextDecoder()
 
 describe('events and tags', WITH_SERF, () => {
   for (const threads of PLACEMENTS) {
@@ -50,7 +49,7 @@ describe('events and tags', WITH_SERF, () => {
       await eventually('both events', () => received.length >= 2)
       const seen = received.map(({ name, payload, coalesce }) => ({
         name,
-        payload: text.decode(payload),
+        payload: textOf(payload),
         coalesce,
       }))
       assert.deepEqual(

@@ -36,11 +36,9 @@ import {
 } from '../../../src/wire/messages/queries.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../src/wire/tags.ts'
+import { textOf, utf8 } from '../../harness/text.ts'
 import { statsIn } from '../stats.ts'
 import { userEvent } from './user-event.ts'
-
-export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
-export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
 export interface MemberFields {
   name: string
@@ -214,9 +212,9 @@ export class LoneDispatch {
     for (const reader = new EventReader(bytes); !reader.atEnd; reader.next()) {
       if (reader.kind === EVENT.query) {
         this.queries.push(readQueryRecord(reader))
-        this.events.push(`query ${text(readQueryRecord(reader).name)}`)
-      } else if (reader.kind === EVENT.userEvent) this.events.push(`user ${text(reader.eventName)}`)
-      else if (reader.kind === EVENT.memberJoin) this.events.push(`join ${text(reader.name)}`)
+        this.events.push(`query ${textOf(readQueryRecord(reader).name)}`)
+      } else if (reader.kind === EVENT.userEvent) this.events.push(`user ${textOf(reader.eventName)}`)
+      else if (reader.kind === EVENT.memberJoin) this.events.push(`join ${textOf(reader.name)}`)
     }
   }
 }
@@ -251,12 +249,12 @@ function shown(message: Uint8Array): string {
     if (!readRelay(relay, message, 2, message.length)) return 'malformed relay'
     const inner = Uint8Array.of(MESSAGE.user, ...message.subarray(relay.innerStart))
     const ip = formatIp(message, relay.addressStart, relay.addressEnd)
-    return `relay(${shown(inner)} for ${text(message.subarray(relay.nameStart, relay.nameEnd))} ${ip}:${relay.port})`
+    return `relay(${shown(inner)} for ${textOf(message.subarray(relay.nameStart, relay.nameEnd))} ${ip}:${relay.port})`
   }
   const answer = new ResponseCursor()
   if (type !== SERF.queryResponse || !readResponse(answer, message, 2, message.length)) return `type ${type}`
-  const from = text(message.subarray(answer.fromStart, answer.fromEnd))
-  const payload = text(message.subarray(answer.payloadStart, answer.payloadEnd))
+  const from = textOf(message.subarray(answer.fromStart, answer.fromEnd))
+  const payload = textOf(message.subarray(answer.payloadStart, answer.payloadEnd))
   const kind = answer.flags === 1 ? 'ack' : 'answer'
   return `${kind} ${answer.lamportTime}:${answer.id} ${from} ${payload}`.trim()
 }

@@ -23,7 +23,8 @@ import type { SlotEvent } from '../../../src/wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor } from '../../../src/wire/messages/user-events.ts'
 import { decodeSerf } from '../../../src/wire/objects/decode.ts'
 import { encodeSerf } from '../../../src/wire/objects/encode.ts'
-import { alive, LoneGossip, OLD_VERSIONS, userEvent, utf8, VERSIONS } from './gossip-alone.ts'
+import { utf8 } from '../../harness/text.ts'
+import { alive, LoneGossip, OLD_VERSIONS, userEvent, VERSIONS } from './gossip-alone.ts'
 
 const FIRST_PORT = 8_000
 const PEERS = ['a', 'b', 'c']

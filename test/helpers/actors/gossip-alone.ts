@@ -27,10 +27,9 @@ import {
   writeUserEvent,
 } from '../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../src/wire/msgpack/writer.ts'
-import { textOf } from '../../harness/text.ts'
+import { textOf, utf8 } from '../../harness/text.ts'
 import { statsIn } from '../stats.ts'
 
-export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const VERSIONS = Uint8Array.of(1, 5, 2, 1, 5, 5)
 /** Those of a Serf agent, or of a member before 0.4. */
 export const OLD_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5)

@@ -14,11 +14,10 @@ import { Schedule } from '../../../src/simulator/schedule.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { Counters } from '../../../src/util/counters.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
+import { utf8 } from '../../harness/text.ts'
 import { userEvent } from './user-event.ts'
 
 export const PATH = 'snapshot'
-
-export const utf8 = (text: string) => new TextEncoder().encode(text)
 
 /** Packed member events: kind, name and the last number of the address. */
 export function memberEvents(...members: [kind: MemberEventKind, name: string | Uint8Array, host: number][]) {

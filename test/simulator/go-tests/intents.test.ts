@@ -10,7 +10,7 @@ import { memberOf } from '../../../src/mail/member.ts'
 import { checkOptions } from '../../../src/options/options.ts'
 import { LamportClock } from '../../../src/util/lamport-clock.ts'
 import { decodeTags, encodeTags } from '../../../src/wire/tags.ts'
-import { textOf } from '../../harness/text.ts'
+import { textOf, utf8 } from '../../harness/text.ts'
 import {
   alive,
   dead,
@@ -18,7 +18,6 @@ import {
   LoneGossip,
   leaveIntent,
   userEvent,
-  utf8,
 } from '../../helpers/actors/gossip-alone.ts'
 import fc from '../../helpers/fast-check.ts'
 

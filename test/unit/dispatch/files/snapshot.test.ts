@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT } from '../../../../src/mail/event-records.ts'
-import { LoneSnapshot, memberEvents, PATH, userEvents, utf8 } from '../../../helpers/actors/snapshot-alone.ts'
+import { utf8 } from '../../../harness/text.ts'
+import { LoneSnapshot, memberEvents, PATH, userEvents } from '../../../helpers/actors/snapshot-alone.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 const addresses = (map: ReadonlyMap<string, string>) => Object.fromEntries(map)

@@ -6,7 +6,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../../../src/wire/messages/query-filters.ts'
-import { LoneDispatch, QUERY, text, utf8 } from '../../../helpers/actors/dispatch-alone.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
+import { LoneDispatch, QUERY } from '../../../helpers/actors/dispatch-alone.ts'
 
 const respond = (lone: LoneDispatch, payload: string, { lamportTime, id } = QUERY) => {
   const envelope = lone.command({ type: 'respond', lamportTime, queryId: id, payload: utf8(payload) })
@@ -18,7 +19,7 @@ const respondAs = (lone: LoneDispatch, facade: number, payload: string) => {
   const reply = lone.command({ type: 'respond', lamportTime, queryId, payload: utf8(payload), facade })
   return reply?.ok === false ? reply.error.code : 'sent'
 }
-const names = (lone: LoneDispatch) => lone.queries.map(({ name }) => text(name))
+const names = (lone: LoneDispatch) => lone.queries.map(({ name }) => textOf(name))
 
 test('delivers a query after sending the ack', () => {
   const lone = new LoneDispatch()
@@ -26,7 +27,7 @@ test('delivers a query after sending the ack', () => {
   assert.deepEqual(lone.sent(), ['ack 5:77 self -> 10.0.0.9:7946'])
   assert.deepEqual(names(lone), ['uptime'])
   const [{ source, payload, timeout }] = lone.queries
-  assert.deepEqual([text(source), text(payload), timeout], ['asker', 'please', 1_000])
+  assert.deepEqual([textOf(source), textOf(payload), timeout], ['asker', 'please', 1_000])
   assert.equal(respond(lone, '42 days'), 'sent')
   assert.deepEqual(lone.sent(), ['answer 5:77 self 42 days -> 10.0.0.9:7946'])
 })
@@ -250,7 +251,7 @@ test('answers how it sees the owner of a name', () => {
   lone.sent()
   ask('peer', 3)
   const [known] = lone.toGossip.flatMap((mail) => (mail.type === 'send-direct' ? [mail.bytes] : []))
-  assert.ok(text(known).includes('Name\xa4peer') || text(known).includes('peer'))
+  assert.ok(textOf(known).includes('Name\xa4peer') || textOf(known).includes('peer'))
   assert.deepEqual([lone.queries.length, lone.counter('drop.query-internal-unknown')], [0, 0])
 })
 

@@ -3,13 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EVENT, STATUS } from '../../../../src/mail/event-records.ts'
 import { DEFAULT_REQUEST } from '../../../../src/simulator/node/queries.ts'
-import { answersOf, LoneDispatch, text, utf8 } from '../../../helpers/actors/dispatch-alone.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
+import { answersOf, LoneDispatch } from '../../../helpers/actors/dispatch-alone.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 const pool = (lone: LoneDispatch, ...names: string[]) => lone.members(...names.map((name) => ({ name })))
 const heard = (lone: LoneDispatch) =>
   lone.mail.flatMap((mail) =>
-    mail.type === 'query-answers' ? mail.answers.map(({ from, payload }) => `${from} ${text(payload)}`) : [],
+    mail.type === 'query-answers'
+      ? mail.answers.map(({ from, payload }) => `${from} ${textOf(payload)}`)
+      : [],
   )
 const acks = (lone: LoneDispatch) =>
   lone.mail.flatMap((mail) => (mail.type === 'query-answers' ? [...mail.acks] : []))
@@ -80,7 +83,7 @@ test('stops waiting for failed and reaped members', () => {
 
 const sought = (lone: LoneDispatch) =>
   lone.toGossip.flatMap((mail) =>
-    mail.type === 'check-process' ? [`${text(mail.name)} ${mail.ip}:${mail.port}`] : [],
+    mail.type === 'check-process' ? [`${textOf(mail.name)} ${mail.ip}:${mail.port}`] : [],
   )
 
 test('waits for a member that has left until its process ends', () => {

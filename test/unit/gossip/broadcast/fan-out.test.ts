@@ -5,6 +5,7 @@ import { eachMessage, eachOutgoing, isFannedOut } from '../../../../src/mail/mes
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
 import { FAN_OUT_MARK } from '../../../../src/wire/messages/fan-out-mark.ts'
 import { writeNack } from '../../../../src/wire/messages/pings.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { LoneDetector } from '../../../helpers/actors/detector-alone.ts'
 import {
   alive,
@@ -15,7 +16,6 @@ import {
   OLD_VERSIONS,
   suspect,
   userEvent,
-  utf8,
 } from '../../../helpers/actors/gossip-alone.ts'
 
 /** A member at rest among so many others, for which it gossips events too. */

@@ -1,6 +1,7 @@
 /** Numbered user events arrive once and in sender order, and losses are reported in their place. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -10,7 +11,7 @@ import {
   numbered,
   stream,
 } from '../../../helpers/actors/event-member.ts'
-import { userEvent, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { userEvent } from '../../../helpers/actors/gossip-alone.ts'
 
 test('delivers events in the order of their numbers, and each once', () => {
   const member = new EventMember()

@@ -5,8 +5,9 @@ import { textOf } from '../../../../src/util/bytes.ts'
 import { SERF } from '../../../../src/wire/message-types.ts'
 import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { answer, EventMember, marks, newest, numbered, stream } from '../../../helpers/actors/event-member.ts'
-import { dead, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { dead } from '../../../helpers/actors/gossip-alone.ts'
 
 /** A member that has these events of `a`. */
 function withEvents(...numbers: number[]): EventMember {

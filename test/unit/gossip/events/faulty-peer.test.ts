@@ -8,6 +8,7 @@ import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/me
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -17,7 +18,6 @@ import {
   numbered,
   stream,
 } from '../../../helpers/actors/event-member.ts'
-import { utf8 } from '../../../helpers/actors/gossip-alone.ts'
 
 const LONG_NAME = 'x'.repeat(1_025)
 const HUGE = 2 ** 48 + 1

@@ -10,8 +10,9 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { type QueryFields, writeRelay, writeResponse } from '../../../../src/wire/messages/queries.ts'
 import { encodeNameFilter } from '../../../../src/wire/messages/query-filters.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
+import { utf8 } from '../../../harness/text.ts'
 import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
-import { alive, LoneGossip, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip } from '../../../helpers/actors/gossip-alone.ts'
 import fc from '../../../helpers/fast-check.ts'
 
 const QUESTION: NewQuery = {

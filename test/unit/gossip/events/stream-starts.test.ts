@@ -6,6 +6,7 @@ import type { RestoredState } from '../../../../src/mail/commands.ts'
 import { textOf } from '../../../../src/util/bytes.ts'
 import { newestEventsOf, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { markAsWaited } from '../../../../src/wire/messages/user-events.ts'
+import { utf8 } from '../../../harness/text.ts'
 import {
   answer,
   EventMember,
@@ -15,7 +16,7 @@ import {
   numbered,
   stream,
 } from '../../../helpers/actors/event-member.ts'
-import { alive, userEvent, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, userEvent } from '../../../helpers/actors/gossip-alone.ts'
 
 const SNAPSHOT: RestoredState = { memberTime: 1, eventTime: 20, queryTime: 1, members: [] }
 

@@ -4,8 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../../harness/text.ts'
 import { queryMessage } from '../../../helpers/actors/dispatch-alone.ts'
-import { alive, LoneGossip, userEvent, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, LoneGossip, userEvent } from '../../../helpers/actors/gossip-alone.ts'
 
 const send = (lone: LoneGossip, name: string, payload: Uint8Array | null = null) =>
   lone.replies.get(lone.command({ type: 'user-event', name, payload, coalesce: false }))

@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { alive, dead, LoneGossip, leaveIntent, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { utf8 } from '../../../harness/text.ts'
+import { alive, dead, LoneGossip, leaveIntent, suspect } from '../../../helpers/actors/gossip-alone.ts'
 
 const REPORT = dead('peer', 5, 'other')
 const FAILED = ['failed peer failed']

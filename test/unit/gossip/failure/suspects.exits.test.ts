@@ -11,16 +11,8 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { writePing } from '../../../../src/wire/messages/pings.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { textOf } from '../../../harness/text.ts'
-import {
-  alive,
-  dead,
-  hex,
-  LoneGossip,
-  leaveIntent,
-  suspect,
-  utf8,
-} from '../../../helpers/actors/gossip-alone.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
+import { alive, dead, hex, LoneGossip, leaveIntent, suspect } from '../../../helpers/actors/gossip-alone.ts'
 import { watchedBy } from '../../../helpers/actors/watched-by.ts'
 
 const ROW = 1

@@ -9,6 +9,7 @@ import { MESSAGE } from '../../../../src/wire/message-types.ts'
 import { writeLeave } from '../../../../src/wire/messages/user-events.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { utf8 } from '../../../harness/text.ts'
 import {
   alive,
   dead,
@@ -16,7 +17,6 @@ import {
   joinIntent,
   LoneGossip,
   leaveIntent,
-  utf8,
 } from '../../../helpers/actors/gossip-alone.ts'
 
 const PEER = alive({ incarnation: 1, name: 'peer' })

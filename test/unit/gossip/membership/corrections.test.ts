@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
-import { alive, dead, hex, LoneGossip, suspect, utf8 } from '../../../helpers/actors/gossip-alone.ts'
+import { utf8 } from '../../../harness/text.ts'
+import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
 
 const PEER = 7_001
 const THIRD = 7_003

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { eachOutgoing } from '../../../../src/mail/message-batches.ts'
 import { MESSAGE } from '../../../../src/wire/message-types.ts'
+import { utf8 } from '../../../harness/text.ts'
 import {
   type AliveFields,
   alive,
@@ -13,7 +14,6 @@ import {
   hex,
   LoneGossip,
   suspect,
-  utf8,
   VERSIONS,
 } from '../../../helpers/actors/gossip-alone.ts'
 

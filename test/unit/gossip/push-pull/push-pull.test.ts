@@ -13,6 +13,7 @@ import { type EventSlot, writePushPullState } from '../../../../src/wire/message
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { decodeStream } from '../../../../src/wire/objects/decode.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
+import { utf8 } from '../../../harness/text.ts'
 import {
   alive,
   dead,
@@ -20,7 +21,6 @@ import {
   LoneGossip,
   leaveIntent,
   userEvent,
-  utf8,
   VERSIONS,
 } from '../../../helpers/actors/gossip-alone.ts'
 

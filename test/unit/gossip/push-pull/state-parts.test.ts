@@ -15,8 +15,8 @@ import {
 } from '../../../../src/wire/messages/claim.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
-import { textOf } from '../../../harness/text.ts'
-import { LoneGossip, utf8, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { textOf, utf8 } from '../../../harness/text.ts'
+import { LoneGossip, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
 
 const META = 505
 
