@@ -46,7 +46,7 @@ async function assertHasDashboard(t: TestContext, cluster: Cluster): Promise<voi
 
 test('all add-ons work with a Cluster of another copy', async (t) => {
   const copy = folderOf(t)
-  for (const part of ['src', 'workers', 'package.json'])
+  for (const part of ['src', 'workers', '_virtual', 'package.json'])
     cpSync(join(checkout, 'dist', part), join(copy, part), { recursive: true })
   symlinkSync(join(checkout, 'node_modules'), join(copy, 'node_modules'), 'junction')
   const warnings: string[] = []
