@@ -216,4 +216,39 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [['if (isLate)', 'if (false)']],
     trial: 'links, shared',
   },
+  'presence acknowledges pages that the reader lacks': {
+    source: 'src/presence/session.ts',
+    changes: [['({ number }) => number > received', '() => received < 0']],
+    trial: 'presence',
+  },
+  'presence applies a page after a gap': {
+    source: 'src/presence/replica.ts',
+    changes: [[' || number > this.#received + 1', '']],
+    trial: 'presence',
+  },
+  'presence keeps the entries of a failed member': {
+    source: 'src/presence/replica.ts',
+    changes: [['if (!isListed) this.#hide()', '']],
+    trial: 'presence',
+  },
+  'presence keeps the entries of a silent process': {
+    source: 'src/presence/replica.ts',
+    changes: [['MAX_SILENT_TICKS = 6', 'MAX_SILENT_TICKS = 600']],
+    trial: 'presence',
+  },
+  'presence hides entries after a broken link': {
+    source: 'src/presence/replica.ts',
+    changes: [["error.reason === 'not-alive'", "error.reason !== 'timeout'"]],
+    trial: 'presence',
+  },
+  'presence orders entries by the clock alone': {
+    source: 'src/presence/entries.ts',
+    changes: [['Math.max(this.#newestUs, timeUs)', 'this.#newestUs + 1']],
+    trial: 'presence',
+  },
+  'presence does not report a removal': {
+    source: 'src/presence/replica.ts',
+    changes: [['this.#rows.length = rest', 'this.#rows.length = rest; this.#context.entries.takeChanges()']],
+    trial: 'presence',
+  },
 }
