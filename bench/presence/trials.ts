@@ -100,7 +100,9 @@ const TRIALS = {
     const start = async (system: SystemName) => {
       const deployment = new Deployment(system)
       const memory = await deployment.fill(entries)
-      await deployment.churn(RATES[1], seconds)
+      // The compiler needs this long for code that runs only once per batch.
+      await deployment.churn(RATES[1], 3 * seconds)
+      await deployment.churn(RATES[0], seconds)
       const samples: Awaited<ReturnType<Deployment['churn']>>[][] = RATES.map(() => [])
       return { system, deployment, memory, samples }
     }

@@ -93,7 +93,8 @@ export class Owner implements OwnSlots {
   /** This process reads the same parsed copy as all others. */
   #encode(call: string, key: string, given: unknown, replacedBytes: number): Encoded {
     const json = jsonOf(call, given)
-    const text = `${JSON.stringify(key)},${json}`
+    // A template would keep its parts as well.
+    const text = [JSON.stringify(key), json].join()
     const bytes = Buffer.byteLength(text)
     if (bytes > MAX_ENTRY_BYTES) throw new MessageTooLarge(call, bytes, MAX_ENTRY_BYTES)
     if (this.#bytes - replacedBytes + bytes > MAX_TOTAL_BYTES)
