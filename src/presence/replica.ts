@@ -118,7 +118,8 @@ export class Replica {
 
   async #pollOnce(): Promise<void> {
     const { cluster, topic } = this.#context
-    const poll = writePoll({ session: this.#session, received: this.#received, slots: this.#rows.length })
+    const slots = this.#rows.length
+    const poll = writePoll({ session: this.#session, received: this.#received, slots })
     this.#mustPoll = false
     this.#poll = new AbortController()
     const { signal } = this.#poll
@@ -133,6 +134,11 @@ export class Replica {
     const pages = this.#read(reply)
     const first = pages?.at(0)
     if (first?.number === 1 && first.session !== this.#session) {
+      // Late pages of the old session have filled slots that the new one would not overwrite.
+      if (this.#rows.length > slots) {
+        this.#session = 0
+        return this.poll()
+      }
       this.#session = first.session
       this.#received = 0
       this.#context.count('loads')

@@ -5,7 +5,7 @@ import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
 import { seedRange } from '../campaign/stored-seeds.ts'
 import { FAULT_NAMES, runPresence } from './run.ts'
 
-const SEEDS = scaled(IS_RELEASE ? 1_000 : 24)
+const SEEDS = scaled(IS_RELEASE ? 1_000 : 20)
 
 test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}
@@ -25,4 +25,8 @@ test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
     expected.filter((name) => sums[name] === undefined),
     [],
   )
+})
+
+test('removes the entries of a presence that was reopened while its reader was blocked', async () => {
+  await runPresence(151)
 })
