@@ -300,11 +300,11 @@ function isQuery(input: Input): input is QueryEvent {
 /** The fields that can be sent to a thread. */
 function cloneable(input: Input): HandledEvent | HandledMessage {
   if (isMessage(input)) {
-    const { topic, source, process, headers, isRequest, payload } = input
+    const { topic, source, headers, isRequest, payload } = input
     // Cloning a view would copy its whole buffer, with the payloads of other messages.
     const isView = payload.length < payload.buffer.byteLength
     const own = isView ? new Uint8Array(payload) : payload
-    return { type: 'message', topic, source, process, headers, isRequest, payload: own }
+    return { type: 'message', topic, source, process: input.process, headers, isRequest, payload: own }
   }
   if (input.type === 'user-event') return input
   const { respond: _, ...rest } = input
