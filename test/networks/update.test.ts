@@ -19,14 +19,21 @@ const skip = withoutNamespaces || withoutSerf || withoutReleased
  */
 const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
 /** The released versions in the clusters, oldest first. */
-const VERSIONS: readonly Release[] = IS_RELEASE ? ['first', 'second', 'last'] : ['last']
+const VERSIONS: readonly Release[] = IS_RELEASE
+  ? ['first', 'second', 'last', 'withLinks']
+  : ['last', 'withLinks']
 
 const nameOf = ({ namespace }: Machine) => namespace
 
 function programOf(release: Release): Program {
   const folder = releasedFolder(release)
   // The bundle starts with half the CPU time, but the older releases have none.
-  return { path: join(folder, release === 'last' ? 'lib/folkmoot.js' : 'dist/workers/cli/main.js') }
+  return {
+    path: join(
+      folder,
+      release === 'first' || release === 'second' ? 'dist/workers/cli/main.js' : 'lib/folkmoot.js',
+    ),
+  }
 }
 
 describe('released versions', { concurrency: 2, skip }, () => {
@@ -86,7 +93,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
-    const releases = [...VERSIONS, 'last'] as const
+    const releases = IS_RELEASE ? [...VERSIONS, 'withLinks' as const] : VERSIONS
     const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
     const start = async (program: Program, number: number, seed?: Machine) => {

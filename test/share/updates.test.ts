@@ -57,27 +57,31 @@ test('a process with another protocol waits, and takes the member over from the 
   assert.deepEqual(await aboutMembers(peer), [])
 })
 
-test('a process waits for those of 0.3.0, which wait for it in a rollback', {
-  skip: withoutReleased,
-}, async (t) => {
-  const { peer, options } = await peerAndShare(t)
-  const released = { entry: join(releasedFolder('last'), 'lib', 'index.js') }
-  const [old] = await joinedProcesses(t, 1, options, released)
-  const [fresh, quitter] = [await SharingProcess.start(t, options), await SharingProcess.start(t, options)]
-  assert.equal(await fresh.call('connection'), 'joining')
-  const unsent = assert.rejects(quitter.call('userEvent', 'unsent'), { code: 'ERR_CLUSTER_LEFT' })
-  await quitter.end('drain')
-  await unsent
-  await fresh.call('send', 20)
-  await old.end()
-  assert.equal(await fresh.call('stopSending'), 20)
-  await assertEventsDelivered([peer, fresh])
-  await eventually('it is back', async () => (await peer.call('members')).includes('web alive'))
+for (const [version, release] of [
+  ['0.3.0', 'last'],
+  ['0.4.0', 'withLinks'],
+] as const)
+  test(`a process waits for those of ${version}, which wait for it in a rollback`, {
+    skip: withoutReleased,
+  }, async (t) => {
+    const { peer, options } = await peerAndShare(t)
+    const released = { entry: join(releasedFolder(release), 'lib', 'index.js') }
+    const [old] = await joinedProcesses(t, 1, options, released)
+    const [fresh, quitter] = [await SharingProcess.start(t, options), await SharingProcess.start(t, options)]
+    assert.equal(await fresh.call('connection'), 'joining')
+    const unsent = assert.rejects(quitter.call('userEvent', 'unsent'), { code: 'ERR_CLUSTER_LEFT' })
+    await quitter.end('drain')
+    await unsent
+    await fresh.call('send', 20)
+    await old.end()
+    assert.equal(await fresh.call('stopSending'), 20)
+    await assertEventsDelivered([peer, fresh])
+    await eventually('it is back', async () => (await peer.call('members')).includes('web alive'))
 
-  const back = await SharingProcess.fork(t)
-  await Promise.all([back.call('start', options, released), fresh.end('drain')])
-  await back.becomes('joined')
-})
+    const back = await SharingProcess.fork(t)
+    await Promise.all([back.call('start', options, released), fresh.end('drain')])
+    await back.becomes('joined')
+  })
 
 test('after an install in place, old processes leave the member to a new one', async (t) => {
   const { options } = await peerAndShare(t)
