@@ -157,7 +157,7 @@ const SCENARIOS = {
       const startedAt = world.now
       const batch = nodes.slice(i * size, (i + 1) * size)
       const leaves = batch.map((node) => node.command({ type: 'leave' }))
-      world.runUntilEvery(50, () => leaves.every(({ envelope }) => envelope !== undefined), TIMEOUT_MS)
+      world.runUntilEvery(50, () => leaves.every(({ outcome }) => outcome !== undefined), TIMEOUT_MS)
       for (const node of batch) node.kill()
       for (const node of batch) {
         world.boot(node)

@@ -53,7 +53,7 @@ for (const seed of [1, 2, 3]) {
     const replies = [late, stale, elsewhere].map((node) => world.join(node, nodes[0]))
     world.run(2 * MINUTE)
     assert.deepEqual(
-      replies.map(({ envelope }) => envelope?.ok),
+      replies.map(({ outcome }) => outcome?.ok),
       [true, false, false],
     )
     assert.equal(nodes[3].inStatus('alive').length, 9)

@@ -46,8 +46,8 @@ function metricsNow(world: World, node: SimulatedNode): Metric[] {
   const gossip = node.command({ type: 'metrics' })
   const detector = node.askDetector({ type: 'metrics' })
   world.run(10)
-  const [ofGossip, ofDetector] = [gossip, detector].map(({ envelope }) =>
-    reportOf(envelope?.ok ? envelope.value : undefined),
+  const [ofGossip, ofDetector] = [gossip, detector].map(({ outcome }) =>
+    reportOf(outcome?.ok ? outcome.value : undefined),
   )
   return metricsOf(
     new Map([

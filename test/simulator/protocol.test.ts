@@ -66,8 +66,8 @@ for (const count of IS_RELEASE ? [3, 20, 60] : [3, 20]) {
   test(`lists a member of ${count} that leaves as left everywhere`, () => {
     const { world, nodes } = formed(count + 200, count)
     const reply = nodes[1].command({ type: 'leave' })
-    assert.ok(world.runUntil(() => reply.envelope !== undefined, 20_000) < 20_000)
-    assert.equal(reply.envelope?.ok, true)
+    assert.ok(world.runUntil(() => reply.outcome !== undefined, 20_000) < 20_000)
+    assert.equal(reply.outcome?.ok, true)
     nodes[1].kill()
     const took = world.runUntil(
       everywhere(nodes, (node) => node.inStatus('left').includes('n2')),

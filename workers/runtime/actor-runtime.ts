@@ -42,7 +42,7 @@ interface CommandTo<Command> {
 export class ActorRuntime<Mail extends Cause, Command extends { type: string }> {
   protected readonly loopMetrics: LoopMetrics
   readonly #actorLoop: ActorLoop<Mail | CommandTo<Command>>
-  readonly #waiting = new Map<number, (envelope: Reply<unknown>) => void>()
+  readonly #waiting = new Map<number, (reply: Reply<unknown>) => void>()
   #lastId = 0
 
   /** `gauges` are reported with the metrics of the actor. */
@@ -52,8 +52,8 @@ export class ActorRuntime<Mail extends Cause, Command extends { type: string }> 
     gauges?: () => Record<string, number>,
   ) {
     this.loopMetrics = new LoopMetrics(context.mailboxes, context.log, gauges)
-    const actor = createActor((id, envelope) => {
-      this.#waiting.get(id)?.(envelope)
+    const actor = createActor((id, reply) => {
+      this.#waiting.get(id)?.(reply)
       this.#waiting.delete(id)
     })
     this.#actorLoop = new ActorLoop(actor, context.crashed, this.loopMetrics)
@@ -67,11 +67,11 @@ export class ActorRuntime<Mail extends Cause, Command extends { type: string }> 
   async command(command: Command): Promise<Reply<unknown>> {
     this.#lastId += 1
     const id = this.#lastId
-    const envelope = await new Promise<Reply<unknown>>((resolve) => {
+    const reply = await new Promise<Reply<unknown>>((resolve) => {
       this.#waiting.set(id, resolve)
       this.#actorLoop.receive({ type: 'command', id, command })
     })
-    return this.loopMetrics.join(envelope, command.type)
+    return this.loopMetrics.join(reply, command.type)
   }
 
   /** Whether the actor was stopped or has crashed. */

@@ -71,7 +71,7 @@ export class LoneDetector {
         heartbeats: () => this.stalledAt ?? this.now,
         changed: (state, stalledFor) => this.mainThreadChanges.push({ state, stalledFor, at: this.now }),
       },
-      reply: (_id, envelope) => this.answers.push(envelope),
+      reply: (_id, outcome) => this.answers.push(outcome),
       log: (_, message) => this.logged.push(message),
     })
     if (state === 'unbegun') return

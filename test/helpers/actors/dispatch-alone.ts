@@ -99,7 +99,7 @@ export class LoneDispatch {
       },
       query: (mail) => this.mail.push(mail),
       file: (operation) => this.operations.push(operation),
-      reply: (id, envelope) => this.replies.set(id, envelope),
+      reply: (id, outcome) => this.replies.set(id, outcome),
       log: (level, text) => this.logged.push(`${level} ${text}`),
     })
     this.members({ name: 'self', tags: options.tags ?? {} })
@@ -200,8 +200,8 @@ export class LoneDispatch {
   }
 
   counter(name: string): number {
-    const envelope = this.command({ type: 'metrics' })
-    return envelope?.ok ? (statsIn(envelope.value)[name] ?? 0) : 0
+    const outcome = this.command({ type: 'metrics' })
+    return outcome?.ok ? (statsIn(outcome.value)[name] ?? 0) : 0
   }
 
   #events(pack: ByteBuffer): void {

@@ -134,7 +134,7 @@ export class LoneGossip {
       destroy: (stream) => this.closedStreams.push(stream),
       resolve: (lookup, host) => this.lookups.push({ lookup, host }),
       advertise: (current) => this.advertised.push(current),
-      reply: (id, envelope) => this.replies.set(id, envelope),
+      reply: (id, outcome) => this.replies.set(id, outcome),
       log: (_, message) => this.logged.push(message),
       vetoes: () => vetoes,
     })
@@ -300,9 +300,9 @@ export class LoneGossip {
   }
 
   stats(): Record<string, number> {
-    const envelope = this.replies.get(this.command({ type: 'metrics' }))
-    if (!envelope?.ok) throw new Error('no stats')
-    return statsIn(envelope.value)
+    const outcome = this.replies.get(this.command({ type: 'metrics' }))
+    if (!outcome?.ok) throw new Error('no stats')
+    return statsIn(outcome.value)
   }
 }
 

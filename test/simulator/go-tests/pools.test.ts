@@ -45,8 +45,8 @@ function eventually(world: World, what: string, holds: () => boolean): void {
 }
 
 function done(world: World, reply: PendingReply): unknown {
-  eventually(world, 'the command is answered', () => reply.envelope !== undefined)
-  return reply.envelope?.ok ? reply.envelope.value : reply.envelope?.error.code
+  eventually(world, 'the command is answered', () => reply.outcome !== undefined)
+  return reply.outcome?.ok ? reply.outcome.value : reply.outcome?.error.code
 }
 
 /** The events about one member that the application of another has received. */

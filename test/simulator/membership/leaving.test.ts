@@ -23,8 +23,8 @@ function formed(
 /** The result of a leave. */
 function leave(world: World, node: SimulatedNode): unknown {
   const reply = node.command({ type: 'leave' })
-  assert.ok(world.runUntil(() => reply.envelope !== undefined, 30_000) < 30_000, 'the leave is answered')
-  return reply.envelope?.ok && reply.envelope.value
+  assert.ok(world.runUntil(() => reply.outcome !== undefined, 30_000) < 30_000, 'the leave is answered')
+  return reply.outcome?.ok && reply.outcome.value
 }
 
 function failures(world: World): string[] {
@@ -157,8 +157,8 @@ test('needs no more memory after 200 members came and went', () => {
 function queued(world: World, nodes: readonly SimulatedNode[]): number[] {
   const replies = nodes.map((node) => node.command({ type: 'metrics' }))
   world.run(100)
-  return replies.map(({ envelope }) => {
-    const { intent_queue, membership_queue } = envelope?.ok ? statsIn(envelope.value) : {}
+  return replies.map(({ outcome }) => {
+    const { intent_queue, membership_queue } = outcome?.ok ? statsIn(outcome.value) : {}
     return Number(intent_queue) + Number(membership_queue)
   })
 }

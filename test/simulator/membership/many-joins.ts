@@ -97,7 +97,7 @@ export function moveName(seed: number, count: number): { took: number; conflicts
   const replies = others.map((node) => node.command({ type: 'metrics' }))
   world.run(100)
   const conflicts = replies.reduce(
-    (sum, { envelope }) => sum + (envelope?.ok ? (statsIn(envelope.value)['memberlist.conflict'] ?? 0) : 0),
+    (sum, { outcome }) => sum + (outcome?.ok ? (statsIn(outcome.value)['memberlist.conflict'] ?? 0) : 0),
     0,
   )
   return { took, conflicts }

@@ -23,7 +23,7 @@ function tenOf(seed: number): { world: World; impaired: SimulatedNode; healthy: 
 function stat(world: World, of: SimulatedNode, actor: 'gossip' | 'detector', name: string): number {
   const reply = actor === 'gossip' ? of.command({ type: 'metrics' }) : of.askDetector({ type: 'metrics' })
   world.run(20)
-  return reply.envelope?.ok ? (statsIn(reply.envelope.value)[name] ?? 0) : Number.NaN
+  return reply.outcome?.ok ? (statsIn(reply.outcome.value)[name] ?? 0) : Number.NaN
 }
 
 /** The members that healthy members have declared dead. */

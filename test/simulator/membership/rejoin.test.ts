@@ -16,8 +16,8 @@ const CONNECTION = { isolated: 0, joining: 1, joined: 2 }
 function gauge(world: World, node: SimulatedNode, name: string): number {
   const reply = node.command({ type: 'metrics' })
   world.run(1)
-  assert.ok(reply.envelope?.ok)
-  return Number(statsIn(reply.envelope.value)[name])
+  assert.ok(reply.outcome?.ok)
+  return Number(statsIn(reply.outcome.value)[name])
 }
 
 const connection = (world: World, node: SimulatedNode) => gauge(world, node, 'folkmoot.connection')

@@ -61,7 +61,7 @@ test('ignores old events that a peer pushes while the files are read', () => {
   world.boot(third)
   const pushed = world.join(first, third)
   world.run(MINUTE)
-  assert.ok(pushed.envelope?.ok, 'the peer was there before we could join anybody')
+  assert.ok(pushed.outcome?.ok, 'the peer was there before we could join anybody')
   assert.ok(world.isOneView())
   assert.equal(kinds().length, 21, 'something was seen twice')
 })
@@ -77,9 +77,9 @@ test('begins with the clocks and tags of the last process', () => {
   world.boot(node)
   const stats = node.command({ type: 'metrics' })
   world.run(1_000)
-  const { envelope } = stats
-  assert.ok(envelope?.ok)
-  const { member_time, event_time, query_time } = statsIn(envelope.value)
+  const { outcome } = stats
+  assert.ok(outcome?.ok)
+  const { member_time, event_time, query_time } = statsIn(outcome.value)
   assert.deepEqual(
     { member_time, event_time, query_time },
     { member_time: 13, event_time: 78, query_time: 6 },

@@ -73,7 +73,7 @@ parentPort?.on('message', async (order: 'count' | 'sin') => {
     await new Promise<void>((resolve) => lookup('localhost', () => resolve()))
     await new Promise<void>((resolve) => stat('.', () => resolve()))
   }
-  const envelope = await body.command({ type: 'metrics' })
-  parentPort?.postMessage({ kinds, stats: envelope.ok ? statsIn(envelope.value) : {} })
+  const outcome = await body.command({ type: 'metrics' })
+  parentPort?.postMessage({ kinds, stats: outcome.ok ? statsIn(outcome.value) : {} })
 })
 parentPort?.postMessage({ port: bound.port })

@@ -218,5 +218,5 @@ test('makes a stalled member leave', () => {
   world.run(1_000)
   const reply = victim.command({ type: 'leave' })
   world.run(1_000)
-  assert.deepEqual(reply.envelope?.ok, true)
+  assert.deepEqual(reply.outcome?.ok, true)
 })

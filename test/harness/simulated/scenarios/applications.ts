@@ -142,10 +142,10 @@ export class Applications {
   }
 
   #collectReplies(life: Life): void {
-    for (const [event, { envelope }] of life.pending) {
-      if (envelope === undefined) continue
+    for (const [event, { outcome }] of life.pending) {
+      if (outcome === undefined) continue
       life.pending.delete(event)
-      this.#record(life, { type: envelope.ok ? 'accepted' : 'rejected', event })
+      this.#record(life, { type: outcome.ok ? 'accepted' : 'rejected', event })
     }
   }
 

@@ -105,7 +105,7 @@ export class Episodes {
       this.#applications.send(node, 'stopping')
       if ((episode.other + i) % 2 === 0) {
         const reply = node.command({ type: 'leave' })
-        this.#wait(() => reply.envelope !== undefined)
+        this.#wait(() => reply.outcome !== undefined)
       }
       this.#shutDown(node)
       this.#join(node, episode)
@@ -161,7 +161,7 @@ export class Episodes {
   #shutDown(node: SimulatedNode): void {
     this.#wait(() => this.#applications.isSettled(node))
     const flush = node.command({ type: 'flush-events' })
-    this.#wait(() => flush.envelope !== undefined)
+    this.#wait(() => flush.outcome !== undefined)
     node.kill()
   }
 

@@ -110,8 +110,8 @@ test('estimates the round trips of a cluster', () => {
   const [one, two] = nodes
   const reply = one.askDetector({ type: 'distances', from: one.name, names: [two.name, 'nobody'] })
   world.run(100)
-  assert.ok(reply.envelope?.ok)
-  const [rtt, unknown] = reply.envelope.ok ? Object.values(Object(reply.envelope.value)) : []
+  assert.ok(reply.outcome?.ok)
+  const [rtt, unknown] = reply.outcome.ok ? Object.values(Object(reply.outcome.value)) : []
   assert.ok(Number(rtt) > 0.05 && Number(rtt) < 50, `${rtt} ms`)
   assert.equal(unknown, null)
 })

@@ -10,8 +10,8 @@ import { textOf, utf8 } from '../../../harness/text.ts'
 import { LoneDispatch, QUERY } from '../../../helpers/actors/dispatch-alone.ts'
 
 const respond = (lone: LoneDispatch, payload: string, { lamportTime, id } = QUERY) => {
-  const envelope = lone.command({ type: 'respond', lamportTime, queryId: id, payload: utf8(payload) })
-  return envelope?.ok === false ? envelope.error.code : 'sent'
+  const outcome = lone.command({ type: 'respond', lamportTime, queryId: id, payload: utf8(payload) })
+  return outcome?.ok === false ? outcome.error.code : 'sent'
 }
 /** The answer of another process that shares the member. */
 const respondAs = (lone: LoneDispatch, facade: number, payload: string) => {

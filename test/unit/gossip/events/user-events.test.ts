@@ -15,8 +15,8 @@ test('delivers its own event to the application, and gossips it', () => {
   const lone = new LoneGossip()
   lone.receive(alive({ incarnation: 1, name: 'peer' }))
   lone.newEvents()
-  const envelope = send(lone, 'deploy', utf8('1.2.3'))
-  assert.deepEqual(envelope, { ok: true, value: { lamportTime: 1 }, after: 0 })
+  const outcome = send(lone, 'deploy', utf8('1.2.3'))
+  assert.deepEqual(outcome, { ok: true, value: { lamportTime: 1 }, after: 0 })
   assert.deepEqual(lone.newEvents(), ['user deploy@1 1.2.3'])
   assert.equal(lone.stats().event_time, 2)
   lone.advance(300)
@@ -88,14 +88,11 @@ test('drops events older than the buffer', () => {
 test('refuses events longer than the default limit of 512 bytes', () => {
   const lone = new LoneGossip()
   assert.equal(send(lone, 'n', new Uint8Array(481))?.ok, true)
-  const envelope = send(lone, 'n', new Uint8Array(482))
-  assert.ok(envelope && !envelope.ok)
-  assert.equal(envelope.error.code, 'ERR_EVENT_TOO_LARGE')
-  assert.deepEqual(envelope.error.details, { bytes: 513, limit: 512, where: 'after encoding' })
-  assert.equal(
-    envelope.error.message,
-    'user event of 513 bytes exceeds the limit of 512 bytes after encoding',
-  )
+  const outcome = send(lone, 'n', new Uint8Array(482))
+  assert.ok(outcome && !outcome.ok)
+  assert.equal(outcome.error.code, 'ERR_EVENT_TOO_LARGE')
+  assert.deepEqual(outcome.error.details, { bytes: 513, limit: 512, where: 'after encoding' })
+  assert.equal(outcome.error.message, 'user event of 513 bytes exceeds the limit of 512 bytes after encoding')
   const raw = send(lone, 'n', new Uint8Array(512))
   assert.ok(raw && !raw.ok)
   assert.deepEqual(raw.error.details, { bytes: 513, limit: 512, where: 'before encoding' })
@@ -105,8 +102,8 @@ test('refuses events longer than the default limit of 512 bytes', () => {
 test('refuses events that fit the limit but no packet', () => {
   const lone = new LoneGossip({ userEventSizeLimit: 9_216 })
   assert.equal(send(lone, 'n', new Uint8Array(1_300))?.ok, true)
-  const envelope = send(lone, 'n', new Uint8Array(1_400))
-  assert.equal(envelope?.ok === false && envelope.error.code, 'ERR_EVENT_TOO_LARGE')
+  const outcome = send(lone, 'n', new Uint8Array(1_400))
+  assert.equal(outcome?.ok === false && outcome.error.code, 'ERR_EVENT_TOO_LARGE')
   assert.equal(lone.stats().event_queue, 1)
 })
 

@@ -43,9 +43,9 @@ function forceLeave(lone: LoneGossip, name: string, afterwards: 'keep' | 'prune'
 
 /** The answer to a command: the value, or the code of the error. */
 function answer(lone: LoneGossip, id: number): unknown {
-  const envelope = lone.replies.get(id)
-  if (envelope === undefined) return 'nothing yet'
-  return envelope.ok ? envelope.value : envelope.error.code
+  const outcome = lone.replies.get(id)
+  if (outcome === undefined) return 'nothing yet'
+  return outcome.ok ? outcome.value : outcome.error.code
 }
 
 test('broadcasts a leave intent for a failed member that is forced to leave', () => {

@@ -172,8 +172,8 @@ test('rejects invalid admission options by name', () => {
 test('dials only seeds with a name when node names are required', () => {
   const lone = new LoneGossip({ requireNodeNames: true })
   const id = lone.command({ type: 'join', seeds: ['127.0.0.5'], ignoreOldEvents: false })
-  const envelope = lone.replies.get(id)
-  assert.ok(envelope !== undefined && !envelope.ok && envelope.error.code === 'ERR_JOIN_FAILED')
+  const outcome = lone.replies.get(id)
+  assert.ok(outcome !== undefined && !outcome.ok && outcome.error.code === 'ERR_JOIN_FAILED')
   assert.deepEqual(lone.dialled, [])
   lone.command({ type: 'join', seeds: ['peer/127.0.0.5'], ignoreOldEvents: false })
   assert.deepEqual(

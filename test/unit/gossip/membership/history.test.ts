@@ -16,9 +16,9 @@ function pool(): LoneGossip {
 }
 
 function historyOf(lone: LoneGossip, name = ''): HistoryEntry[] {
-  const envelope = lone.replies.get(lone.command({ type: 'history', name }))
-  if (envelope === undefined) throw new Error('no history')
-  return answerTo('history', envelope)
+  const outcome = lone.replies.get(lone.command({ type: 'history', name }))
+  if (outcome === undefined) throw new Error('no history')
+  return answerTo('history', outcome)
 }
 
 const lines = (entries: readonly HistoryEntry[]): string[] =>

@@ -365,10 +365,10 @@ test('rejects a join when the peer does not answer in time', () => {
   assert.deepEqual([ip, port], ['127.0.0.5', 7946])
   lone.gossip.receive({ type: 'stream-connected', stream }, lone.now)
   lone.advance(25_000)
-  const envelope = lone.replies.get(id)
-  assert.ok(envelope && !envelope.ok)
-  assert.equal(envelope.error.code, 'ERR_JOIN_FAILED')
-  assert.match(envelope.error.message, /no answer within/)
+  const outcome = lone.replies.get(id)
+  assert.ok(outcome && !outcome.ok)
+  assert.equal(outcome.error.code, 'ERR_JOIN_FAILED')
+  assert.match(outcome.error.message, /no answer within/)
 })
 
 test('dials ten seeds at once, and the next when one is done', () => {
@@ -510,8 +510,8 @@ function refusalOf(lone: LoneGossip, bytes: Uint8Array | undefined) {
     }
     lone.advance(bytes === undefined ? 200 : 5)
   }
-  const envelope = lone.replies.get(id)
-  return envelope === undefined || envelope.ok ? undefined : envelope.error
+  const outcome = lone.replies.get(id)
+  return outcome === undefined || outcome.ok ? undefined : outcome.error
 }
 
 test('reports why a seed refuses a join', () => {
