@@ -16,8 +16,8 @@ const member = new SingleThread(data.settings, (actor) => {
   if (host === undefined) return context
   return {
     ...context,
-    sendToFacade: (mail, facade) => {
-      if (!host.route(mail, facade)) context.sendToFacade(mail)
+    sendToFacade: (mail, slot) => {
+      if (!host.route(mail, slot)) context.sendToFacade(mail)
     },
   }
 })

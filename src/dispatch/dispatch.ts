@@ -42,8 +42,8 @@ export class Dispatch implements Actor<ToDispatch> {
 
   constructor(settings: Settings, environment: DispatchEnvironment) {
     const context = createContext(settings, environment)
-    const facades = new Facades(settings, context.clock, context.members, (mail, facade) =>
-      environment.deliver(mail, facade),
+    const facades = new Facades(settings, context.clock, context.members, (mail, slot) =>
+      environment.deliver(mail, slot),
     )
     const files = new FileRequests((operation) => environment.file(operation))
     const keyring = new LocalKeyring(context, files)
@@ -114,7 +114,7 @@ export class Dispatch implements Actor<ToDispatch> {
         this.#facades.flush()
         break
       case 'detach':
-        this.#facades.detach(mail.facade)
+        this.#facades.detach(mail.slot)
         break
       case 'command':
         this.#run(mail.id, mail.command)
@@ -172,9 +172,9 @@ export class Dispatch implements Actor<ToDispatch> {
       case 'query-close':
         return this.#applicationQueries.close(id, command.query)
       case 'respond': {
-        const { lamportTime, queryId, payload, facade, origin } = command
+        const { lamportTime, queryId, payload, slot, origin } = command
         if (origin !== undefined) this.#incomingQueries.reopen(origin)
-        const error = this.#incomingQueries.respond(lamportTime, queryId, payload, facade)
+        const error = this.#incomingQueries.respond(lamportTime, queryId, payload, slot)
         if (error !== undefined) return environment.reply(id, { ok: false, error: serializeError(error) })
         return answer<'respond'>(null)
       }

@@ -30,7 +30,7 @@ const HAND_OVER_TIMEOUT_MS = 1_000
 const NEVER = Number.POSITIVE_INFINITY
 
 interface RelayedLink {
-  readonly facade: number
+  readonly slot: number
   readonly sender: number
   /** Bytes that were passed to the main thread, and those that it has reported as read. */
   passed: number
@@ -60,7 +60,7 @@ export class LinkRelay implements TimedPart {
     this.#environment = environment
     this.#admission = admission
     this.#processes =
-      context.settings.share === undefined ? [{ facade: 0, id: SOLE_PROCESS, hasLeft: false }] : []
+      context.settings.share === undefined ? [{ slot: 0, id: SOLE_PROCESS, hasLeft: false }] : []
   }
 
   has(stream: number): boolean {
@@ -95,16 +95,16 @@ export class LinkRelay implements TimedPart {
     if (!admits(this.#keys, key)) return this.#refuse('unencrypted', request)
     if (!this.#admission.admitsLink(source, offer.sender)) return this.#refuse('not-admitted', request)
     if (this.#links.size >= MAX_LINKS) return this.#refuse('full', request)
-    const facade = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)?.facade
-    const isAccepted = facade !== undefined && this.#closeAllAt === NEVER
+    const slot = this.#processes.find(({ id, hasLeft }) => id === offer.receiver && !hasLeft)?.slot
+    const isAccepted = slot !== undefined && this.#closeAllAt === NEVER
     const greeting = writeGreeting({ isAccepted, processes: this.#listedIds })
     this.#environment.write(stream, greeting.slice())
     if (!isAccepted) return false
     const { sender } = offer
     const secret = key && offer.secret
-    this.#links.set(stream, { facade, sender, passed: 0, read: 0, key, state: 'open', expiresAt: NEVER })
+    this.#links.set(stream, { slot, sender, passed: 0, read: 0, key, state: 'open', expiresAt: NEVER })
     this.#environment.keep?.(stream)
-    this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting }, facade)
+    this.#send({ type: 'link-accepted', stream, source: textOf(source), sender, secret, greeting }, slot)
     return true
   }
 
@@ -114,7 +114,7 @@ export class LinkRelay implements TimedPart {
     link.passed += bytes.length
     this.#unread += bytes.length
     if (link.passed - link.read <= MAX_UNREAD_BYTES.link && this.#unread <= MAX_UNREAD_BYTES.all)
-      return this.#send({ type: 'link-data', stream, bytes }, link.facade)
+      return this.#send({ type: 'link-data', stream, bytes }, link.slot)
     this.#context.counters.add('drop.link-unread')
     this.close(stream)
   }
@@ -133,30 +133,30 @@ export class LinkRelay implements TimedPart {
     this.#links.delete(stream)
     this.#unread -= link.passed - link.read
     this.#environment.destroy(stream)
-    this.#send({ type: 'link-closed', stream }, link.facade)
+    this.#send({ type: 'link-closed', stream }, link.slot)
     this.#finishHandOver()
   }
 
   /** The processes of a shared member have changed. */
   setProcesses(processes: readonly SharedProcess[]): void {
-    const before = this.#facades
+    const before = this.#slots
     const senders = [...new Set([...this.#links.values()].map(({ sender }) => sender))]
     this.#processes = processes
-    const facades = this.#facades
-    for (const [stream, { facade }] of this.#links) if (!facades.has(facade)) this.close(stream)
+    const slots = this.#slots
+    for (const [stream, { slot }] of this.#links) if (!slots.has(slot)) this.close(stream)
     // The keys may have changed while a process was not attached.
-    for (const facade of facades) if (!before.has(facade)) this.#sendKeys(this.#keys, facade)
+    for (const slot of slots) if (!before.has(slot)) this.#sendKeys(this.#keys, slot)
     // Without links there is nobody to tell.
     if (senders.length === 0) return
     const mail = { type: 'link-processes', processes: this.#listedIds } as const
-    for (const facade of facades) this.#send(before.has(facade) ? mail : { ...mail, senders }, facade)
+    for (const slot of slots) this.#send(before.has(slot) ? mail : { ...mail, senders }, slot)
   }
 
   /** Call this before the keys are replaced. A link takes no new work beyond the key that admitted it. */
   onKeys(keys: readonly Uint8Array[]): void {
     const before = this.#keys
     if (before.length === 0 ? keys.length === 0 : before.every((key) => admits(keys, key))) return
-    for (const facade of this.#facades) this.#sendKeys(keys, facade)
+    for (const slot of this.#slots) this.#sendKeys(keys, slot)
     for (const [stream, link] of this.#links) if (!admits(keys, link.key)) this.#retire(stream, link)
   }
 
@@ -180,7 +180,7 @@ export class LinkRelay implements TimedPart {
       else {
         // Only the main thread can tell new work from the frames that running requests need.
         link.state = 'expired'
-        this.#send({ type: 'link-expired', stream }, link.facade)
+        this.#send({ type: 'link-expired', stream }, link.slot)
       }
     }
   }
@@ -189,8 +189,8 @@ export class LinkRelay implements TimedPart {
     return this.#context.framing.encryption.keyring.keys
   }
 
-  get #facades(): Set<number> {
-    return new Set(this.#processes.flatMap(({ facade }) => facade ?? []))
+  get #slots(): Set<number> {
+    return new Set(this.#processes.flatMap(({ slot }) => slot ?? []))
   }
 
   get #listedIds(): number[] {
@@ -202,11 +202,11 @@ export class LinkRelay implements TimedPart {
     link.state = 'retired'
     link.expiresAt = this.#context.clock.now + KEY_CHANGE_TIMEOUT_MS
     this.wakeAt = Math.min(this.wakeAt, link.expiresAt)
-    this.#send({ type: 'link-retire', stream }, link.facade)
+    this.#send({ type: 'link-retire', stream }, link.slot)
   }
 
-  #sendKeys(keys: readonly Uint8Array[], facade: number): void {
-    this.#send({ type: 'link-keys', keys: keys.map(fingerprint) }, facade)
+  #sendKeys(keys: readonly Uint8Array[], slot: number): void {
+    this.#send({ type: 'link-keys', keys: keys.map(fingerprint) }, slot)
   }
 
   #finishHandOver(): void {
@@ -224,8 +224,8 @@ export class LinkRelay implements TimedPart {
     return false
   }
 
-  #send(mail: FromRelay, facade: number): void {
-    this.#environment.toLinks?.(mail, facade)
+  #send(mail: FromRelay, slot: number): void {
+    this.#environment.toLinks?.(mail, slot)
   }
 }
 

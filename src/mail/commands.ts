@@ -231,7 +231,7 @@ export type DispatchCommand =
       lamportTime: number
       queryId: number
       payload: Uint8Array
-      facade?: number
+      slot?: number
       origin?: QueryOrigin & { timeout: number }
     }
   /** Reads the files, before any socket is bound. */

@@ -221,7 +221,7 @@ export class Host {
       resolve: () => undefined,
       reply: (id, reply) => this.#replies.get(id)?.(reply),
       log: () => undefined,
-      toLinks: (mail, facade) => this.processes.find((one) => one.facade === facade)?.receive(mail),
+      toLinks: (mail, slot) => this.processes.find((one) => one.slot === slot)?.receive(mail),
     })
     this.tell({ type: 'begin', self: { name: this.name, ip: '127.0.0.1', port: 1, bindPort: 1 } })
     this.share()
@@ -245,7 +245,7 @@ export class Host {
   /** Tells gossip the processes of a shared member. */
   share(processes = this.processes): void {
     if (this.options.share === undefined) return
-    const listed = processes.map(({ facade, id, hasLeft }) => ({ facade, id, hasLeft }))
+    const listed = processes.map(({ slot, id, hasLeft }) => ({ slot, id, hasLeft }))
     this.tell({ type: 'link-share', processes: listed })
   }
 
@@ -297,7 +297,7 @@ export class Host {
 /** The main thread of a process. */
 export class LinkProcess {
   readonly host: Host
-  readonly facade: number
+  readonly slot: number
   readonly id: number
   readonly links: Links
   readonly thread: SimulatedMainThread
@@ -312,11 +312,11 @@ export class LinkProcess {
   /** Its connections and listeners. */
   readonly #sockets = new Set<{ destroy(): void }>()
 
-  constructor(host: Host, facade: number) {
+  constructor(host: Host, slot: number) {
     const { world } = host
     const { schedule, random } = world
     this.host = host
-    this.facade = facade
+    this.slot = slot
     this.id = 1 + random.below(2 ** 32 - 1)
     this.thread = new SimulatedMainThread(schedule, (task) => task())
     this.links = new Links({

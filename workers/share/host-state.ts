@@ -155,7 +155,7 @@ export class HostState {
     const isBack = [...this.#attached.values()].some((other) => other.linkId === linkId)
     if (linkId !== undefined && isStaying && !isBack)
       this.#absent.add(linkId, attached === undefined ? 'waiting' : 'dropped')
-    tell({ type: 'detach', facade: id })
+    tell({ type: 'detach', slot: id })
     for (const query of queries) ask({ type: 'query-close', query }, ignore)
     for (const reader of readers) ask({ type: 'end-pings', reader }, ignore)
     this.#review()
@@ -179,7 +179,7 @@ export class HostState {
         break
       }
       case 'control':
-        tell({ ...mail.mail, facade: id })
+        tell({ ...mail.mail, slot: id })
         break
       case 'relay':
         if (!this.#isClosing) this.#relay(attached.links, mail.mail)
@@ -231,7 +231,7 @@ export class HostState {
         })
         break
       case 'respond':
-        ask({ ...command, facade: id }, done)
+        ask({ ...command, slot: id }, done)
         break
       case 'metrics':
         ask(command, (reply) => done(this.#dropped.addTo(command, reply)))
@@ -242,7 +242,7 @@ export class HostState {
   }
 
   /** Forwards a message of the actors. Returns false if it is for the host process itself. */
-  route(mail: ToMainThread, facade = HOST_ID): boolean {
+  route(mail: ToMainThread, slot = HOST_ID): boolean {
     if (mail.type === 'watchers') {
       this.#seeds = mail.wanted.map(({ ip, port }) =>
         ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`,
@@ -250,7 +250,7 @@ export class HostState {
       return false
     }
     const isQuery = mail.type === 'query-answers' || mail.type === 'query-ended'
-    const id = isQuery ? Math.floor(mail.query / ID_RANGE) : facade
+    const id = isQuery ? Math.floor(mail.query / ID_RANGE) : slot
     if (id === HOST_ID || mail.type === 'process-crashed') return false
     if (mail.type === 'query-ended') this.#attached.get(id)?.queries.delete(mail.query)
     this.#attached.get(id)?.links.onMail(mail)
@@ -355,7 +355,7 @@ export class HostState {
     this.#respond(id, { state: 'welcome' })
     send(id, { type: 'begin', self: this.#self, replica: this.#replica() })
     this.#updateLinks()
-    tell({ type: 'attach', facade: id, received: hello.received })
+    tell({ type: 'attach', slot: id, received: hello.received })
   }
 
   /** Reacts to any change among the processes. */
@@ -376,10 +376,10 @@ export class HostState {
   #updateLinks(): void {
     const staying = new Set(this.#processes.staying)
     const all = [[HOST_ID, this.#settings.share] as const, ...this.#attached]
-    const processes: SharedProcess[] = all.flatMap(([facade, one]) =>
-      one?.linkId === undefined ? [] : [{ facade, id: one.linkId, hasLeft: !staying.has(facade) }],
+    const processes: SharedProcess[] = all.flatMap(([slot, one]) =>
+      one?.linkId === undefined ? [] : [{ slot, id: one.linkId, hasLeft: !staying.has(slot) }],
     )
-    for (const id of this.#absent.listed) processes.push({ facade: undefined, id, hasLeft: false })
+    for (const id of this.#absent.listed) processes.push({ slot: undefined, id, hasLeft: false })
     const json = JSON.stringify(processes)
     if (json !== this.#linkProcesses) this.#environment.relay({ type: 'link-share', processes })
     this.#linkProcesses = json

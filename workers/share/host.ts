@@ -64,8 +64,8 @@ export class Host {
   }
 
   /** Forwards a message of the actors. Returns false if it is for this process. */
-  route(mail: ToMainThread, facade?: number): boolean {
-    return this.#state?.route(mail, facade) ?? false
+  route(mail: ToMainThread, slot?: number): boolean {
+    return this.#state?.route(mail, slot) ?? false
   }
 
   /**

@@ -28,7 +28,7 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
   let isSending = true
 
   const run = (process: LinkProcess): void => {
-    const id = `${process.host.name}.${process.facade}`
+    const id = `${process.host.name}.${process.slot}`
     const schedule = (task: () => void, delayMs: number) =>
       void world.schedule.at(world.now + delayMs, () => process.thread.run(task))
     const members = (filter?: MemberFilter) =>

@@ -386,11 +386,11 @@ test('learns at once that a process which was not attached for long has returned
   const [a, { host }] = [world.add('a'), world.add('b', { share: 'web' })]
   const [returning, exiting] = [host.attach(), host.attach()]
   await world.outcome(a.request('b', 'unknown'))
-  const processes = host.processes.map(({ facade, id }) => ({ facade, id, hasLeft: false }))
+  const processes = host.processes.map(({ slot, id }) => ({ slot, id, hasLeft: false }))
   const share = (absent: number[]) =>
     host.tell({
       type: 'link-share',
-      processes: processes.map((one) => (absent.includes(one.id) ? { ...one, facade: undefined } : one)),
+      processes: processes.map((one) => (absent.includes(one.id) ? { ...one, slot: undefined } : one)),
     })
   const states = () => a.links.sender.destination('b').listedPeers.map(({ state }) => state)
   share([returning.id, exiting.id])

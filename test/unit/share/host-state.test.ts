@@ -38,8 +38,8 @@ describe('admission', () => {
     assert.deepEqual(host.responses(1), [{ state: 'welcome', protocol: PROTOCOL }])
     assert.deepEqual(host.got(1, 'begin')[0].self, SELF)
     assert.deepEqual(host.told, [
-      { type: 'attach', facade: 1, received: undefined },
-      { type: 'attach', facade: 2, received },
+      { type: 'attach', slot: 1, received: undefined },
+      { type: 'attach', slot: 2, received },
     ])
   })
 
@@ -109,9 +109,9 @@ describe('routing', () => {
     host.reply('respond')
     host.state.receive(3, { type: 'control', mail: { type: 'events-handled', number: 4 } })
     host.state.receive(3, { type: 'beat' })
-    assert.deepEqual(host.asked, [{ ...respond, facade: 3 }, { type: 'sync' }])
+    assert.deepEqual(host.asked, [{ ...respond, slot: 3 }, { type: 'sync' }])
     assert.deepEqual(host.got(3, 'reply'), [{ type: 'reply', number: 1, reply: OK }])
-    assert.deepEqual(host.told.at(-1), { type: 'events-handled', number: 4, facade: 3 })
+    assert.deepEqual(host.told.at(-1), { type: 'events-handled', number: 4, slot: 3 })
     assert.deepEqual(host.receivers('beat'), [3])
   })
 
@@ -158,7 +158,7 @@ describe('routing', () => {
       { type: 'query-close', query: open },
       { type: 'end-pings', reader },
     ])
-    assert.deepEqual(host.told.at(-1), { type: 'detach', facade: 1 })
+    assert.deepEqual(host.told.at(-1), { type: 'detach', slot: 1 })
   })
 
   test('attached processes get the replica whenever it changes', () => {
@@ -317,7 +317,7 @@ describe('links', () => {
     const lists = host.relayed.length
     assert.deepEqual(host.relayed.at(-1), {
       type: 'link-share',
-      processes: [{ facade: 1, id: 7, hasLeft: false }],
+      processes: [{ slot: 1, id: 7, hasLeft: false }],
     })
     host.command(1, setTags({ role: 'web' }))
     host.hello(2)
@@ -325,7 +325,7 @@ describe('links', () => {
   })
 
   const listed = ({ relayed }: LoneHost) =>
-    relayed.findLast((mail) => mail.type === 'link-share')?.processes.map(({ id, facade }) => [id, facade])
+    relayed.findLast((mail) => mail.type === 'link-share')?.processes.map(({ id, slot }) => [id, slot])
 
   test('a successor lists the other processes until they attach or exit, and reports only crashes', () => {
     const host = new LoneHost({ shared: { tags: {}, overrides: {}, expected: 4 }, others: [6, 7, 8, 9] })

@@ -112,7 +112,7 @@ const command = union<AttachedCommand>(
       lamportTime: count,
       queryId: uint32,
       payload,
-      facade: absent,
+      slot: absent,
       origin: optional(
         object<QueryOrigin & { timeout: number }>({
           lamportTime: count,
@@ -142,9 +142,9 @@ export const isToHost = union<ToHost>('type', {
   command: { number: count, command },
   control: {
     mail: union<DeliveryControl>('type', {
-      'events-handled': { number: count, facade: absent },
-      'mirror-applied': { number: count, facade: absent },
-      folding: { isAllowed: flag, facade: absent },
+      'events-handled': { number: count, slot: absent },
+      'mirror-applied': { number: count, slot: absent },
+      folding: { isAllowed: flag, slot: absent },
     }),
   },
   relay: {

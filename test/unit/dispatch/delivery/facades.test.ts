@@ -28,8 +28,8 @@ class Shared {
   readonly clock = { now: 0 }
   readonly view = new MemberView(utf8('m0'))
   readonly got = new Map<number, (EventDelivery | MirrorUpdate)[]>()
-  readonly facades = new Facades({ ...NO_COALESCING, share: {} }, this.clock, this.view, (mail, facade) =>
-    this.got.set(facade, [...(this.got.get(facade) ?? []), structuredClone(mail)]),
+  readonly facades = new Facades({ ...NO_COALESCING, share: {} }, this.clock, this.view, (mail, slot) =>
+    this.got.set(slot, [...(this.got.get(slot) ?? []), structuredClone(mail)]),
   )
   #through = 0
 
@@ -64,9 +64,9 @@ class Shared {
   }
 
   /** The events that a facade has got, as kind and name, or kind and Lamport time. */
-  heard(facade: number): string[] {
+  heard(slot: number): string[] {
     const events: string[] = []
-    for (const mail of this.got.get(facade) ?? []) {
+    for (const mail of this.got.get(slot) ?? []) {
       if (mail.type === 'mirror') continue
       for (let i = 0; i < mail.runs.length; i += 3) {
         const reader: EventReader = new EventReader(mail.buffers[mail.runs[i]], mail.runs[i + 1])
@@ -79,14 +79,14 @@ class Shared {
     return events
   }
 
-  lagged(facade: number): number {
-    return (this.got.get(facade) ?? []).reduce((sum, mail) => sum + ('lagged' in mail ? mail.lagged : 0), 0)
+  lagged(slot: number): number {
+    return (this.got.get(slot) ?? []).reduce((sum, mail) => sum + ('lagged' in mail ? mail.lagged : 0), 0)
   }
 
   /** The names in the mirror of a facade. */
-  known(facade: number): string[] {
+  known(slot: number): string[] {
     const names = new Set<string>()
-    for (const mail of this.got.get(facade) ?? []) {
+    for (const mail of this.got.get(slot) ?? []) {
       const fresh = mail.type === 'mirror' ? [mail.bytes] : mail.buffers.slice(0, 1)
       for (const bytes of fresh)
         for (const reader = new EventReader(bytes); !reader.atEnd; reader.next())
@@ -104,7 +104,7 @@ test('a process that attaches gets all members, and then the same events as the 
   shared.member('m1', 1)
   shared.member('m2', 2)
   shared.member('m2', 2, memberFailed)
-  shared.facades.attach({ type: 'attach', facade: 1 })
+  shared.facades.attach({ type: 'attach', slot: 1 })
   assert.deepEqual(shared.heard(1), [`${memberJoin} m0`, `${memberJoin} m1`])
   assert.deepEqual(shared.known(1), ['m0', 'm1', 'm2'])
   shared.userEvent(7)
@@ -116,20 +116,20 @@ test('a process that attaches gets all members, and then the same events as the 
 test('a slow process delays no other one, and gets its events later', () => {
   const shared = new Shared()
   shared.member('m0', 0)
-  for (const facade of [1, 2]) shared.facades.attach({ type: 'attach', facade })
+  for (const slot of [1, 2]) shared.facades.attach({ type: 'attach', slot })
   for (let time = 1; time <= 100; time++) {
     shared.userEvent(time)
-    for (const facade of [0, 2])
+    for (const slot of [0, 2])
       shared.facades.control({
         type: 'events-handled',
-        number: shared.got.get(facade)?.length ?? 0,
-        facade,
+        number: shared.got.get(slot)?.length ?? 0,
+        slot,
       })
   }
   assert.equal(shared.heard(0).length, 101)
   assert.equal(shared.heard(2).length, 101)
   assert.equal(shared.heard(1).length, 8)
-  shared.facades.control({ type: 'events-handled', number: 8, facade: 1 })
+  shared.facades.control({ type: 'events-handled', number: 8, slot: 1 })
   assert.deepEqual(shared.heard(1), shared.heard(2))
 })
 
@@ -138,7 +138,7 @@ test('a process that comes back gets no join events, but the user events that it
   shared.member('m0', 0)
   for (const time of [5, 6, 7]) shared.userEvent(time)
   const received = { streams: [], nextTime: 6, nextAgentTime: 6 }
-  shared.facades.attach({ type: 'attach', facade: 1, received })
+  shared.facades.attach({ type: 'attach', slot: 1, received })
   assert.deepEqual(shared.heard(1), [`${EVENT.userEvent} 6`, `${EVENT.userEvent} 7`])
   assert.deepEqual(shared.known(1), ['m0'])
   // Fetched late by the process that continues the member.
@@ -147,7 +147,7 @@ test('a process that comes back gets no join events, but the user events that it
   assert.deepEqual(shared.heard(1).slice(-2), [`${EVENT.userEvent} 7`, `${EVENT.userEvent} 8`])
   assert.equal(shared.lagged(1), 0)
   shared.clock.now = 61_000
-  shared.facades.attach({ type: 'attach', facade: 2, received })
+  shared.facades.attach({ type: 'attach', slot: 2, received })
   assert.deepEqual(shared.heard(2), [], 'after a minute they are forgotten')
   assert.equal(shared.lagged(2), 1)
 })
@@ -160,7 +160,7 @@ test('a process that comes back gets each numbered event once, whatever their La
   shared.userEvent(19, from('m2', 7))
   // The last one that it has heard of m1 is later than those that it lacks of m2.
   const streams = [['1 m1', [1, 5]] as const, ['1 m2', [1, 7]] as const]
-  shared.facades.attach({ type: 'attach', facade: 1, received: { streams, nextTime: 21, nextAgentTime: 0 } })
+  shared.facades.attach({ type: 'attach', slot: 1, received: { streams, nextTime: 21, nextAgentTime: 0 } })
   shared.userEvent(12, from('m1', 3))
   shared.userEvent(18, from('m2', 8))
   shared.userEvent(9, from('m3', 1))
@@ -172,9 +172,9 @@ test('a process that comes back gets each numbered event once, whatever their La
 })
 
 /** What a process remembers of the deliveries that it has got. */
-function receivedBy(shared: Shared, facade: number): ReceivedEvents {
+function receivedBy(shared: Shared, slot: number): ReceivedEvents {
   const received = new ReceivedEvents(new Uint8Array(0), shared.clock, () => undefined)
-  for (const mail of shared.got.get(facade) ?? []) if (mail.type === 'events') received.add(mail)
+  for (const mail of shared.got.get(slot) ?? []) if (mail.type === 'events') received.add(mail)
   return received
 }
 
@@ -186,27 +186,27 @@ test('events that only a killed host process had for a slow process are counted 
       killed.userEvent(number, { name: 'm1', processNumber: 1, number })
   }
   send(57, 60)
-  killed.facades.attach({ type: 'attach', facade: 1 })
+  killed.facades.attach({ type: 'attach', slot: 1 })
   send(61, 100)
-  killed.facades.attach({ type: 'attach', facade: 2 })
+  killed.facades.attach({ type: 'attach', slot: 2 })
   send(101, 103)
   const slow = receivedBy(killed, 1)
   const { recent, summary } = receivedBy(killed, 2)
   const next = new Shared()
   next.facades.inherit({ type: 'recent-events', bytes: recent, summary })
   next.member('m0', 0)
-  next.facades.attach({ type: 'attach', facade: 1, received: slow.summary })
+  next.facades.attach({ type: 'attach', slot: 1, received: slow.summary })
   const delivered = killed.heard(1).length - 1
   assert.deepEqual([delivered, next.lagged(1), next.heard(1).length], [7, 33, 3])
   for (const mail of next.got.get(1) ?? []) if (mail.type === 'events') slow.add(mail)
-  next.facades.attach({ type: 'attach', facade: 2, received: slow.summary })
+  next.facades.attach({ type: 'attach', slot: 2, received: slow.summary })
   assert.deepEqual([next.lagged(2), next.heard(2)], [0, []], 'a second move reports nothing')
 })
 
 test('a slow process gets all its events when the member closes', () => {
   const shared = new Shared()
   shared.member('m0', 0)
-  shared.facades.attach({ type: 'attach', facade: 1 })
+  shared.facades.attach({ type: 'attach', slot: 1 })
   for (let time = 1; time <= 40; time++) shared.userEvent(time)
   shared.facades.flush()
   assert.equal(shared.heard(1).length, 41)
@@ -218,7 +218,7 @@ test('a process that detaches gets nothing more, and one that attaches learns of
   const shared = new Shared()
   shared.member('m0', 0)
   shared.facades.notice({ type: 'connection', connection: 'joined', previous: 'joining' })
-  shared.facades.attach({ type: 'attach', facade: 1 })
+  shared.facades.attach({ type: 'attach', slot: 1 })
   const notices = (shared.got.get(1) ?? []).flatMap((mail) => (mail.type === 'events' ? mail.notices : []))
   assert.deepEqual(notices, [{ type: 'connection', connection: 'joined', previous: 'isolated' }])
   shared.facades.detach(1)
