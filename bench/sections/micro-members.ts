@@ -105,7 +105,7 @@ export function listeners(bench: Bench): void {
   queue.open()
   const empty = emptyDelivery()
   bench.add('1,000 user events to a listener', () => {
-    queue.add({ ...empty, number: 1, told: 'all', buffers: [buffer], runs: [0, 0, EVENTS] })
+    queue.add({ ...empty, seq: 1, told: 'all', buffers: [buffer], runs: [0, 0, EVENTS] })
     while (run !== undefined) {
       const work = run
       run = undefined

@@ -21,7 +21,7 @@ export class GossipPings {
     this.#context = context
   }
 
-  send({ number, name, ip, port }: Extract<ToDetector, { type: 'ping' }>): void {
+  send({ pingId, name, ip, port }: Extract<ToDetector, { type: 'ping' }>): void {
     const { pings, environment } = this.#context
     this.#isPingAwaited = true
     const seqNo = pings.send(
@@ -29,7 +29,7 @@ export class GossipPings {
       {
         onAck: () => {
           this.#pending.delete(seqNo)
-          environment.gossip.send({ type: 'ping-acked', number })
+          environment.gossip.send({ type: 'ping-acked', pingId })
         },
       },
     )

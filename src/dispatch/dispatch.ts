@@ -82,7 +82,7 @@ export class Dispatch implements Actor<ToDispatch> {
         this.#outgoingQueries.onProcessEnded(mail.name)
         break
       case 'keyring-set':
-        this.#keyring.onKeysSet(mail.number)
+        this.#keyring.onKeysSet(mail.version)
         break
       case 'conflict':
         this.#onConflict(mail.conflict)
@@ -97,7 +97,7 @@ export class Dispatch implements Actor<ToDispatch> {
         this.#memberFiles.onLeave()
         break
       case 'file':
-        this.#files.finished(mail.number, mail.outcome)
+        this.#files.finished(mail.operationId, mail.outcome)
         break
       case 'events-handled':
       case 'mirror-applied':

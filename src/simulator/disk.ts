@@ -66,8 +66,8 @@ export class SimulatedDisk {
     this.#files.set(path, { bytes: bytes.slice(), synced: bytes.length })
   }
 
-  run(operation: FileOperation, finished: (number: number, outcome: FileOutcome) => void): void {
-    const { path, number } = operation
+  run(operation: FileOperation, finished: (operationId: number, outcome: FileOutcome) => void): void {
+    const { path, operationId } = operation
     const startAt = Math.max(this.#schedule.now, this.#freeAt.get(path) ?? 0)
     const at = startAt + this.#random.next() * MAX_LATENCY_MS + this.delay
     this.#freeAt.set(path, at)
@@ -76,7 +76,7 @@ export class SimulatedDisk {
     this.#schedule.at(at, () => {
       if (inFlight.isLost) return
       this.#inFlight = this.#inFlight.filter((one) => one !== inFlight)
-      finished(number, this.#do(operation))
+      finished(operationId, this.#do(operation))
     })
   }
 

@@ -269,7 +269,7 @@ export class Host {
   }
 
   setKeys(...keys: Uint8Array[]): void {
-    this.tell({ type: 'keyring', number: 1, keys })
+    this.tell({ type: 'keyring', version: 1, keys })
   }
 
   counter(name: `drop.${string}`): number {

@@ -60,9 +60,9 @@ test('malformed messages are dropped and counted, and a malformed command is rej
     { type: 'relay' },
     { type: 'control' },
     { type: 'unknown' },
-    { type: 'command', number: 1, command: { type: 'user-event', name: 5 } },
-    { type: 'command', number: 2, command: { type: 'retire-links' } },
-    { type: 'command', number: 3, command: { type: 'sync', reader: 1n } },
+    { type: 'command', commandId: 1, command: { type: 'user-event', name: 5 } },
+    { type: 'command', commandId: 2, command: { type: 'retire-links' } },
+    { type: 'command', commandId: 3, command: { type: 'sync', reader: 1n } },
     { type: 'relay', mail: { type: 'link-share', processes: [] } },
     { type: 'control', mail: { type: 'detach' } },
   ]
@@ -136,7 +136,7 @@ test('no value in any field of a command crashes the member', { skip }, async (t
   ]
   frames.sendJson(helloOf())
   for (const command of [...commands.flatMap(withEachFieldReplaced), ...addressed])
-    frames.send({ type: 'command', number: 1, command })
+    frames.send({ type: 'command', commandId: 1, command })
   await settle()
   assert.ok((await assertUnharmed()) > 0)
 })

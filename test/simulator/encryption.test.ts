@@ -31,7 +31,7 @@ for (const seed of [1, 2, 3]) {
     rounds.forEach((keys, number) => {
       for (const node of nodes) {
         world.run(world.faults.below(2_000))
-        gossips.get(node.name)?.receive({ type: 'keyring', number, keys }, world.now)
+        gossips.get(node.name)?.receive({ type: 'keyring', version: number, keys }, world.now)
       }
       world.event(nodes[number], `round-${number}`)
     })

@@ -59,7 +59,7 @@ export class Thread {
     this.worker = worker
     this.#commands = commands
     this.api = wrap<Placement>(endpointOf(commands))
-    readMail<ReplyMail>(commands, ({ number: id, reply }) => {
+    readMail<ReplyMail>(commands, ({ commandId: id, reply }) => {
       this.#hasReplied = true
       this.#asked.get(id)?.resolve(reply)
       this.#asked.delete(id)
@@ -98,10 +98,10 @@ export class Thread {
   /** Sends a command. Rejects as `call` does. */
   ask(command: Command): Promise<Reply<unknown>> {
     if (this.#death !== undefined) return Promise.reject(this.#death)
-    const mail: CommandMail = { type: 'command', number: ++this.#lastId, command }
+    const mail: CommandMail = { type: 'command', commandId: ++this.#lastId, command }
     return new Promise((resolve, reject) => {
       this.#commands.postMessage(mail)
-      this.#asked.set(mail.number, { resolve, reject })
+      this.#asked.set(mail.commandId, { resolve, reject })
     })
   }
 

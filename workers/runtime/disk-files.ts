@@ -44,7 +44,7 @@ export class DiskFiles {
   }
 
   run(operation: FileOperation): void {
-    const { path, number: id } = operation
+    const { path, operationId: id } = operation
     const last = this.#lastByPath.get(path) ?? Promise.resolve()
     const next = last.then(async () => this.#finished(id, await outcomeOf(() => this.#do(operation))))
     this.#lastByPath.set(path, next)

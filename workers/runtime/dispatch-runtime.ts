@@ -29,7 +29,9 @@ export class DispatchRuntime extends ActorRuntime<ToDispatch, DispatchCommand> {
           log: context.log,
         }),
     )
-    this.#files = new DiskFiles((number, outcome) => this.receive({ type: 'file', number, outcome }))
+    this.#files = new DiskFiles((operationId, outcome) =>
+      this.receive({ type: 'file', operationId, outcome }),
+    )
   }
 
   /** Writes and closes the files. */

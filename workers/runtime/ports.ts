@@ -179,8 +179,8 @@ function isCrashed(error: unknown): error is Crashed {
 type Listener = Parameters<Endpoint['addEventListener']>[1]
 
 /** A command, and the reply with the same number. */
-export type CommandMail = { type: 'command'; number: number; command: Command }
-export type ReplyMail = { type: 'reply'; number: number; reply: Reply<unknown> }
+export type CommandMail = { type: 'command'; commandId: number; command: Command }
+export type ReplyMail = { type: 'reply'; commandId: number; reply: Reply<unknown> }
 
 /** Calls `receive` for each mail. Messages of comlink on the same port are ignored. */
 export function readMail<Mail extends CommandMail | ReplyMail>(

@@ -102,8 +102,12 @@ export function serve(data: ThreadData, actors: Runtimes, placement = placementO
       commands.close()
     })
   }
-  readMail<CommandMail>(commands, async ({ number, command }) => {
-    commands.postMessage({ type: 'reply', number, reply: await placement.ask(command) } satisfies ReplyMail)
+  readMail<CommandMail>(commands, async ({ commandId, command }) => {
+    commands.postMessage({
+      type: 'reply',
+      commandId,
+      reply: await placement.ask(command),
+    } satisfies ReplyMail)
   })
   if (actors.dispatch !== undefined || actors.gossip !== undefined) {
     parentPort?.on('message', (mail: ToDispatch | ToRelay) => {

@@ -174,7 +174,7 @@ export class HostState {
         this.command(id, command, (reply) => {
           if (!reply.ok && command.type === 'query') attached.queries.delete(command.query)
           if (!reply.ok && command.type === 'next-pings') attached.readers.delete(command.reader)
-          send(id, { type: 'reply', number: mail.number, reply })
+          send(id, { type: 'reply', commandId: mail.commandId, reply })
         })
         break
       }
@@ -197,15 +197,15 @@ export class HostState {
   }
 
   /** A message was dropped. If it is a command with this `number`, its call is rejected. */
-  malformed(id: number, number?: number): void {
+  malformed(id: number, commandId?: number): void {
     const { send, disconnect } = this.#environment
     this.#dropped.add()
     if (!this.#attached.has(id)) return disconnect(id)
-    if (number === undefined) return
+    if (commandId === undefined) return
     const error = new InvalidArgument(
       'the host process has refused an argument that is malformed or too long',
     )
-    send(id, { type: 'reply', number, reply: { ok: false, error: serializeError(error) } })
+    send(id, { type: 'reply', commandId, reply: { ok: false, error: serializeError(error) } })
   }
 
   /** Runs a command of the process with this ID. */

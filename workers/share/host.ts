@@ -113,7 +113,7 @@ export class Host {
         clearTimeout(silent)
         if (isToHost(message)) this.#state?.receive(id, message)
         else if ('type' in message)
-          this.#state?.malformed(id, isNumberedCommand(message) ? message.number : undefined)
+          this.#state?.malformed(id, isNumberedCommand(message) ? message.commandId : undefined)
         else if (isHello(message)) this.#state?.hello(id, message)
         else {
           this.#state?.malformed(id)

@@ -95,7 +95,7 @@ export class HostLink implements Actors {
       this.#waiting.set(id, { resolve: replied, reject })
       if (
         this.#frames.send(
-          { type: 'command', number: id, command: withBooleans(command) },
+          { type: 'command', commandId: id, command: withBooleans(command) },
           TO_HOST_LIMITS.mailBytes,
         )
       )
@@ -135,8 +135,8 @@ export class HostLink implements Actors {
         this.#events.receive(mail.mail)
         break
       case 'reply':
-        this.#waiting.get(mail.number)?.resolve(mail.reply)
-        this.#waiting.delete(mail.number)
+        this.#waiting.get(mail.commandId)?.resolve(mail.reply)
+        this.#waiting.delete(mail.commandId)
         break
       case 'replica':
         this.replica = mail.replica

@@ -15,7 +15,7 @@ import type { Overrides, Tags } from './processes.ts'
 export type Readiness = 'preparing' | 'ready' | 'unable'
 
 export type ToHost =
-  | { type: 'command'; number: number; command: Command }
+  | { type: 'command'; commandId: number; command: Command }
   | { type: 'control'; mail: DeliveryControl }
   | { type: 'relay'; mail: ToRelay }
   /** Requests a heartbeat. */
@@ -40,7 +40,7 @@ export type ToAttached =
   | { type: 'begin'; self: Self; replica: Replica }
   /** `clocks`: the start of the crash memory, which changes all the time. */
   | { type: 'mail'; mail: ForAttached; clocks: Uint8Array }
-  | { type: 'reply'; number: number; reply: Reply<unknown> }
+  | { type: 'reply'; commandId: number; reply: Reply<unknown> }
   | { type: 'replica'; replica: Replica }
   | { type: 'beat' }
   /** The host process is about to exit, and asks this one to start the member's thread. */

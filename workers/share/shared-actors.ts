@@ -142,7 +142,7 @@ export class SharedActors implements Actors {
   credit(mail: DeliveryControl): void {
     if (this.#actors !== undefined) this.#actors.credit(mail)
     // Deliveries of earlier actors have the number 0.
-    else if (mail.type === 'folding' || mail.number > 0) this.#credits.set(mail.type, mail)
+    else if (mail.type === 'folding' || mail.seq > 0) this.#credits.set(mail.type, mail)
   }
 
   relay(mail: ToRelay): void {

@@ -50,7 +50,7 @@ export class EventQueue {
   readonly #sink: EventSink
   readonly #eventLoop: EventLoop
   readonly #deliveredMembers: DeliveredMembers
-  readonly #handled: (number: number) => void
+  readonly #handled: (seq: number) => void
   readonly #deliveries: EventDelivery[] = []
   /** An empty marker. Deliveries after it come from the actors that were started after a crash. */
   #restart: EventDelivery | undefined
@@ -74,7 +74,7 @@ export class EventQueue {
     sink: EventSink,
     eventLoop: EventLoop,
     deliveredMembers: DeliveredMembers,
-    handled: (number: number) => void,
+    handled: (seq: number) => void,
   ) {
     this.#sink = sink
     this.#eventLoop = eventLoop
@@ -106,7 +106,7 @@ export class EventQueue {
    * send them.
    */
   keepAcrossRestart(): void {
-    for (const delivery of this.#deliveries) delivery.number = 0
+    for (const delivery of this.#deliveries) delivery.seq = 0
     if (this.#restart === undefined) return
     // After a second crash, the events between both do not follow from those before the first. They
     // are counted as lost.
@@ -187,7 +187,7 @@ export class EventQueue {
     }
     if (delivery.told === 'all') this.#deliveredMembers.caughtUp(delivery.through)
     // Each confirmation wakes the thread of dispatch, which costs more than the delivery.
-    if (delivery.number % DELIVERIES_PER_CONFIRMATION === 0) this.#handled(delivery.number)
+    if (delivery.seq % DELIVERIES_PER_CONFIRMATION === 0) this.#handled(delivery.seq)
   }
 
   #emitNotices({ notices, lagged, folded }: EventDelivery): void {
@@ -245,7 +245,7 @@ export class EventQueue {
 export function emptyDelivery(notices: Notice[] = []): EventDelivery {
   return {
     type: 'events',
-    number: 0,
+    seq: 0,
     through: 0,
     told: 'some',
     buffers: [],

@@ -83,8 +83,8 @@ export class Listeners implements EventSink {
     this.#deliveredMembers = new DeliveredMembers(mirror)
     this.#openQueries = new OpenQueries(replies.respond, (message) => logger?.warn(message), mainThread)
     this.#resyncCauses = new ResyncCauses(mainThread, (event) => this.callListeners('resync', event))
-    this.#eventQueue = new EventQueue(this, mainThread, this.#deliveredMembers, (number) =>
-      replies.credit({ type: 'events-handled', number }),
+    this.#eventQueue = new EventQueue(this, mainThread, this.#deliveredMembers, (seq) =>
+      replies.credit({ type: 'events-handled', seq }),
     )
   }
 
@@ -115,7 +115,7 @@ export class Listeners implements EventSink {
     for (const records of changes) this.#mirror.apply(records, through)
     if (wasStale && !this.#mirror.isStale) this.#finishRestart()
     if (delivery.type === 'events') this.#eventQueue.add(delivery)
-    else this.#replies.credit({ type: 'mirror-applied', number: delivery.number })
+    else this.#replies.credit({ type: 'mirror-applied', seq: delivery.seq })
   }
 
   iterate(options: EventsOptions): EventIterator {

@@ -60,8 +60,8 @@ export class Coalescing implements EventHold, TimedPart {
   }
 
   /** The application has handled the deliveries up to this number. */
-  eventsHandled(number: number): void {
-    this.delivery.acknowledge(number)
+  eventsHandled(seq: number): void {
+    this.delivery.acknowledge(seq)
     this.wake()
   }
 

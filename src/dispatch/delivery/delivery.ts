@@ -135,8 +135,8 @@ export class Delivery {
   }
 
   /** The facade has applied the mirror updates up to this number. */
-  mirrorApplied(number: number): void {
-    this.#mirrorUpdates.acknowledge(number)
+  mirrorApplied(seq: number): void {
+    this.#mirrorUpdates.acknowledge(seq)
   }
 
   /** Folding is disallowed while a lossless iterator is open, until the queue reaches its limit. */
@@ -146,8 +146,8 @@ export class Delivery {
   }
 
   /** The application has handled the deliveries up to this number. */
-  acknowledge(number: number): void {
-    this.#handled = Math.max(this.#handled, Math.min(number, this.#sent))
+  acknowledge(seq: number): void {
+    this.#handled = Math.max(this.#handled, Math.min(seq, this.#sent))
     // Events that were folded to nothing are reported too.
     const isDue = this.waiting + this.#folded + this.#notices.size > 0
     if (isDue && this.inFlight < MAX_IN_FLIGHT) this.#release()
@@ -262,9 +262,9 @@ export class Delivery {
     const [lagged, folded, notices] = [this.#lagged, this.#folded, this.#notices.take()]
     this.#lagged = 0
     this.#folded = 0
-    const [number, through] = [this.#sent, this.#through]
+    const [seq, through] = [this.#sent, this.#through]
     const told = this.waiting + this.#eventHold.heldMembers === 0 ? 'all' : 'some'
-    this.#deliver({ type: 'events', number, through, told, buffers, runs, lagged, folded, notices })
+    this.#deliver({ type: 'events', seq, through, told, buffers, runs, lagged, folded, notices })
   }
 }
 

@@ -52,8 +52,8 @@ export class MirrorUpdates {
   }
 
   /** The facade has applied the updates up to this number. */
-  acknowledge(number: number): void {
-    this.#applied = Math.max(this.#applied, Math.min(number, this.#sent))
+  acknowledge(seq: number): void {
+    this.#applied = Math.max(this.#applied, Math.min(seq, this.#sent))
     if (this.#hasCredit && this.#through > this.#sentThrough) this.#send(this.takeAll())
   }
 
@@ -74,7 +74,7 @@ export class MirrorUpdates {
   #send(bytes: Uint8Array): void {
     this.#sent += 1
     this.#sentThrough = this.#through
-    this.#deliver({ type: 'mirror', number: this.#sent, through: this.#through, bytes })
+    this.#deliver({ type: 'mirror', seq: this.#sent, through: this.#through, bytes })
   }
 }
 

@@ -30,7 +30,7 @@ export class FileRequests {
   }
 
   read(path: string, onOutcome: OnOutcome): void {
-    this.#run({ type: 'read', number: this.#next(), path }, onOutcome)
+    this.#run({ type: 'read', operationId: this.#next(), path }, onOutcome)
   }
 
   append(
@@ -40,11 +40,11 @@ export class FileRequests {
     until: 'sync' | 'buffer',
     onOutcome: OnOutcome,
   ): void {
-    this.#run({ type: 'append', number: this.#next(), path, bytes, mode, until }, onOutcome)
+    this.#run({ type: 'append', operationId: this.#next(), path, bytes, mode, until }, onOutcome)
   }
 
   replace(path: string, bytes: Uint8Array, mode: number, onOutcome: OnOutcome): void {
-    this.#run({ type: 'replace', number: this.#next(), path, bytes, mode }, onOutcome)
+    this.#run({ type: 'replace', operationId: this.#next(), path, bytes, mode }, onOutcome)
   }
 
   /** Handles the result of an operation. */
@@ -68,7 +68,7 @@ export class FileRequests {
       })
       return
     }
-    this.#pending.set(operation.number, onOutcome)
+    this.#pending.set(operation.operationId, onOutcome)
     this.#start(operation)
   }
 }

@@ -127,7 +127,7 @@ export class OutgoingQueries implements TimedPart {
     const { name, payload, relayFactor } = request
     const flags = request.requestAck ? QUERY_FLAG.ack : 0
     const query: NewQuery = { name, payload, filters: encode(filters), flags, relayFactor, timeout }
-    this.#context.environment.gossip.send({ type: 'start-query', number: id, query })
+    this.#context.environment.gossip.send({ type: 'start-query', queryId: id, query })
   }
 
   #check({ tags }: QueryRequest): Error | undefined {
@@ -144,7 +144,7 @@ export class OutgoingQueries implements TimedPart {
   }
 
   /** Gossip has broadcast or rejected the query. */
-  onStarted({ number: queryId, outcome }: Extract<ToDispatch, { type: 'query-started' }>): void {
+  onStarted({ queryId, outcome }: Extract<ToDispatch, { type: 'query-started' }>): void {
     const { clock, members } = this.#context
     const query = this.#starting.get(queryId)
     if (query === undefined) return

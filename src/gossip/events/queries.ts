@@ -61,7 +61,7 @@ export class Queries {
       outcome instanceof Error
         ? ({ ok: false, error: serializeError(outcome) } as const)
         : ({ ok: true, value: outcome, after: 0 } as const)
-    outbox.toDispatch({ type: 'query-started', number: id, outcome: reply })
+    outbox.toDispatch({ type: 'query-started', queryId: id, outcome: reply })
   }
 
   /** The message of a local query that is still open, with memberlist's type byte. */

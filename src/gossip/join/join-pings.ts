@@ -11,21 +11,21 @@ const ANY_NAME = new Uint8Array(0)
 export class JoinPings {
   readonly #outbox: Pick<Outbox, 'toDetector'>
   readonly #pending = new BoundedMap<number, () => void>(MAX_PENDING_PINGS)
-  #lastNumber = 0
+  #lastId = 0
 
   constructor(outbox: Pick<Outbox, 'toDetector'>) {
     this.#outbox = outbox
   }
 
   send({ ip, port }: ResolvedAddress, onAck: () => void, name: Uint8Array = ANY_NAME): void {
-    const number = ++this.#lastNumber
-    this.#pending.set(number, onAck)
-    this.#outbox.toDetector({ type: 'ping', number, name, ip, port })
+    const pingId = ++this.#lastId
+    this.#pending.set(pingId, onAck)
+    this.#outbox.toDetector({ type: 'ping', pingId, name, ip, port })
   }
 
-  onAck(number: number): void {
-    const onAck = this.#pending.get(number)
-    this.#pending.delete(number)
+  onAck(pingId: number): void {
+    const onAck = this.#pending.get(pingId)
+    this.#pending.delete(pingId)
     onAck?.()
   }
 }

@@ -93,9 +93,9 @@ export class LoneDispatch {
       gossip: { send: (mail) => this.toGossip.push(mail), backlog: () => 0 },
       deliver: (news) => {
         if (news.type === 'mirror') return
-        const { buffers, number } = news
+        const { buffers, seq } = news
         for (const bytes of buffers) this.#read(bytes)
-        queueMicrotask(() => this.dispatch.receive({ type: 'events-handled', number }, this.now))
+        queueMicrotask(() => this.dispatch.receive({ type: 'events-handled', seq }, this.now))
       },
       query: (mail) => this.mail.push(mail),
       file: (operation) => this.operations.push(operation),
@@ -161,7 +161,7 @@ export class LoneDispatch {
     this.#lamportTime += 1
     const value = { id: this.#lamportTime, lamportTime: this.#lamportTime }
     const outcome = { ok: true, value, after: 0 } as const
-    this.dispatch.receive({ type: 'query-started', number: asked.number, outcome }, this.now)
+    this.dispatch.receive({ type: 'query-started', queryId: asked.queryId, outcome }, this.now)
     return this.#lamportTime
   }
 

@@ -88,7 +88,7 @@ export class LoneHost {
   command(id: number, command: Command): Reply<unknown>[] {
     const replies: Reply<unknown>[] = []
     if (id === HOST_ID) this.state.command(HOST_ID, command, (reply) => replies.push(reply))
-    else this.state.receive(id, { type: 'command', number: 1, command })
+    else this.state.receive(id, { type: 'command', commandId: 1, command })
     return replies
   }
 

@@ -199,8 +199,8 @@ class DeliveryFixture {
 
   #credit(): void {
     for (const mail of this.#toDispatch.splice(0)) {
-      if (mail.type === 'events-handled') this.gate.eventsHandled(mail.number)
-      else if (mail.type === 'mirror-applied') this.gate.delivery.mirrorApplied(mail.number)
+      if (mail.type === 'events-handled') this.gate.eventsHandled(mail.seq)
+      else if (mail.type === 'mirror-applied') this.gate.delivery.mirrorApplied(mail.seq)
       else this.gate.delivery.allowFolding(mail.isAllowed)
     }
   }

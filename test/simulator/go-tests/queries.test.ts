@@ -30,7 +30,7 @@ test('TestSerf_Query_Filter: of three members the one that is named acknowledges
 
 function asked(lone: LoneGossip, payload: Uint8Array) {
   const question: NewQuery = { name: 'x', payload, filters: null, flags: 0, relayFactor: 0, timeout: 1_000 }
-  lone.gossip.receive({ type: 'start-query', number: 1, query: question }, lone.now)
+  lone.gossip.receive({ type: 'start-query', queryId: 1, query: question }, lone.now)
   const mail = lone.toDispatch.findLast(({ type }) => type === 'query-started')
   if (mail?.type !== 'query-started') throw new Error('not asked')
   return mail.outcome

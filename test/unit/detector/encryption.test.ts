@@ -134,11 +134,11 @@ test('uses new keys at once', () => {
     return lone.packets.length > 0
   }
   assert.equal(heard(2), false)
-  lone.mail({ type: 'keyring', number: 5, keys: [keyOf(2), keyOf(1)] })
-  assert.deepEqual(lone.toGossip, [{ type: 'keyring-set', number: 5 }])
+  lone.mail({ type: 'keyring', version: 5, keys: [keyOf(2), keyOf(1)] })
+  assert.deepEqual(lone.toGossip, [{ type: 'keyring-set', version: 5 }])
   assert.equal(heard(1), true)
   assert.deepEqual(typesSent(lone, { encryptionKeys: [keyOf(2)] }), [MESSAGE.ack], 'the new first key seals')
-  lone.mail({ type: 'keyring', number: 6, keys: [keyOf(2)] })
+  lone.mail({ type: 'keyring', version: 6, keys: [keyOf(2)] })
   assert.equal(heard(1), false)
   assert.equal(heard(2), true)
 })

@@ -107,11 +107,11 @@ describe('routing', () => {
     host.command(3, respond)
     host.command(3, { type: 'sync' })
     host.reply('respond')
-    host.state.receive(3, { type: 'control', mail: { type: 'events-handled', number: 4 } })
+    host.state.receive(3, { type: 'control', mail: { type: 'events-handled', seq: 4 } })
     host.state.receive(3, { type: 'beat' })
     assert.deepEqual(host.asked, [{ ...respond, slot: 3 }, { type: 'sync' }])
-    assert.deepEqual(host.got(3, 'reply'), [{ type: 'reply', number: 1, reply: OK }])
-    assert.deepEqual(host.told.at(-1), { type: 'events-handled', number: 4, slot: 3 })
+    assert.deepEqual(host.got(3, 'reply'), [{ type: 'reply', commandId: 1, reply: OK }])
+    assert.deepEqual(host.told.at(-1), { type: 'events-handled', seq: 4, slot: 3 })
     assert.deepEqual(host.receivers('beat'), [3])
   })
 
@@ -119,7 +119,7 @@ describe('routing', () => {
     const host = new LoneHost()
     host.hello(1)
     host.crash.memory.note(1, 2, 3, 4)
-    const mirror = { type: 'mirror', number: 1, through: 1, bytes: new Uint8Array(0) } as const
+    const mirror = { type: 'mirror', seq: 1, through: 1, bytes: new Uint8Array(0) } as const
     assert.deepEqual([host.state.route(mirror), host.state.route(mirror, 1)], [false, true])
     assert.equal(host.state.route({ type: 'watchers', ip: '', wanted: [] }, 1), false)
     const clocks = new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer)

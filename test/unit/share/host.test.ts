@@ -92,7 +92,7 @@ test('a process that does not read is disconnected at 64 MiB', async (t) => {
   await served.begin('gossip', SELF)
   const socket = connect(helloOf())
   socket.isStuck = true
-  const mail = { type: 'mirror', number: 1, through: 1, bytes: new Uint8Array(33 * 1024 * 1024) } as const
+  const mail = { type: 'mirror', seq: 1, through: 1, bytes: new Uint8Array(33 * 1024 * 1024) } as const
   assert.deepEqual([host.route(mail, 1), socket.destroyed], [true, false])
   assert.deepEqual([host.route(mail, 1), socket.destroyed], [true, true])
 })

@@ -139,11 +139,11 @@ const command = union<AttachedCommand>(
 )
 
 export const isToHost = union<ToHost>('type', {
-  command: { number: count, command },
+  command: { commandId: count, command },
   control: {
     mail: union<DeliveryControl>('type', {
-      'events-handled': { number: count, slot: absent },
-      'mirror-applied': { number: count, slot: absent },
+      'events-handled': { seq: count, slot: absent },
+      'mirror-applied': { seq: count, slot: absent },
       folding: { isAllowed: flag, slot: absent },
     }),
   },
@@ -159,9 +159,9 @@ export const isToHost = union<ToHost>('type', {
 })
 
 /** A command that can get a reply, whatever it contains. */
-export const isNumberedCommand = object<{ type: 'command'; number: number }>({
+export const isNumberedCommand = object<{ type: 'command'; commandId: number }>({
   type: oneOf('command'),
-  number: count,
+  commandId: count,
 })
 
 const hello = object<Omit<Hello, 'received'> & { received: unknown }>({

@@ -26,7 +26,7 @@ function joinOf(row: number): EventDelivery {
   })
   return {
     ...REST,
-    number: 4 * row,
+    seq: 4 * row,
     through: row,
     buffers: [pack.takeShared()],
     runs: [0, 0, 1],

@@ -125,7 +125,7 @@ class Pool {
   /** The application handles all deliveries so far. */
   take(): void {
     this.isSlow = false
-    for (const { number } of this.#news.splice(0)) this.gate.eventsHandled(number)
+    for (const { seq } of this.#news.splice(0)) this.gate.eventsHandled(seq)
   }
 
   newlyHeard(): string[] {
@@ -148,10 +148,10 @@ class Pool {
         if (reader.isMember) this.mirror.set(textOf(reader.name), reader.kind)
       }
     }
-    if (news.type === 'mirror') return this.gate.delivery.mirrorApplied(news.number)
+    if (news.type === 'mirror') return this.gate.delivery.mirrorApplied(news.seq)
     this.#stage.add(news)
     if (this.isSlow) this.#news.push(news)
-    else this.gate.eventsHandled(news.number)
+    else this.gate.eventsHandled(news.seq)
   }
 
   #hear(event: ClusterEvent): void {

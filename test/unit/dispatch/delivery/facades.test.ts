@@ -122,14 +122,14 @@ test('a slow process delays no other one, and gets its events later', () => {
     for (const slot of [0, 2])
       shared.facades.control({
         type: 'events-handled',
-        number: shared.got.get(slot)?.length ?? 0,
+        seq: shared.got.get(slot)?.length ?? 0,
         slot,
       })
   }
   assert.equal(shared.heard(0).length, 101)
   assert.equal(shared.heard(2).length, 101)
   assert.equal(shared.heard(1).length, 8)
-  shared.facades.control({ type: 'events-handled', number: 8, slot: 1 })
+  shared.facades.control({ type: 'events-handled', seq: 8, slot: 1 })
   assert.deepEqual(shared.heard(1), shared.heard(2))
 })
 

@@ -51,7 +51,7 @@ function kept(keys: readonly Uint8Array[], { path = '', limit = 1_024, head = 44
     internal.receive(query)
   }
   const inForce = () => told.flatMap((mail) => (mail.type === 'keyring' ? [mail] : []))
-  const confirm = () => keeper.onKeysSet(inForce().at(-1)?.number ?? 0)
+  const confirm = () => keeper.onKeysSet(inForce().at(-1)?.version ?? 0)
   const last = (): KeyResponse | undefined => readKeyResponse(answers.at(-1) ?? new Uint8Array(0))
   return { keeper, ask, answers, last, inForce, confirm, operations, files, counters }
 }
@@ -111,8 +111,8 @@ test('changes nothing when the file cannot be written', () => {
   const { ask, last, inForce, confirm, operations, files } = kept([K1], { path: 'keys' })
   ask('install', writeKeyRequest(K2))
   assert.deepEqual(inForce(), [])
-  const [{ number }] = operations
-  files.finished(number, { ok: false, code: 'ENOSPC', message: 'no space left' })
+  const [{ operationId }] = operations
+  files.finished(operationId, { ok: false, code: 'ENOSPC', message: 'no space left' })
   assert.deepEqual(last(), no('the keyring file could not be written: no space left'))
   assert.deepEqual(inForce(), [])
   ask('install', writeKeyRequest(K2))
@@ -120,7 +120,7 @@ test('changes nothing when the file cannot be written', () => {
   assert.ok(again.type === 'replace')
   assert.equal(again.mode, 0o600)
   assert.deepEqual(JSON.parse(Buffer.from(again.bytes).toString()), [K1, K2].map(toBase64))
-  files.finished(again.number, { ok: true, bytes: new Uint8Array(0) })
+  files.finished(again.operationId, { ok: true, bytes: new Uint8Array(0) })
   confirm()
   assert.deepEqual(last(), YES)
 })

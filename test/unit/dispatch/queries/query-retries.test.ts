@@ -52,7 +52,7 @@ test('sends the same message again', () => {
     relayFactor: 0,
     timeout: 1_000,
   }
-  lone.gossip.receive({ type: 'start-query', number: 1, query: question }, lone.now)
+  lone.gossip.receive({ type: 'start-query', queryId: 1, query: question }, lone.now)
   lone.advance(0)
   lone.toDetector.length = 0
   const endpoints = [{ ip: '127.0.0.9', port: 999 }]

@@ -153,7 +153,7 @@ test('hands a queued event to gossip if new keys leave no room for it', () => {
   const member = quiet(LARGE_EVENTS)
   member.send()
   member.send(1, largestDirectPayload() - 24)
-  member.gossip.receive({ type: 'keyring', number: 1, keys: [new Uint8Array(16)] }, member.now)
+  member.gossip.receive({ type: 'keyring', version: 1, keys: [new Uint8Array(16)] }, member.now)
   member.advance(10)
   assert.equal(queued(member), 1)
 })

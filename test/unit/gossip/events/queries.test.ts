@@ -51,7 +51,7 @@ function withPeer(options: ConstructorParameters<typeof LoneGossip>[0] = {}): Lo
 }
 
 const ask = (lone: LoneGossip, query: Partial<NewQuery> = {}) => {
-  lone.gossip.receive({ type: 'start-query', number: 1, query: { ...QUESTION, ...query } }, lone.now)
+  lone.gossip.receive({ type: 'start-query', queryId: 1, query: { ...QUESTION, ...query } }, lone.now)
   const asked = lone.toDispatch.findLast((mail) => mail.type === 'query-started')
   if (asked === undefined) throw new Error('not asked')
   return asked.outcome

@@ -57,7 +57,7 @@ class JoinFixture {
     const toDetector = (mail: ToDetector): void => {
       if (mail.type !== 'ping') return
       this.pings += 1
-      this.#due.push({ at: this.now + this.ackAfter, run: () => pings.onAck(mail.number) })
+      this.#due.push({ at: this.now + this.ackAfter, run: () => pings.onAck(mail.pingId) })
     }
     const settings = { probeInterval: interval, requireNodeNames: false, confirmedBy }
     const context = { settings, clock: this, self: this.self, members }

@@ -74,14 +74,14 @@ test('refuses streams with another key or label', () => {
 test('sends new keys to the detector, and reports when both actors have them', () => {
   const lone = new LoneGossip({ encryptionKeys: [keyOf(1)] })
   const keys = [keyOf(2), keyOf(1)]
-  lone.gossip.receive({ type: 'keyring', number: 3, keys }, 0)
-  assert.deepEqual(lone.toDetector.at(-1), { type: 'keyring', number: 3, keys })
+  lone.gossip.receive({ type: 'keyring', version: 3, keys }, 0)
+  assert.deepEqual(lone.toDetector.at(-1), { type: 'keyring', version: 3, keys })
   assert.ok(!lone.toDispatch.some(({ type }) => type === 'keyring-set'))
-  lone.gossip.receive({ type: 'keyring-set', number: 3 }, 0)
-  assert.deepEqual(lone.toDispatch.at(-1), { type: 'keyring-set', number: 3 })
+  lone.gossip.receive({ type: 'keyring-set', version: 3 }, 0)
+  assert.deepEqual(lone.toDispatch.at(-1), { type: 'keyring-set', version: 3 })
   const peer = framingFor({ encryptionKeys: [keyOf(2)] })
   assert.equal(answerTo(lone, writeStream(STATE, peer), peer), 'push-pull')
-  lone.gossip.receive({ type: 'keyring', number: 4, keys: [] }, 0)
+  lone.gossip.receive({ type: 'keyring', version: 4, keys: [] }, 0)
   assert.equal(answerTo(lone, STATE, framingFor({}), 2), 'push-pull', 'no key at all: plain')
 })
 
@@ -90,7 +90,7 @@ test('drops messages that no longer fit after encryption began', () => {
   lone.command({ type: 'user-event', name: 'x', payload: new Uint8Array(1_345), coalesce: false })
   lone.command({ type: 'user-event', name: 'y', payload: new Uint8Array(100), coalesce: false })
   assert.equal(lone.stats().event_queue, 2)
-  lone.gossip.receive({ type: 'keyring', number: 1, keys: [keyOf(1)] }, 0)
+  lone.gossip.receive({ type: 'keyring', version: 1, keys: [keyOf(1)] }, 0)
   assert.equal(lone.stats().event_queue, 1)
   assert.equal(lone.stats()['drop.broadcast-too-large'], 1)
 })
