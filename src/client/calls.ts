@@ -6,14 +6,14 @@
 import { AgentUnavailable, ClientClosed } from '../errors/agent.ts'
 import { throwIfAborted } from '../options/checks.ts'
 import { onAbort } from '../util/abort-signals.ts'
+import type { AgentConnection, CheckedSession, Timers } from './agent-connection.ts'
 import { errorOf } from './agent-session.ts'
-import type { AgentLink, CheckedSession, Timers } from './link.ts'
 
 /** Further calls reject immediately. */
 const MAX_WAITING_CALLS = 16_384
 
 export interface CallsContext<Opened extends CheckedSession> extends Pick<Timers, 'schedule'> {
-  readonly link: Pick<AgentLink<Opened>, 'whenOpen'>
+  readonly connection: Pick<AgentConnection<Opened>, 'whenOpen'>
   /** The agent's address, for errors. */
   readonly address: string
   /** The timeout of a call in milliseconds, including the wait for a connection. */
@@ -47,7 +47,7 @@ export class Calls<Opened extends CheckedSession> {
     run: (session: Opened, over: AbortSignal) => Promise<Value>,
     signal?: AbortSignal,
   ): Promise<Value> {
-    const { link, address, timeout, schedule, waits, failure } = this.#context
+    const { connection, address, timeout, schedule, waits, failure } = this.#context
     this.assertOpen(call)
     throwIfAborted(call, signal)
     if (this.#waiting.size >= MAX_WAITING_CALLS)
@@ -67,7 +67,7 @@ export class Calls<Opened extends CheckedSession> {
     try {
       return await new Promise((resolve, reject) => {
         over.signal.addEventListener('abort', () => reject(over.signal.reason), { once: true })
-        cancelWait = link.whenOpen((session) => run(session, over.signal).then(resolve, reject))
+        cancelWait = connection.whenOpen((session) => run(session, over.signal).then(resolve, reject))
       })
     } catch (error) {
       throw over.signal.aborted ? error : errorOf(call, address, error)

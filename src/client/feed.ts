@@ -9,9 +9,9 @@
 import type { RpcMember, StreamRecord, U64 } from '../agent/rpc/records.ts'
 import { isMemberEventType } from '../mail/event-records.ts'
 import { withMethods } from '../mail/payload.ts'
+import type { CheckedSession } from './agent-connection.ts'
 import type { AgentSession } from './agent-session.ts'
 import type { ClientEvent, QueryEvent } from './event-types.ts'
-import type { CheckedSession } from './link.ts'
 import { MemberList } from './members.ts'
 
 /**

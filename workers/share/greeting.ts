@@ -9,20 +9,20 @@ import { printable } from '../../src/util/printable.ts'
 import { isFromHost, isHelloResponse, TO_ATTACHED_LIMITS } from './checks/to-attached.ts'
 import { Frames } from './frames.ts'
 import type { Hello, MemberState } from './handshake.ts'
-import { HostLink, type LinkEvents } from './link.ts'
+import { HostConnection, type HostConnectionEvents } from './host-connection.ts'
 import type { ToHost } from './mail.ts'
 import type { Claimant } from './rendezvous.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000
 
-export interface GreetingEvents extends LinkEvents {
+export interface GreetingEvents extends HostConnectionEvents {
   hello(): Hello
   /** This process cannot attach yet. `self` is undefined if the host process does not send it. */
   wait(reason: string, self?: Self): void
   /** The host process has closed the member, and no attached process takes it over. */
   vacant(member: MemberState): void
-  /** Called before any message of the link. */
-  attached(link: HostLink): void
+  /** Called before any message of the connection. */
+  attached(connection: HostConnection): void
 }
 
 export class Greeting {
@@ -30,7 +30,7 @@ export class Greeting {
   readonly result: Promise<boolean>
   readonly #frames: Frames<ToHost>
   readonly #events: GreetingEvents
-  #link: HostLink | undefined
+  #connection: HostConnection | undefined
 
   constructor({ pid, socket: path }: Pick<Claimant, 'pid' | 'socket'>, events: GreetingEvents) {
     const socket = connect(path)
@@ -46,13 +46,14 @@ export class Greeting {
     const receive = (message: object) => {
       clearTimeout(timer)
       if (isFromHost(message)) {
-        if (this.#link !== undefined && message.type !== 'begin') return this.#link.receive(message)
-        if (this.#link !== undefined || message.type !== 'begin') return malformed()
-        this.#link = new HostLink(pid, this.#frames, message, events)
-        events.attached(this.#link)
+        if (this.#connection !== undefined && message.type !== 'begin')
+          return this.#connection.receive(message)
+        if (this.#connection !== undefined || message.type !== 'begin') return malformed()
+        this.#connection = new HostConnection(pid, this.#frames, message, events)
+        events.attached(this.#connection)
         return resolve(true)
       }
-      if (this.#link !== undefined || !isHelloResponse(message)) return malformed()
+      if (this.#connection !== undefined || !isHelloResponse(message)) return malformed()
       if (message.state === 'welcome') return
       if (message.state === 'wait') return events.wait(printable(message.reason), message.self)
       socket.destroy()
@@ -72,10 +73,10 @@ export class Greeting {
 
   /** Sends the current tags of this process. */
   repeat(): void {
-    if (this.#link === undefined) this.#frames.sendJson(this.#events.hello())
+    if (this.#connection === undefined) this.#frames.sendJson(this.#events.hello())
   }
 
   abort(): void {
-    if (this.#link === undefined) void this.#frames.end({ type: 'goodbye' })
+    if (this.#connection === undefined) void this.#frames.end({ type: 'goodbye' })
   }
 }

@@ -10,7 +10,7 @@ import { messageOf } from '../../src/util/error-text.ts'
 import type { Supervisor } from '../main-thread/supervisor.ts'
 import { Election, HEAD_START_MS } from './election.ts'
 import { Greeting, type GreetingEvents } from './greeting.ts'
-import type { HostLink } from './link.ts'
+import type { HostConnection } from './host-connection.ts'
 import { isAddressInUse } from './local-server.ts'
 import { replicaOf } from './member-state.ts'
 import { BEAT_INTERVAL_MS, type Claimant, type Rendezvous } from './rendezvous.ts'
@@ -53,7 +53,7 @@ export class Search {
    * Resolves after `attached` or `hosting`, or after `stop()`. `successor`: the process that the
    * previous host process has chosen.
    */
-  async find(inherited?: Inheritance, successor?: HostLink['successor']): Promise<void> {
+  async find(inherited?: Inheritance, successor?: HostConnection['successor']): Promise<void> {
     const { rendezvous } = this.#context
     const startedAt = performance.now()
     this.#inherited = inherited
@@ -132,41 +132,41 @@ export class Search {
         this.#dismiss()
         context.wait(reason, self)
       },
-      attached: (link) => {
+      attached: (connection) => {
         this.#dismiss()
-        context.attached(link)
+        context.attached(connection)
       },
       vacant: (member) => {
         const { knownMembers = new Uint8Array(0), userEvents } = this.#inherited ?? {}
         const { self, seeds } = member
         this.#inherited = { self, seeds, replica: replicaOf(member), knownMembers, userEvents }
       },
-      prepare: (link) => void this.#prepare(link),
+      prepare: (connection) => void this.#prepare(connection),
       dismiss: () => this.#dismiss(),
     })
     return this.#greeting.result
   }
 
-  async #prepare(link: HostLink): Promise<void> {
+  async #prepare(connection: HostConnection): Promise<void> {
     const { settings, actorEvents, rendezvous, hasLeft } = this.#context
-    if (this.#isStopped || hasLeft()) return link.report('unable')
-    link.report('preparing')
-    const prepared = new PreparedThread(settings, actorEvents, link.replica.memory)
+    if (this.#isStopped || hasLeft()) return connection.report('unable')
+    connection.report('preparing')
+    const prepared = new PreparedThread(settings, actorEvents, connection.replica.memory)
     this.#prepared = prepared
-    const timer = setInterval(() => link.report('preparing'), BEAT_INTERVAL_MS)
+    const timer = setInterval(() => connection.report('preparing'), BEAT_INTERVAL_MS)
     const hasStarted = await prepared.started
     clearInterval(timer)
     // Once the member is closed, the election decides about claims.
-    if (prepared !== this.#prepared || link.isClosed) return
+    if (prepared !== this.#prepared || connection.isClosed) return
     try {
       if (!hasStarted) throw new ActorExited('gossip')
       // The claim keeps new processes from starting another member during the hand-over.
-      await rendezvous.claim(this.#portOf(link.self.bindPort))
-      link.report('ready')
+      await rendezvous.claim(this.#portOf(connection.self.bindPort))
+      connection.report('ready')
     } catch {
       this.#dismiss()
       this.#election.failed(performance.now())
-      link.report('unable')
+      connection.report('unable')
     }
   }
 

@@ -21,8 +21,8 @@ import { AcceptedEvents, isAcceptedEvent } from './accepted-events.ts'
 import { CallQueue, type QueuedCall } from './call-queue.ts'
 import { DroppedMessages } from './dropped.ts'
 import { BUILD, type Hello, PROTOCOL } from './handshake.ts'
+import { HostConnection, HostMoved, SILENCE_MS } from './host-connection.ts'
 import { Lifeline, removeLifeline } from './lifeline.ts'
-import { HostLink, HostMoved, SILENCE_MS } from './link.ts'
 import type { TagsSet } from './mail.ts'
 import { ReceivedEvents } from './received-events.ts'
 import { IS_WINDOWS, Rendezvous } from './rendezvous.ts'
@@ -57,7 +57,7 @@ export class SharedActors implements Actors {
   readonly #credits = new Map<DeliveryControl['type'], DeliveryControl>()
   /** Mail of the links that these actors have accepted already. */
   #relayed: ToRelay[] = []
-  #actors: HostLink | Supervisor | undefined
+  #actors: HostConnection | Supervisor | undefined
   /** Undefined until this process attaches for the first time. */
   #received: ReceivedEvents | undefined
   #searching: Promise<void> = Promise.resolve()
@@ -106,9 +106,11 @@ export class SharedActors implements Actors {
       hello: () => this.#hello(),
       wait: (reason, self) => this.#wait(reason, self),
       hosting: (supervisor) => this.#found(supervisor),
-      attached: (link) => {
-        this.#received ??= new ReceivedEvents(link.replica.memory, CLOCK, () => events.eventPosition?.())
-        this.#found(link)
+      attached: (connection) => {
+        this.#received ??= new ReceivedEvents(connection.replica.memory, CLOCK, () =>
+          events.eventPosition?.(),
+        )
+        this.#found(connection)
       },
       receive: (mail) => {
         if (mail.type === 'events') this.#received?.add(mail)
@@ -119,7 +121,7 @@ export class SharedActors implements Actors {
         this.#show(error === undefined ? this.#memberConnection : 'isolated')
       },
       malformed: () => this.#dropped.add(),
-      lost: (link) => this.#lost(link),
+      lost: (connection) => this.#lost(connection),
     })
   }
 
@@ -160,7 +162,7 @@ export class SharedActors implements Actors {
     await Promise.all([this.#search.stop(), this.#searching])
     const actors = this.#actors
     const rendezvous = this.#rendezvous
-    const isHost = actors !== undefined && !(actors instanceof HostLink)
+    const isHost = actors !== undefined && !(actors instanceof HostConnection)
     // The claim must not keep the next host process from starting, and Windows has only one.
     if (isHost && (await actors.handOver(() => rendezvous.served(SUCCESSOR_TIMEOUT_MS)))) rendezvous.release()
     await actors?.shutdown(isRestart)
@@ -183,7 +185,7 @@ export class SharedActors implements Actors {
     const actors = this.#end === undefined ? this.#actors : undefined
     // The host process writes its files when it exits, which may be now.
     const isLocal = actors === undefined ? this.#waiting !== undefined || this.#hasLeft : false
-    const isLastSync = command.type === 'sync' && this.#hasLeft && actors instanceof HostLink
+    const isLastSync = command.type === 'sync' && this.#hasLeft && actors instanceof HostConnection
     const reply = isLocal || isLastSync ? replyWhileWaiting(command, this.#settings) : undefined
     if (reply !== undefined) return this.#settle(call, reply)
     if (this.#end !== undefined) return call.reject(this.#end)
@@ -207,7 +209,7 @@ export class SharedActors implements Actors {
       if (this.#waiting !== undefined) this.#giveUp(new ClusterLeft('share'))
     }
     if (reply.ok && isAcceptedEvent(reply.value)) {
-      if (this.#actors instanceof HostLink) this.#accepted.add(reply.value, performance.now())
+      if (this.#actors instanceof HostConnection) this.#accepted.add(reply.value, performance.now())
       return resolve({ ...reply, value: { lamportTime: reply.value.lamportTime } })
     }
     if (!reply.ok || !isTagsSet(reply.value)) return resolve(reply)
@@ -282,7 +284,7 @@ export class SharedActors implements Actors {
     this.#sendQueued()
   }
 
-  #found(actors: HostLink | Supervisor): void {
+  #found(actors: HostConnection | Supervisor): void {
     this.#actors = actors
     if (this.#waiting !== undefined) {
       if (this.#connection === 'joining') this.#holdsEventsUntil = performance.now() + JOIN_TIMEOUT_MS
@@ -296,7 +298,7 @@ export class SharedActors implements Actors {
       actors.ask({ type: 'resend-events', events: this.#accepted.all }).catch(() => undefined)
       this.#events.restarted(this.#death)
       // A named pipe leaves no file behind that shows the crash.
-      if (IS_WINDOWS && !(actors instanceof HostLink))
+      if (IS_WINDOWS && !(actors instanceof HostConnection))
         this.#events.receive({ type: 'process-crashed', lifeline: '' })
     }
     this.#death = undefined
@@ -313,22 +315,22 @@ export class SharedActors implements Actors {
     this.#started = undefined
   }
 
-  #lost(link: HostLink): void {
+  #lost(connection: HostConnection): void {
     this.#actors = undefined
     if (this.#end !== undefined) return
-    if (link.successor === undefined && !this.#hasLeft) {
-      const { death } = link
+    if (connection.successor === undefined && !this.#hasLeft) {
+      const { death } = connection
       this.#death = death
       if (this.#events.crashed(death) === 'end') return this.#giveUp(death)
     }
-    const { self, replica } = link
+    const { self, replica } = connection
     const knownMembers = this.#events.knownMembers()
     this.#relayed = []
     const inherited: Inheritance = { self, replica, knownMembers, seeds: [], userEvents: this.#received }
     this.#searchedSince = performance.now()
     this.#startTimer()
     this.#searching = this.#searching
-      .then(() => this.#search.find(inherited, link.successor))
+      .then(() => this.#search.find(inherited, connection.successor))
       .catch((error: unknown) => this.#giveUp(error))
   }
 

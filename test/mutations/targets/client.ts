@@ -17,7 +17,7 @@ export const TARGETS: readonly Target[] = [
   { source: 'src/util/async-queue.ts', tests: ['test/unit/util/async-queue.test.ts'] },
   { source: 'src/client/feed.ts', tests },
   { source: 'src/client/keys.ts', tests },
-  { source: 'src/client/link.ts', tests },
+  { source: 'src/client/agent-connection.ts', tests },
   { source: 'src/client/member.ts', tests },
   { source: 'src/client/members.ts', tests },
   {
@@ -33,9 +33,9 @@ export const TARGETS: readonly Target[] = [
 export const BUGS: readonly UnitBug[] = [
   {
     name: 'the backoff of a client is never reset',
-    source: 'src/client/link.ts',
+    source: 'src/client/agent-connection.ts',
     changes: [['>= STABLE_SESSION_MS) this.#backoff.reset()', '< 0) this.#backoff.reset()']],
-    test: 'test/unit/client/link.test.ts',
+    test: 'test/unit/client/agent-connection.test.ts',
   },
   {
     name: 'a call that has timed out is sent after the reconnect',

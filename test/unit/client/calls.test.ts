@@ -2,19 +2,19 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
+import type { CheckedSession } from '../../../src/client/agent-connection.ts'
 import { Calls } from '../../../src/client/calls.ts'
-import type { CheckedSession } from '../../../src/client/link.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
 const session: CheckedSession = { check: async () => undefined, close: () => undefined }
 
-/** Calls whose link is down until `reconnect()`. */
+/** Calls whose connection is down until `reconnect()`. */
 function setUp() {
   const timers = new VirtualTimers()
   const queued = new Set<(session: CheckedSession) => void>()
   const log: unknown[] = []
   const calls = new Calls<CheckedSession>({
-    link: {
+    connection: {
       whenOpen: (use) => {
         queued.add(use)
         return () => queued.delete(use)
@@ -32,7 +32,7 @@ function setUp() {
   return { calls, timers, log, reconnect }
 }
 
-test('never sends a call that has timed out while the link was down', async () => {
+test('never sends a call that has timed out while the connection was down', async () => {
   const { calls, timers, reconnect } = setUp()
   let runs = 0
   const call = calls.make('userEvent', async () => runs++)

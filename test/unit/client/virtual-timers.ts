@@ -1,5 +1,5 @@
 /** A clock that runs only in `pass`. */
-import type { Timers } from '../../../src/client/link.ts'
+import type { Timers } from '../../../src/client/agent-connection.ts'
 
 /** Lets all promises settle that need no time. */
 export const settled = (): Promise<void> => new Promise(setImmediate)

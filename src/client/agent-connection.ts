@@ -34,7 +34,7 @@ export interface Timers {
   schedule(ms: number, run: () => void): () => void
 }
 
-export interface AgentLinkContext<Opened extends CheckedSession> extends Timers {
+export interface AgentConnectionContext<Opened extends CheckedSession> extends Timers {
   /** The timeout for the first session, in milliseconds. */
   readonly timeout: number
   /**
@@ -53,8 +53,8 @@ export interface AgentLinkContext<Opened extends CheckedSession> extends Timers 
   random(): number
 }
 
-export class AgentLink<Opened extends CheckedSession> {
-  readonly #context: AgentLinkContext<Opened>
+export class AgentConnection<Opened extends CheckedSession> {
+  readonly #context: AgentConnectionContext<Opened>
   readonly #waiting = new Set<(session: Opened) => void>()
   #session: Opened | undefined
   #openedAt = 0
@@ -64,7 +64,7 @@ export class AgentLink<Opened extends CheckedSession> {
   /** Cancels the next attempt, or the next check. */
   #cancel: () => void = () => undefined
 
-  constructor(context: AgentLinkContext<Opened>) {
+  constructor(context: AgentConnectionContext<Opened>) {
     this.#context = context
   }
 

@@ -1,7 +1,7 @@
 /** The lasting connection of a client, in virtual time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AgentLink, type CheckedSession } from '../../../src/client/link.ts'
+import { AgentConnection, type CheckedSession } from '../../../src/client/agent-connection.ts'
 import { messageOf } from '../../../src/util/error-text.ts'
 import { VirtualTimers } from './virtual-timers.ts'
 
@@ -17,7 +17,7 @@ class Bench {
   finishOpening: () => void = () => undefined
   finishCheck: () => void = () => undefined
   onLost: () => void = () => undefined
-  readonly link = new AgentLink<CheckedSession>({
+  readonly connection = new AgentConnection<CheckedSession>({
     timeout: 10_000,
     now: this.#timers.now,
     schedule: this.#timers.schedule,
@@ -64,15 +64,15 @@ class Bench {
 
 test('reconnects with backoff, and passes the session to waiting calls', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   await bench.pass(60_000)
   assert.deepEqual(bench.take(), ['0 tries', '0 opened'])
   bench.state = 'down'
   bench.end(new Error('reset'))
   const got: string[] = []
-  bench.link.whenOpen(() => got.push('one'))
-  const cancel = bench.link.whenOpen(() => got.push('two'))
-  assert.ok(!bench.link.isOpen)
+  bench.connection.whenOpen(() => got.push('one'))
+  const cancel = bench.connection.whenOpen(() => got.push('two'))
+  assert.ok(!bench.connection.isOpen)
   await bench.pass(16_300)
   const tries = ['60100', '60300', '60700', '61500', '63100', '66300', '71300', '76300']
   assert.deepEqual(bench.take(), ['60000 closes', '60000 lost: reset', ...tries.map((at) => `${at} tries`)])
@@ -81,25 +81,25 @@ test('reconnects with backoff, and passes the session to waiting calls', async (
   await bench.pass(5_000)
   assert.deepEqual(bench.take(), ['81300 tries', '81300 opened'])
   assert.deepEqual(got, ['one'])
-  bench.link.close()
+  bench.connection.close()
 })
 
 test('does not ask an agent all the time that hangs up on every client', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   let count = 0
   for (let second = 0; second < 60; second++) {
-    if (bench.link.isOpen) bench.end(new Error('hung up'))
+    if (bench.connection.isOpen) bench.end(new Error('hung up'))
     await bench.pass(1_000)
     count += bench.take().filter((line) => line.endsWith('tries')).length
   }
   assert.ok(count > 10 && count < 20, `${count} attempts in a minute`)
-  bench.link.close()
+  bench.connection.close()
 })
 
 test('gives up a session that does not answer', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   bench.state = 'hung'
   await bench.pass(20_000)
   const [, , ...rest] = bench.take()
@@ -107,13 +107,13 @@ test('gives up a session that does not answer', async () => {
   bench.state = 'up'
   await bench.pass(100)
   assert.deepEqual(bench.take(), ['20100 tries', '20100 opened'])
-  bench.link.close()
+  bench.connection.close()
 })
 
 test('waits for an agent that starts at the same time, until its time is up', async () => {
   const bench = new Bench()
   bench.state = 'down'
-  const started = bench.link.start()
+  const started = bench.connection.start()
   await bench.pass(1_000)
   bench.state = 'up'
   await bench.pass(1_000)
@@ -122,7 +122,7 @@ test('waits for an agent that starts at the same time, until its time is up', as
 
   const late = new Bench()
   late.state = 'down'
-  const failed = assert.rejects(late.link.start(), { message: 'down' })
+  const failed = assert.rejects(late.connection.start(), { message: 'down' })
   await late.pass(10_000)
   await failed
   assert.equal(late.timers, 0)
@@ -131,17 +131,17 @@ test('waits for an agent that starts at the same time, until its time is up', as
 test('does not try again what the agent refuses', async () => {
   const bench = new Bench()
   bench.state = 'refusing'
-  await assert.rejects(bench.link.start(), { message: 'refusing' })
+  await assert.rejects(bench.connection.start(), { message: 'refusing' })
   assert.deepEqual(bench.take(), ['0 tries'])
 })
 
 test('leaves no timer when it is closed', async () => {
   for (const state of ['up', 'down'] as const) {
     const bench = new Bench()
-    await bench.link.start()
+    await bench.connection.start()
     bench.state = state
     if (state === 'down') bench.end(new Error('reset'))
-    bench.link.close()
+    bench.connection.close()
     assert.equal(bench.timers, 0)
     await bench.pass(60_000)
     assert.ok(!bench.log.includes('60000 tries'))
@@ -150,7 +150,7 @@ test('leaves no timer when it is closed', async () => {
 
 test('resets its backoff after a session that has lasted', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   bench.state = 'down'
   bench.end(new Error('reset'))
   await bench.pass(20_000)
@@ -158,14 +158,14 @@ test('resets its backoff after a session that has lasted', async () => {
   await bench.pass(60_000)
   bench.end(new Error('reset'))
   await bench.pass(100)
-  assert.ok(bench.link.isOpen)
+  assert.ok(bench.connection.isOpen)
 })
 
 test('uses an open session immediately, and only once', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   let uses = 0
-  bench.link.whenOpen(() => uses++)
+  bench.connection.whenOpen(() => uses++)
   assert.equal(uses, 1)
   bench.end(new Error('reset'))
   await bench.pass(1_000)
@@ -175,7 +175,7 @@ test('uses an open session immediately, and only once', async () => {
 test('rejects with the last real error when the timeout interrupts an attempt', async () => {
   const bench = new Bench()
   bench.state = 'down'
-  const failed = assert.rejects(bench.link.start(), { message: 'down' })
+  const failed = assert.rejects(bench.connection.start(), { message: 'down' })
   await bench.pass(1_000)
   bench.state = 'slow'
   await bench.pass(9_000)
@@ -185,16 +185,16 @@ test('rejects with the last real error when the timeout interrupts an attempt', 
 
 test('counts a session that ends while it is opened as a failed attempt', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   bench.state = 'brief'
   bench.end(new Error('reset'))
   await bench.pass(100)
-  assert.deepEqual([bench.link.isOpen, bench.failures], [false, ['brief']])
+  assert.deepEqual([bench.connection.isOpen, bench.failures], [false, ['brief']])
 })
 
 test('ignores the late response and the late end of a session that it has given up', async () => {
   const bench = new Bench()
-  await bench.link.start()
+  await bench.connection.start()
   const endOfFirst = bench.end
   bench.state = 'hung'
   await bench.pass(20_000)
@@ -202,13 +202,13 @@ test('ignores the late response and the late end of a session that it has given 
   bench.finishCheck()
   await bench.pass(100)
   endOfFirst(new Error('late'))
-  assert.deepEqual([bench.link.isOpen, bench.timers], [true, 1])
+  assert.deepEqual([bench.connection.isOpen, bench.timers], [true, 1])
 })
 
 test('does not reconnect when a listener of the loss closes it', async () => {
   const bench = new Bench()
-  await bench.link.start()
-  bench.onLost = () => bench.link.close()
+  await bench.connection.start()
+  bench.onLost = () => bench.connection.close()
   bench.end(new Error('reset'))
   assert.equal(bench.timers, 0)
 })
@@ -216,13 +216,13 @@ test('does not reconnect when a listener of the loss closes it', async () => {
 test('ends an attempt that is in flight when it is closed', async () => {
   for (const hasSucceeded of [false, true]) {
     const bench = new Bench()
-    await bench.link.start()
+    await bench.connection.start()
     bench.state = 'slow'
     bench.end(new Error('reset'))
     await bench.pass(100)
     bench.take()
     if (hasSucceeded) bench.finishOpening()
-    bench.link.close()
+    bench.connection.close()
     await bench.pass(0)
     assert.deepEqual(
       [bench.take(), bench.timers, bench.failures],
