@@ -3,13 +3,13 @@
  *
  * A missing event is left to gossip for a moment and then requested once. If it does not arrive,
  * either a packet was lost or the peer is merely slow, and repeating the request would add to an
- * overload. So a probe follows, whose response carries no events. Responses keep their order, so
- * anything that is still missing when a probe returns was lost, and is requested again.
+ * overload. So a poll follows, whose response carries no events. Responses keep their order, so
+ * anything that is still missing when a poll returns was lost, and is requested again.
  *
- *     request 5-8 ........ probe .... probe ........ response to a probe, request 5-8
+ *     request 5-8 ........ poll .... poll ........ response to a poll, request 5-8
  *
  * On a lossy network this takes two consecutive round trips, which rarely both succeed. Once a
- * probe has shown loss, a small request is therefore repeated with each further probe.
+ * poll has shown loss, a small request is therefore repeated with each further poll.
  *
  * Each missing event has its own deadline, counted from when it was detected. Timing out one after
  * another, the gaps of a long partition would take hours.
@@ -21,12 +21,12 @@ import type { SenderStream } from './sender-stream.ts'
 const HOLD_MS = 80
 /** A shorter hold once this many later events are waiting behind the gap. */
 const OVERTAKEN = { by: 8, holdMs: 50 }
-/** The delay before a probe. It doubles after `PROBES_BEFORE_BACKOFF` probes without a response. */
-const PROBE_AFTER_MS = 100
-const PROBES_BEFORE_BACKOFF = 4
-const MAX_PROBE_AFTER_MS = 1_600
-/** On a lossy network, silence means lost probes, and a long backoff would leave too few attempts. */
-const MAX_LOSSY_PROBE_AFTER_MS = 200
+/** The delay before a poll. It doubles after `POLLS_BEFORE_BACKOFF` polls without a response. */
+const POLL_AFTER_MS = 100
+const POLLS_BEFORE_BACKOFF = 4
+const MAX_POLL_AFTER_MS = 1_600
+/** On a lossy network, silence means lost polls, and a long backoff would leave too few attempts. */
+const MAX_LOSSY_POLL_AFTER_MS = 200
 /** The time between two requests for different events. */
 const PACE_MS = 20
 /** After this time, the missing events count as lost. */
@@ -46,8 +46,8 @@ const DEADLINE_BATCH_MS = 10
 const MAX_IN_FLIGHT = 512
 /** Ranges in a request, so that it fits in a packet. */
 const MAX_RANGES = 200
-/** Probes whose response is still accepted. Beyond this, the oldest is evicted. */
-const MAX_PROBES = 24
+/** Polls whose response is still accepted. Beyond this, the oldest is evicted. */
+const MAX_POLLS = 24
 /** One slow response must not delay all repair for long. */
 const MAX_ROUND_TRIP_MS = 2_000
 /** The smoothing weight of a round trip below the estimate. A longer one counts fully. */
@@ -63,11 +63,11 @@ export interface Route {
 
 /** What the gaps of all streams share. */
 export interface RepairLink {
-  /** The recent round-trip time of probes. It grows when members are overloaded. */
+  /** The recent round-trip time of polls. It grows when members are overloaded. */
   roundTripMs: number
 }
 
-interface Probe {
+interface Poll {
   readonly id: number
   readonly route: Route
   readonly sentAt: number
@@ -78,9 +78,9 @@ interface Probe {
 export class EventGap {
   /** Where requests go; undefined for directly to the sender. */
   route: Route | undefined
-  /** Rounds of probes since the last response. */
-  silentProbes = 0
-  /** Whether the response to a probe has shown that a request or its response was lost. */
+  /** Rounds of polls since the last response. */
+  silentPolls = 0
+  /** Whether the response to a poll has shown that a request or its response was lost. */
   hasSeenLoss = false
   readonly #stream: SenderStream
   readonly #link: RepairLink
@@ -91,8 +91,8 @@ export class EventGap {
   #requestedUntil = 0
   #hasNewHoles = false
   #requestAt = 0
-  #probeAt = 0
-  #probes: Probe[] = []
+  #pollAt = 0
+  #polls: Poll[] = []
   #extendedUntil = Number.NEGATIVE_INFINITY
 
   constructor(stream: SenderStream, link: RepairLink) {
@@ -110,13 +110,13 @@ export class EventGap {
     else this.#detected.push({ seq, at: now })
   }
 
-  /** When `expiredUntil`, `request` or `probe` may return something. */
+  /** When `expiredUntil`, `request` or `poll` may return something. */
   get wakeAt(): number {
     const waiting = this.#detected.at(this.#due)
     const { next } = this.#stream
     return Math.min(
       this.#expiresAt,
-      this.#nextProbeAt,
+      this.#nextPollAt,
       next > 0 && waiting !== undefined ? waiting.at + this.#holdMs : Number.POSITIVE_INFINITY,
       this.#dueUntil > Math.max(this.#requestedUntil, next - 1) ? this.#requestAt : Number.POSITIVE_INFINITY,
     )
@@ -139,7 +139,7 @@ export class EventGap {
       this.#due += 1
     const first = Math.max(next, this.#requestedUntil + 1)
     if (now < this.#requestAt || this.#dueUntil < first) return []
-    if (!this.#isWaitingForResponse) this.#probeAt = now + this.#probeAfterMs
+    if (!this.#isWaitingForResponse) this.#pollAt = now + this.#pollAfterMs
     this.#requestAt = now + PACE_MS
     const { ranges, end } = this.#missing(first, this.#dueUntil, MAX_IN_FLIGHT - this.#inFlight)
     this.#requestedUntil = end - 1
@@ -149,51 +149,51 @@ export class EventGap {
   }
 
   /**
-   * The events to name in a round of probes, if one is due. While the start of the stream is
-   * unknown, probes ask for it.
+   * The events to name in a round of polls, if one is due. While the start of the stream is
+   * unknown, polls ask for it.
    */
-  probe(now: number): number[] {
-    if (now < this.#nextProbeAt) return []
+  poll(now: number): number[] {
+    if (now < this.#nextPollAt) return []
     const { next, newest } = this.#stream
-    this.silentProbes += 1
-    this.#probeAt = now + this.#probeAfterMs
+    this.silentPolls += 1
+    this.#pollAt = now + this.#pollAfterMs
     return next === 0 ? [newest, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
   }
 
-  onProbeSent(id: number, route: Route, now: number): void {
-    this.#probes.push({ id, route, sentAt: now, covers: this.#requestedUntil })
-    if (this.#probes.length > MAX_PROBES) this.#probes.shift()
+  onPollSent(id: number, route: Route, now: number): void {
+    this.#polls.push({ id, route, sentAt: now, covers: this.#requestedUntil })
+    if (this.#polls.length > MAX_POLLS) this.#polls.shift()
   }
 
-  /** Returns the events that the response to a probe shows to be lost. */
-  onProbeResponse(id: number, now: number): number[] {
-    const probe = this.#probes.find((one) => one.id === id)
-    if (probe === undefined) return []
+  /** Returns the events that the response to a poll shows to be lost. */
+  onPollResponse(id: number, now: number): number[] {
+    const poll = this.#polls.find((one) => one.id === id)
+    if (poll === undefined) return []
     const link = this.#link
-    const sample = Math.min(MAX_ROUND_TRIP_MS, now - probe.sentAt)
+    const sample = Math.min(MAX_ROUND_TRIP_MS, now - poll.sentAt)
     link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
     // Only the sender's response fixes an open start, and that ends this gap.
     if (this.#stream.next === 0) return []
-    this.silentProbes = 0
-    const lost = this.#missing(this.#stream.next, probe.covers, MAX_IN_FLIGHT).ranges
+    this.silentPolls = 0
+    const lost = this.#missing(this.#stream.next, poll.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
-    for (const one of this.#probes) one.covers = 0
-    this.route = probe.route
+    for (const one of this.#polls) one.covers = 0
+    this.route = poll.route
     this.hasSeenLoss = true
-    this.#probeAt = now + this.#probeAfterMs
+    this.#pollAt = now + this.#pollAfterMs
     return lost
   }
 
   /** A response has brought events. */
   onEvents(now: number): void {
     this.#extendedUntil = now + RESPONDING_MS
-    this.silentProbes = 0
-    this.#probeAt = now + this.#probeAfterMs
+    this.silentPolls = 0
+    this.#pollAt = now + this.#pollAfterMs
   }
 
-  /** Postpones the timeout until after the next two probes. */
+  /** Postpones the timeout until after the next two polls. */
   postpone(): void {
-    this.#extendedUntil = this.#probeAt + SHORT_TIMEOUT_MS
+    this.#extendedUntil = this.#pollAt + SHORT_TIMEOUT_MS
   }
 
   /** Also true while the start of the stream is unknown. */
@@ -201,8 +201,8 @@ export class EventGap {
     return this.#requestedUntil >= this.#stream.next
   }
 
-  get #nextProbeAt(): number {
-    return this.#isWaitingForResponse ? this.#probeAt : Number.POSITIVE_INFINITY
+  get #nextPollAt(): number {
+    return this.#isWaitingForResponse ? this.#pollAt : Number.POSITIVE_INFINITY
   }
 
   get #inFlight(): number {
@@ -221,10 +221,10 @@ export class EventGap {
     return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
   }
 
-  get #probeAfterMs(): number {
-    const failures = Math.max(0, this.silentProbes - PROBES_BEFORE_BACKOFF)
-    const maxMs = this.#isLossy ? MAX_LOSSY_PROBE_AFTER_MS : MAX_PROBE_AFTER_MS
-    return backoffDelay(failures, PROBE_AFTER_MS, maxMs) + this.#link.roundTripMs
+  get #pollAfterMs(): number {
+    const failures = Math.max(0, this.silentPolls - POLLS_BEFORE_BACKOFF)
+    const maxMs = this.#isLossy ? MAX_LOSSY_POLL_AFTER_MS : MAX_POLL_AFTER_MS
+    return backoffDelay(failures, POLL_AFTER_MS, maxMs) + this.#link.roundTripMs
   }
 
   get #isLossy(): boolean {
@@ -233,7 +233,7 @@ export class EventGap {
 
   get #timeoutMs(): number {
     const { hasEnded, held, next } = this.#stream
-    const isUnreachable = !this.#isLossy && this.silentProbes > PROBES_BEFORE_BACKOFF
+    const isUnreachable = !this.#isLossy && this.silentPolls > POLLS_BEFORE_BACKOFF
     const isShort = hasEnded || next === 0 || (isUnreachable && held.size > 0)
     return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
   }

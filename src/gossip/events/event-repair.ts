@@ -21,16 +21,16 @@ import type { SenderStream } from './sender-stream.ts'
 import { StreamChecks } from './stream-checks.ts'
 import type { StreamStarts } from './stream-starts.ts'
 
-/** Probes without a response until other members are probed too, and until a relay is tried. */
-const OTHERS_AFTER_PROBES = 2
-const RELAY_AFTER_PROBES = 2
-/** Gossip lists most senders within this many probes. After that, a push/pull has to. */
-const MEET_AFTER_PROBES = 5
+/** Polls without a response until other members are polled too, and until a relay is tried. */
+const OTHERS_AFTER_POLLS = 2
+const RELAY_AFTER_POLLS = 2
+/** Gossip lists most senders within this many polls. After that, a push/pull has to. */
+const MEET_AFTER_POLLS = 5
 const MEET_INTERVAL_MS = 5_000
-/** A larger request is repeated only after a probe, because it could add to an overload. */
+/** A larger request is repeated only after a poll, because it could add to an overload. */
 const MAX_REPEATED_EVENTS = 16
 /**
- * The rate limit for all requests and probes about senders that are gone. One state can list
+ * The rate limit for all requests and polls about senders that are gone. One state can list
  * thousands of them, while a running member has one stream. Further messages count as lost packets.
  */
 const GONE_BUDGET = { burst: 2_000, perSecond: 500 }
@@ -40,8 +40,8 @@ const MAX_PING_LAG_MS = 2_000
 export interface RepairedEvents {
   /** Accepts an event that was requested. */
   take(message: Uint8Array): void
-  /** Handles the response to a probe about this process's stream. */
-  confirm(probe: number): void
+  /** Handles the response to a poll about this process's stream. */
+  confirm(poll: number): void
   /** Starts a push/pull with a member that is not listed. */
   meet(name: Uint8Array, ip: string, port: number): void
 }
@@ -54,7 +54,7 @@ export class EventRepair implements TimedPart {
   readonly #events: RepairedEvents
   readonly #checks: StreamChecks
   readonly #goneBudget = new TokenBucket(GONE_BUDGET.burst, GONE_BUDGET.perSecond)
-  #lastProbe = 0
+  #lastPoll = 0
   /** A ping of an unlisted member starts a push/pull between these two times. */
   #meetFrom = 0
   #meetUntil = 0
@@ -90,34 +90,34 @@ export class EventRepair implements TimedPart {
       const missed = gap.request(now)
       counters.add('events.missed', sizeOf(missed))
       this.#request(stream, gap, missed)
-      this.#probe(stream, gap, gap.probe(now))
+      this.#poll(stream, gap, gap.poll(now))
     }
   }
 
   onAnswer(response: RepairResponse): void {
-    const { source, processNumber, first, hasEnded, events, probe, marks } = response
+    const { source, processNumber, first, hasEnded, events, poll, marks } = response
     const order = this.#order
     const stream = order.table.find(source, 0, source.length, processNumber)
     if (stream === undefined) return
-    if (order.isOwn(stream)) return this.#events.confirm(probe)
+    if (order.isOwn(stream)) return this.#events.confirm(poll)
     // Only the sender names a first event.
     if (hasEnded || first > 0) stream.hasEnded = hasEnded
-    if (first > 0) this.#checks.onHistory(stream, probe, marks)
+    if (first > 0) this.#checks.onHistory(stream, poll, marks)
     if (marks.length > 0) this.#starts.learn(stream, marks, first > 0 || stream.hasEnded)
-    else if (first > 0 && probe === 0 && stream.next === 0) return this.#beginWithoutHistory(stream)
+    else if (first > 0 && poll === 0 && stream.next === 0) return this.#beginWithoutHistory(stream)
     if (stream.next > 0 && first > 0) this.#onOldestKept(stream, response)
     if (events.length > 0) order.gaps.get(stream)?.onEvents(this.#context.clock.now)
     for (const event of events) this.#events.take(event)
     const gap = order.gaps.get(stream)
-    if (gap !== undefined) this.#request(stream, gap, gap.onProbeResponse(probe, this.#context.clock.now))
+    if (gap !== undefined) this.#request(stream, gap, gap.onPollResponse(poll, this.#context.clock.now))
   }
 
   /** Asks a sender whether its stream has really got as far as this member believes. */
   check(stream: SenderStream): void {
-    if (!this.#checks.begin(stream, this.#lastProbe + 1)) return
-    this.#lastProbe += 1
+    if (!this.#checks.begin(stream, this.#lastPoll + 1)) return
+    this.#lastPoll += 1
     const ranges = [stream.newest, stream.newest]
-    this.#send(stream, directRoute(stream), ranges, this.#lastProbe, this.#starts.ageMs)
+    this.#send(stream, directRoute(stream), ranges, this.#lastPoll, this.#starts.ageMs)
   }
 
   onNewest({ from, ip, port, newest }: NewestEvents): void {
@@ -162,8 +162,8 @@ export class EventRepair implements TimedPart {
   }
 
   /** The sender has named the first event that it still has. */
-  #onOldestKept(stream: SenderStream, { first, events, probe }: RepairResponse): void {
-    const isWithheld = probe === 0 && events.length === 0 && first <= stream.next && stream.hasGap
+  #onOldestKept(stream: SenderStream, { first, events, poll }: RepairResponse): void {
+    const isWithheld = poll === 0 && events.length === 0 && first <= stream.next && stream.hasGap
     if (isWithheld) return this.check(stream)
     // Events that only this response implies are requested first, in case the number is wrong.
     this.#order.giveUp(stream, Math.min(first, stream.newest + 1))
@@ -184,23 +184,23 @@ export class EventRepair implements TimedPart {
     this.#send(stream, gap.route ?? other ?? directRoute(stream), ranges, 0)
   }
 
-  #probe(stream: SenderStream, gap: EventGap, ranges: number[]): void {
+  #poll(stream: SenderStream, gap: EventGap, ranges: number[]): void {
     if (ranges.length === 0) return
     if (gap.hasSeenLoss && sizeOf(ranges) <= MAX_REPEATED_EVENTS) this.#request(stream, gap, ranges)
-    const { silentProbes } = gap
+    const { silentPolls } = gap
     if (this.#starts.awaitsMembers(stream)) {
       gap.postpone()
-      if (silentProbes > MEET_AFTER_PROBES) this.#meetUntil = this.#context.clock.now + MEET_INTERVAL_MS
+      if (silentPolls > MEET_AFTER_POLLS) this.#meetUntil = this.#context.clock.now + MEET_INTERVAL_MS
     }
     const routes: (Route | undefined)[] = [directRoute(stream)]
-    if (silentProbes > RELAY_AFTER_PROBES) routes.push({ ...directRoute(stream), isRelayed: true })
-    if (silentProbes > OTHERS_AFTER_PROBES || this.#isGone(stream))
-      routes.push(this.#routeToOther(stream, silentProbes % 2 === 1 ? stream.witness : undefined))
+    if (silentPolls > RELAY_AFTER_POLLS) routes.push({ ...directRoute(stream), isRelayed: true })
+    if (silentPolls > OTHERS_AFTER_POLLS || this.#isGone(stream))
+      routes.push(this.#routeToOther(stream, silentPolls % 2 === 1 ? stream.witness : undefined))
     for (const route of routes) {
       if (route === undefined) continue
-      this.#lastProbe += 1
-      gap.onProbeSent(this.#lastProbe, route, this.#context.clock.now)
-      this.#send(stream, route, ranges, this.#lastProbe)
+      this.#lastPoll += 1
+      gap.onPollSent(this.#lastPoll, route, this.#context.clock.now)
+      this.#send(stream, route, ranges, this.#lastPoll)
     }
   }
 
@@ -217,7 +217,7 @@ export class EventRepair implements TimedPart {
     stream: SenderStream,
     { peer, isRelayed }: Route,
     ranges: number[],
-    probe: number,
+    poll: number,
     since = stream.next === 0 ? this.#starts.ageMs : 0,
   ): void {
     const { members, self, counters, clock } = this.#context
@@ -233,7 +233,7 @@ export class EventRepair implements TimedPart {
       processNumber,
       ranges,
       since,
-      probe,
+      poll,
       isRelayed,
     })
     this.#routes.send(peer, request, isRelayed)

@@ -1,6 +1,6 @@
 /**
  * Responds to retransmission requests with the events that this member keeps, within a budget so
- * that it does not worsen a flood. A probe gets no events, but the stream's history if it asks
+ * that it does not worsen a flood. A poll gets no events, but the stream's history if it asks
  * where the stream starts.
  */
 import { isEqual } from '../../util/bytes.ts'
@@ -51,15 +51,15 @@ export class EventResponder {
 
   respond(request: RepairRequest): void {
     const { members, self } = this.#context
-    const { from, source, processNumber, ranges, since, probe, isRelayed } = request
+    const { from, source, processNumber, ranges, since, poll, isRelayed } = request
     if (this.#routes.rowOf(from) < 0) return
     const stream = this.#order.table.find(source, 0, source.length, processNumber)
     const isOwn = this.#order.isOwn(stream)
     const first = isOwn ? this.#kept.firstOwn || this.#order.own.next : 0
     const hasEnded = !isOwn && members.hasName(self.row, source, 0, source.length)
-    const response: RepairResponse = { source, processNumber, first, hasEnded, events: [], probe, marks: [] }
+    const response: RepairResponse = { source, processNumber, first, hasEnded, events: [], poll, marks: [] }
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
-    if (probe > 0) {
+    if (poll > 0) {
       if (!isOwn && !hasEnded && !this.#canHelp(request, stream)) return
       if (since > 0 && stream?.isUndated === false) response.marks = this.#marksOf(stream, since)
       return this.#routes.send(from, writeRepairResponse(response), isRelayed)
@@ -68,7 +68,7 @@ export class EventResponder {
     this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
-  /** A response to a probe attracts the next request, so only a member that can help responds. */
+  /** A response to a poll attracts the next request, so only a member that can help responds. */
   #canHelp({ from, source, ranges, since }: RepairRequest, stream: SenderStream | undefined): boolean {
     const isFlowControl = isEqual(from, source)
     return isFlowControl || since > 0 || this.#kept.othersWithin(stream, ranges).next().done !== true

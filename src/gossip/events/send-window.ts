@@ -2,11 +2,11 @@
  * Flow control: a sender stays at most a window of events ahead of its receivers. Otherwise a flood
  * piles up in the queues of a member that is short of CPU, and pings and suspicions wait behind it.
  *
- * At regular sequence numbers the sender probes some members. A probe passes through the same
+ * At regular sequence numbers the sender polls some members. A poll passes through the same
  * queues as the events, so its response shows that the member has worked through those before it.
  * A member counts from its first response until it has kept the sender waiting without one, so
  * unreachable members do not stop the sender. Receivers of direct events count from their first
- * probe, because nothing else slows the sender then.
+ * poll, because nothing else slows the sender then.
  */
 import { isEqual } from '../../util/bytes.ts'
 import { writeRepairRequest } from '../../wire/messages/event-repair.ts'
@@ -16,27 +16,27 @@ import type { RepairRoutes } from './repair-routes.ts'
 import type { SenderStream } from './sender-stream.ts'
 
 const WINDOW_EVENTS = 512
-const PROBE_EVERY_EVENTS = WINDOW_EVENTS / 4
-/** Members that are probed. In a larger cluster they are a sample. */
+const POLL_EVERY_EVENTS = WINDOW_EVENTS / 4
+/** Members that are polled. In a larger cluster they are a sample. */
 const MAX_RECEIVERS = 16
-/** While the window is full, probes are repeated at this interval. */
+/** While the window is full, polls are repeated at this interval. */
 const RETRY_MS = 100
 /** How long a member without a response holds the sender back. */
 const TIMEOUT_MS = 2_000
 
 interface Receiver {
   readonly name: Uint8Array
-  /** The sequence number of the last probe that it responded to; undefined if it does not count. */
+  /** The sequence number of the last poll that it responded to; undefined if it does not count. */
   confirmed: number | undefined
-  /** When the first probe since its last response was sent. */
-  probedAt: number | undefined
+  /** When the first poll since its last response was sent. */
+  polledAt: number | undefined
 }
 
 export class SendWindow {
   readonly #context: GossipContext
   readonly #routes: RepairRoutes
   readonly #direct: DirectEvents
-  /** A probe's ID combines a sequence number and an index into this list. */
+  /** A poll's ID combines a sequence number and an index into this list. */
   readonly #receivers: Receiver[] = []
   #retryAt = 0
 
@@ -50,31 +50,31 @@ export class SendWindow {
   isFull({ newest }: SenderStream): boolean {
     const { now } = this.#context.clock
     return this.#receivers.some(
-      ({ confirmed = newest, probedAt = now }) =>
-        newest - confirmed >= WINDOW_EVENTS && now < probedAt + TIMEOUT_MS,
+      ({ confirmed = newest, polledAt = now }) =>
+        newest - confirmed >= WINDOW_EVENTS && now < polledAt + TIMEOUT_MS,
     )
   }
 
   /** An event of this process was accepted. */
   onSent(own: SenderStream): void {
-    if (own.newest % PROBE_EVERY_EVENTS === 0) this.#probe(own)
+    if (own.newest % POLL_EVERY_EVENTS === 0) this.#poll(own)
   }
 
-  /** Calls are waiting. The last probes may have been lost. */
+  /** Calls are waiting. The last polls may have been lost. */
   onWaiting(own: SenderStream): void {
-    if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#probe(own)
+    if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#poll(own)
   }
 
-  onResponse(probe: number, { newest }: SenderStream): void {
-    const receiver = this.#receivers.at(probe % MAX_RECEIVERS)
-    if (probe === 0 || receiver === undefined) return
-    const seq = Math.floor(probe / MAX_RECEIVERS)
+  onResponse(poll: number, { newest }: SenderStream): void {
+    const receiver = this.#receivers.at(poll % MAX_RECEIVERS)
+    if (poll === 0 || receiver === undefined) return
+    const seq = Math.floor(poll / MAX_RECEIVERS)
     if (seq > newest) return this.#context.counters.add('drop.event-number')
     receiver.confirmed = Math.max(receiver.confirmed ?? 0, seq)
-    receiver.probedAt = undefined
+    receiver.polledAt = undefined
   }
 
-  #probe({ source, processNumber, newest }: SenderStream): void {
+  #poll({ source, processNumber, newest }: SenderStream): void {
     const { now } = this.#context.clock
     this.#retryAt = now + RETRY_MS
     this.#addReceivers(newest)
@@ -83,9 +83,9 @@ export class SendWindow {
         receiver.confirmed = undefined
         continue
       }
-      receiver.probedAt ??= now
-      const probe = newest * MAX_RECEIVERS + index
-      const request = { from: source, source, processNumber, ranges: [newest, newest], probe }
+      receiver.polledAt ??= now
+      const poll = newest * MAX_RECEIVERS + index
+      const request = { from: source, source, processNumber, ranges: [newest, newest], poll }
       this.#routes.send(receiver.name, writeRepairRequest({ ...request, since: 0, isRelayed: false }), false)
     }
   }
@@ -100,7 +100,7 @@ export class SendWindow {
       const gone = receivers.findIndex((receiver) => !this.#routes.isRunning(receiver.name))
       const index = gone >= 0 ? gone : receivers.length
       if (index === MAX_RECEIVERS) return
-      receivers[index] = { name, confirmed: direct.length > 0 ? newest : undefined, probedAt: undefined }
+      receivers[index] = { name, confirmed: direct.length > 0 ? newest : undefined, polledAt: undefined }
     }
   }
 }

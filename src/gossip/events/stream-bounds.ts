@@ -11,7 +11,7 @@ import type {
   StreamSummary,
 } from '../../wire/messages/event-repair.ts'
 
-/** Nine years at a million events a second. The ID of a flow control probe stays exact. */
+/** Nine years at a million events a second. The ID of a flow control poll stays exact. */
 const MAX_SEQ = 2 ** 48
 /** 35 years. */
 const MAX_AGE_MS = 2 ** 40

@@ -8,7 +8,7 @@
  * Any member's marks can show that events are old. They cannot show that an event is new, since
  * that member may have received it late. The start is therefore open until one of these fixes it:
  *
- *     the sender's own marks    in the response to a probe. A peer responds for an exited sender
+ *     the sender's own marks    in the response to a poll. A peer responds for an exited sender
  *     the next event by gossip  which carries only recent events
  *     a timeout                 an old event may then be delivered, but no new one is skipped
  */
@@ -70,7 +70,7 @@ export class StreamStarts {
     return this.#old.hasState
   }
 
-  /** Events that were sent within this time count. At least 1, which a probe needs. */
+  /** Events that were sent within this time count. At least 1, which a poll needs. */
   get ageMs(): number {
     return Math.max(1, Math.ceil(this.#context.clock.now - this.#countsFrom))
   }

@@ -128,7 +128,7 @@ export class UserEvents implements TimedPart {
     )
     this.#repair = new EventRepair(context, order, this.starts, routes, {
       take: (message) => this.apply(message, 0, message.length, 'answer'),
-      confirm: (probe) => window.onResponse(probe, order.own),
+      confirm: (poll) => window.onResponse(poll, order.own),
       meet: (name, ip, port) => this.onUnlisted(name, ip, port),
     })
     this.#timed = [this.#repair, this.#newest, this.#waiting, sender, direct]

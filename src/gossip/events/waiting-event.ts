@@ -7,7 +7,7 @@ import type { TimedPart } from '../../mail/actor.ts'
 import { markAsWaited } from '../../wire/messages/user-events.ts'
 import type { GossipContext } from '../context.ts'
 
-/** Most joins take less time, and their events cause no probes. */
+/** Most joins take less time, and their events cause no polls. */
 const MAX_WAIT_MS = 2_000
 /** Its key in the queue. Other events have none. */
 const KEY = 0

@@ -52,7 +52,7 @@ export function answer(given: Partial<RepairResponse>): Uint8Array {
     first: 1,
     hasEnded: false,
     events: [],
-    probe: 0,
+    poll: 0,
     marks: [],
     ...given,
   })
@@ -149,7 +149,7 @@ export class EventMember extends LoneGossip {
       processNumber,
       ranges: [1, 9],
       since: 0,
-      probe: 0,
+      poll: 0,
       isRelayed: false,
     }
     this.receive(writeRepairRequest({ ...asked, ...question }))

@@ -66,7 +66,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'other members are not asked for a missing event',
     source: 'src/gossip/events/event-repair.ts',
-    changes: [['silentProbes > OTHERS_AFTER_PROBES ||', 'silentProbes > OTHERS_AFTER_PROBES &&']],
+    changes: [['silentPolls > OTHERS_AFTER_POLLS ||', 'silentPolls > OTHERS_AFTER_POLLS &&']],
     test: 'test/unit/gossip/events/event-repair.test.ts',
   },
   {

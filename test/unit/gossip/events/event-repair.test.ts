@@ -1,4 +1,4 @@
-/** Missing events are requested once, and again only after a probe has shown them to be lost. */
+/** Missing events are requested once, and again only after a poll has shown them to be lost. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { textOf } from '../../../../src/util/bytes.ts'
@@ -22,8 +22,7 @@ function asked(member: EventMember, milliseconds: number): string[] {
   return member
     .questions()
     .map(
-      ({ probe, to, via, ranges }) =>
-        `${probe > 0 ? 'probe' : 'request'} ${to}${via && ' relayed'} ${ranges}`,
+      ({ poll, to, via, ranges }) => `${poll > 0 ? 'poll' : 'request'} ${to}${via && ' relayed'} ${ranges}`,
     )
 }
 
@@ -48,11 +47,7 @@ test('gives each gap its own time, and paces its requests', () => {
   assert.deepEqual(asked(member, 68), ['request a 2,2,4,4'])
   assert.deepEqual(asked(member, 19), [])
   assert.deepEqual(asked(member, 1), ['request a 6,6'])
-  assert.deepEqual(
-    asked(member, 80),
-    ['probe a 2,2,4,4,6,6'],
-    'the second request does not postpone the probe',
-  )
+  assert.deepEqual(asked(member, 80), ['poll a 2,2,4,4,6,6'], 'the second request does not postpone the poll')
   member.receive(numbered('a', 9))
   assert.deepEqual(asked(member, 79), [])
   assert.deepEqual(asked(member, 1), ['request a 8,8'])
@@ -69,30 +64,30 @@ test('requests sooner when many events wait, and only so much at a time', () => 
   assert.equal(scattered.questions()[0].ranges.length, 400)
 })
 
-test('requests an event again only after a probe has returned without it, and once', () => {
+test('requests an event again only after a poll has returned without it, and once', () => {
   const member = withEvents(1, 4)
   assert.deepEqual(asked(member, 80), ['request a 2,3'])
   member.advance(200)
-  const probes = member.questions().map(({ probe }) => probe)
-  assert.equal(probes.length, 2)
-  member.receive(answer({ events: [numbered('a', 2)] }), answer({ probe: 99 }))
+  const polls = member.questions().map(({ poll }) => poll)
+  assert.equal(polls.length, 2)
+  member.receive(answer({ events: [numbered('a', 2)] }), answer({ poll: 99 }))
   assert.deepEqual(asked(member, 0), [])
-  member.receive(answer({ probe: probes[0] }), answer({ probe: probes[1] }))
+  member.receive(answer({ poll: polls[0] }), answer({ poll: polls[1] }))
   assert.deepEqual(asked(member, 0), ['request a 3,3'])
   assert.deepEqual(asked(member, 190), [], 'it allows for the round trip of 100 ms')
   assert.equal(member.stats()['events.missed'], 2)
 })
 
-test('does not request events again that were requested after the probe', () => {
+test('does not request events again that were requested after the poll', () => {
   const member = withEvents(1, 3)
   member.advance(180)
-  const { probe } = member.questions()[1]
+  const { poll } = member.questions()[1]
   member.receive(numbered('a', 5), numbered('a', 2))
   member.advance(200)
-  const later = member.questions().at(-1)?.probe ?? 0
-  member.receive(answer({ probe }))
+  const later = member.questions().at(-1)?.poll ?? 0
+  member.receive(answer({ poll }))
   assert.deepEqual(asked(member, 0), [])
-  member.receive(answer({ probe: later }))
+  member.receive(answer({ poll: later }))
   assert.deepEqual(asked(member, 0), ['request a 4,4'])
 })
 
@@ -103,11 +98,11 @@ test('requests each event once from a sender that takes a second to respond', ()
   for (let step = 1; step <= 700; step++) {
     if (step <= 400) member.receive(numbered('a', 2 * step + 1))
     member.advance(10)
-    for (const { ranges, probe } of member.questions()) {
+    for (const { ranges, poll } of member.questions()) {
       const events =
-        probe > 0 ? [] : ranges.filter((_, i) => i % 2 === 0).map((number) => numbered('a', number))
+        poll > 0 ? [] : ranges.filter((_, i) => i % 2 === 0).map((number) => numbered('a', number))
       sent += events.length
-      responses.push({ at: member.now + 1_000, message: answer({ probe, events }) })
+      responses.push({ at: member.now + 1_000, message: answer({ poll, events }) })
     }
     while (responses.length > 0 && responses[0].at <= member.now)
       member.receive(responses.splice(0, 1)[0].message)
@@ -115,26 +110,26 @@ test('requests each event once from a sender that takes a second to respond', ()
   assert.deepEqual([sent, member.heard().length, member.stats()['events.lost']], [400, 801, undefined])
 })
 
-test('probes through a relay and other members if the sender is silent, and backs off', () => {
+test('polls through a relay and other members if the sender is silent, and backs off', () => {
   const member = withEvents(1)
   member.receive(newest('b', 'a', 2))
-  assert.deepEqual(asked(member, 280), ['request a 2,2', 'probe a 2,2', 'probe a 2,2'])
-  assert.deepEqual(asked(member, 100), ['probe a 2,2', 'probe a relayed 2,2', 'probe b 2,2'])
+  assert.deepEqual(asked(member, 280), ['request a 2,2', 'poll a 2,2', 'poll a 2,2'])
+  assert.deepEqual(asked(member, 100), ['poll a 2,2', 'poll a relayed 2,2', 'poll b 2,2'])
   assert.equal(asked(member, 9_500).length, 3 * 9)
   assert.deepEqual(member.heard(), ['a-1'], 'no event waits behind the gap, so it has 10 s')
   member.advance(200)
   assert.deepEqual(member.heard(), ['1 of a lost'])
 })
 
-test('probes five times a second once a probe has shown loss', () => {
+test('polls five times a second once a poll has shown loss', () => {
   const member = withEvents(1, 3)
   member.advance(180)
-  member.receive(answer({ probe: member.questions()[1].probe }))
+  member.receive(answer({ poll: member.questions()[1].poll }))
   asked(member, 5_000)
-  assert.equal(asked(member, 2_000).filter((question) => question === 'probe a 2,2').length, 10)
+  assert.equal(asked(member, 2_000).filter((question) => question === 'poll a 2,2').length, 10)
 })
 
-test('requests events on the route whose probe has returned', () => {
+test('requests events on the route whose poll has returned', () => {
   for (const [index, expected] of [
     [-2, 'request a relayed 2,2'],
     [-1, 'request b 2,2'],
@@ -142,19 +137,19 @@ test('requests events on the route whose probe has returned', () => {
     const member = withEvents(1)
     member.receive(newest('b', 'a', 2))
     member.advance(380)
-    member.receive(answer({ first: 0, probe: member.questions().at(index)?.probe ?? 0 }))
+    member.receive(answer({ first: 0, poll: member.questions().at(index)?.poll ?? 0 }))
     assert.deepEqual(asked(member, 0), [expected])
   }
 })
 
-test('waits longer once a member has responded to a probe', () => {
+test('waits longer once a member has responded to a poll', () => {
   for (const responder of ['a', 'b', 'nobody']) {
     const member = withEvents(1, 3)
     member.receive(newest('b', 'a', 3))
     for (let step = 0; step < 30; step++) {
       member.advance(100)
-      for (const { to, probe } of member.questions())
-        if (to === responder && probe > 0 && step < 6) member.receive(answer({ first: 0, probe }))
+      for (const { to, poll } of member.questions())
+        if (to === responder && poll > 0 && step < 6) member.receive(answer({ first: 0, poll }))
     }
     assert.deepEqual(member.heard(), responder === 'nobody' ? ['a-1', '1 of a lost', 'a-3'] : ['a-1'])
   }
@@ -175,14 +170,14 @@ test('waits longer for a silent sender if new holes appear, but not if one hole 
   assert.deepEqual(cut.heard(), ['a-1', '1 of a lost', '1 of a lost', 'a-4'])
 })
 
-test('repeats a small request with each probe once a probe has shown loss', () => {
+test('repeats a small request with each poll once a poll has shown loss', () => {
   for (const [after, expected] of [
-    [18, ['request a 2,17', 'probe a 2,17']],
-    [19, ['probe a 2,18']],
+    [18, ['request a 2,17', 'poll a 2,17']],
+    [19, ['poll a 2,18']],
   ] as const) {
     const member = withEvents(1, after)
     member.advance(180)
-    member.receive(answer({ probe: member.questions()[1].probe }))
+    member.receive(answer({ poll: member.questions()[1].poll }))
     assert.deepEqual(asked(member, 0), [`request a 2,${after - 1}`])
     assert.deepEqual(asked(member, 100), expected)
   }
@@ -196,11 +191,11 @@ test('does not wait longer for a response without events', () => {
   assert.deepEqual(member.heard(), ['a-1', '1 of a lost', 'a-3'])
 })
 
-test('forgets the oldest of many probes', () => {
+test('forgets the oldest of many polls', () => {
   const member = withEvents(1)
   member.receive(newest('b', 'a', 2))
   member.advance(9_900)
-  member.receive(answer({ probe: member.questions()[1].probe }))
+  member.receive(answer({ poll: member.questions()[1].poll }))
   assert.deepEqual(asked(member, 0), [])
 })
 
@@ -218,7 +213,7 @@ test('turns to the member that reported the events if their sender is gone', () 
       else member.merge({ from: utf8('c'), streams: [stream('a', marks([2, 0]))] })
       member.receive(newest('b', 'a', 2))
       member.merge({ streams: [stream('a', marks([2, 0]))] })
-      assert.deepEqual(asked(member, 180), ['request c 2,2', 'probe a 2,2', 'probe c 2,2'])
+      assert.deepEqual(asked(member, 180), ['request c 2,2', 'poll a 2,2', 'poll c 2,2'])
     }
 })
 
@@ -245,7 +240,7 @@ test('asks only running Folkmoot members besides the sender, and relays only thr
   const routes = new Set(member.questions().map(({ to, via }) => `${to} ${via}`))
   assert.deepEqual([...routes], ['a ', 'a c'])
   member.receive(dead('c', 1, 'c'), numbered('nobody', 1), numbered('nobody', 3))
-  assert.deepEqual(new Set(asked(member, 2_000)), new Set(['probe a 2,2', 'request a 2,2']))
+  assert.deepEqual(new Set(asked(member, 2_000)), new Set(['poll a 2,2', 'request a 2,2']))
 })
 
 test('ignores responses about unknown streams, and pings without events', () => {
@@ -267,16 +262,16 @@ test('responds with its own events, and with those of others', () => {
   assert.deepEqual(respond({}), [['b', 1, false, 3]])
   assert.deepEqual(respond({ ranges: [1, 1, 3, 3] }), [['b', 1, false, 2]])
   assert.deepEqual(respond({ processNumber: 2 }), [['b', 0, true, 0]], 'an earlier process of this member')
-  assert.deepEqual(respond({ processNumber: 2, probe: 5 }), [['b', 0, true, 0]])
+  assert.deepEqual(respond({ processNumber: 2, poll: 5 }), [['b', 0, true, 0]])
   assert.deepEqual(respond({ ...ofA, ranges: [2, 2] }), [['b', 0, false, 1]])
   assert.deepEqual(respond({ ...ofA, ranges: [4, 5] }), [])
-  assert.deepEqual(respond({ ...ofA, processNumber: 1, probe: 5 }), [])
+  assert.deepEqual(respond({ ...ofA, processNumber: 1, poll: 5 }), [])
   assert.deepEqual(respond({ from: utf8('nobody') }), [])
-  const probe = { ...ofA, probe: 5, ranges: [4, 5] }
-  assert.deepEqual(respond(probe), [], 'it has none of these')
-  assert.equal(respond({ ...probe, ranges: [3, 5] }).length, 1)
-  assert.equal(respond({ ...probe, since: 1 }).length, 1)
-  assert.equal(respond({ ...probe, from: utf8('a') }).length, 1)
+  const poll = { ...ofA, poll: 5, ranges: [4, 5] }
+  assert.deepEqual(respond(poll), [], 'it has none of these')
+  assert.equal(respond({ ...poll, ranges: [3, 5] }).length, 1)
+  assert.equal(respond({ ...poll, since: 1 }).length, 1)
+  assert.equal(respond({ ...poll, from: utf8('a') }).length, 1)
   assert.equal(member.stats()['events.repaired'], 6)
 })
 
@@ -287,7 +282,7 @@ test('adds exact marks around the first contact of a requester to a long history
     member.advance(1_000)
   }
   for (const since of [50_500, 120_500, 170_500]) {
-    member.ask({ probe: 5, since })
+    member.ask({ poll: 5, since })
     const old = member
       .answers()
       .at(-1)
@@ -296,14 +291,14 @@ test('adds exact marks around the first contact of a requester to a long history
   }
 })
 
-test('responds to a probe without events, and with the history if the start is asked for', () => {
+test('responds to a poll without events, and with the history if the start is asked for', () => {
   const member = new EventMember()
   member.send()
   member.advance(500)
-  member.ask({ probe: 5 })
-  member.ask({ probe: 6, since: 50, isRelayed: true })
+  member.ask({ poll: 5 })
+  member.ask({ poll: 6, since: 50, isRelayed: true })
   assert.deepEqual(
-    member.answers().map(({ probe, first, events, marks, via }) => [probe, first, events, marks, via !== '']),
+    member.answers().map(({ poll, first, events, marks, via }) => [poll, first, events, marks, via !== '']),
     [
       [5, 1, [], [], false],
       [6, 1, [], marks([1, 500]), true],
@@ -345,7 +340,7 @@ test('keeps 8,192 own events and 8 MiB, and responds within a budget', () => {
   })
   assert.deepEqual(counts, [1_024, 1_024, 452])
   const large = sentAlone(1_100, 8_192)
-  large.ask({ probe: 1 })
+  large.ask({ poll: 1 })
   assert.ok(large.answers()[0].first > 1_100 - 1_024)
 })
 
@@ -425,11 +420,11 @@ test('has pings carry one number however long its name is', () => {
   assert.ok(member.toDetector.some((mail) => mail.type === 'newest-events' && mail.bytes.length > 300))
 })
 
-test('does not let a probe delay the next request', () => {
+test('does not let a poll delay the next request', () => {
   const member = withEvents(1, 3)
   member.advance(105)
   member.receive(numbered('a', 5))
-  assert.deepEqual(asked(member, 80), ['request a 2,2', 'probe a 2,2', 'request a 4,4'])
+  assert.deepEqual(asked(member, 80), ['request a 2,2', 'poll a 2,2', 'request a 4,4'])
 })
 
 test('does not take the sender for another member', () => {

@@ -11,12 +11,12 @@ const accepted = (member: EventMember, ids: number[]) => ids.filter((id) => memb
 const fast = (peers?: string[]) =>
   new EventMember({ options: { extraGossipRounds: 1_000, udpBufferSize: 60_000 }, ...(peers && { peers }) })
 
-/** Responds to the probes since the last call. Returns the members that were probed. */
+/** Responds to the polls since the last call. Returns the members that were polled. */
 function confirm(member: EventMember, ...responders: string[]): string[] {
-  const probes = member.questions()
-  for (const { to, source, processNumber, probe } of probes)
-    if (responders.includes(to)) member.receive(answer({ source, processNumber, first: 0, probe }))
-  return probes.map(({ to }) => to)
+  const polls = member.questions()
+  for (const { to, source, processNumber, poll } of polls)
+    if (responders.includes(to)) member.receive(answer({ source, processNumber, first: 0, poll }))
+  return polls.map(({ to }) => to)
 }
 
 /** Milliseconds until a flush is answered. */
@@ -115,8 +115,8 @@ test('stays 512 events ahead of the responses of its receivers', () => {
   assert.deepEqual(confirm(member, 'b'), ['b', 'c'])
   const ids = member.send(600)
   assert.equal(accepted(member, ids), 512)
-  assert.equal(member.questions().length, 2 * 4, 'these probes are lost')
-  member.receive(answer({ ...member.gossip.events.order.own, first: 0, probe: 9_999 }))
+  assert.equal(member.questions().length, 2 * 4, 'these polls are lost')
+  member.receive(answer({ ...member.gossip.events.order.own, first: 0, poll: 9_999 }))
   member.advance(110)
   assert.deepEqual(confirm(member, 'b'), ['b', 'c'])
   assert.equal(accepted(member, ids), 600, 'c has never responded, and does not count')
@@ -137,7 +137,7 @@ test('waits for a silent receiver for 2 s, and not for one that is gone', () => 
   }
 })
 
-test('probes 16 running members', () => {
+test('polls 16 running members', () => {
   const peers = Array.from({ length: 20 }, (_, i) => `peer-${i}`)
   const member = fast(peers)
   member.receive(...peers.map((name) => newest(name, name, 0)))
@@ -157,7 +157,7 @@ test('pauses while a receiver requests events that are far behind', () => {
     return accepted(member, member.send(5))
   }
   assert.equal(acceptedAfter({ ranges: [2_000, 2_000] }), 5)
-  assert.equal(acceptedAfter({ ranges: [1, 2_000], since: 1, probe: 1 }), 5)
+  assert.equal(acceptedAfter({ ranges: [1, 2_000], since: 1, poll: 1 }), 5)
   assert.equal(acceptedAfter({ ranges: [1, 1], source: utf8('a') }), 5)
   assert.equal(acceptedAfter({ ranges: [1, 1] }), 0)
   member.advance(510)
@@ -212,7 +212,7 @@ test('flushes while calls wait for a receiver', () => {
   assert.equal(flushTime(member), 1_000)
 })
 
-test('does not wait for a member whose responses have no probe id', () => {
+test('does not wait for a member whose responses have no poll id', () => {
   const member = fast()
   member.receive(newest('b', 'b', 0))
   member.send(128)

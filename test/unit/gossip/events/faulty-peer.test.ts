@@ -27,12 +27,12 @@ const WRONG = 1_000_000
 function withSender(member: EventMember, sent: number, milliseconds = 500): void {
   for (let waited = 0; waited < milliseconds; waited += 10) {
     member.advance(10)
-    for (const { to, probe, since, ranges } of member.questions()) {
+    for (const { to, poll, since, ranges } of member.questions()) {
       if (to !== 'a') continue
       const all = Array.from({ length: sent }, (_, i) => i + 1)
-      const wanted = all.filter((seq) => probe === 0 && seq >= ranges[0] && seq <= Math.max(...ranges))
+      const wanted = all.filter((seq) => poll === 0 && seq >= ranges[0] && seq <= Math.max(...ranges))
       const history = since > 0 ? marks([sent, 0]) : []
-      member.receive(answer({ probe, marks: history, events: wanted.map((seq) => numbered('a', seq)) }))
+      member.receive(answer({ poll, marks: history, events: wanted.map((seq) => numbered('a', seq)) }))
     }
   }
 }
@@ -51,7 +51,7 @@ const CLAIMS: Record<string, (member: EventMember, seq: number) => void> = {
   'a state': (member, seq) => member.merge({ streams: [stream('a', marks([seq, 0]))] }),
   'a ping': (member, seq) => member.receive(newest('b', 'a', seq)),
   'an event': (member, seq) => member.receive(numbered('a', seq, 7, 1)),
-  'the marks of a response': (member, seq) => member.receive(answer({ probe: 99, marks: marks([seq, 0]) })),
+  'the marks of a response': (member, seq) => member.receive(answer({ poll: 99, marks: marks([seq, 0]) })),
   'the first event of a response': (member, seq) => member.receive(answer({ first: seq + 1 })),
 }
 
@@ -89,7 +89,7 @@ test('does not pass on a number that is far ahead', () => {
   assert.ok(mail?.type === 'newest-events')
   assert.equal(readNewest(new Reader().reset(mail.bytes, 0))[0].seq, 1)
   assert.deepEqual(announced(member), [1])
-  member.ask({ source: utf8('a'), processNumber: 7, probe: 1, since: 1 })
+  member.ask({ source: utf8('a'), processNumber: 7, poll: 1, since: 1 })
   assert.equal(member.answers()[0].marks.at(-1)?.seq, 1)
 })
 
@@ -112,8 +112,8 @@ test('keeps events that have overtaken the response of their sender', () => {
   ]) {
     const member = withFirstEvent()
     member.receive(newest('b', 'a', WRONG), answer({}))
-    const [{ probe }] = member.questions()
-    member.receive(numbered('a', overtaking), answer({ probe, marks: marks([1, 0]) }))
+    const [{ poll }] = member.questions()
+    member.receive(numbered('a', overtaking), answer({ poll, marks: marks([1, 0]) }))
     member.receive(numbered('a', overtaking), numbered('a', rest))
     assert.deepEqual(member.heard(), ['a-2', 'a-3'])
   }
@@ -122,8 +122,8 @@ test('keeps events that have overtaken the response of their sender', () => {
 test('takes nothing back for a history that it has not asked for, or that confirms the number', () => {
   const member = withFirstEvent()
   member.receive(numbered('a', 2), newest('b', 'a', 3), answer({}), answer({}))
-  const [{ probe }, ...more] = member.questions()
-  member.receive(answer({ probe: probe + 1, marks: marks([1, 0]) }), answer({ probe, marks: marks([3, 0]) }))
+  const [{ poll }, ...more] = member.questions()
+  member.receive(answer({ poll: poll + 1, marks: marks([1, 0]) }), answer({ poll, marks: marks([3, 0]) }))
   assert.deepEqual([more, announced(member), member.stats()['drop.event-number']], [[], [3], undefined])
 })
 
@@ -152,10 +152,10 @@ test('drops events and repair messages that are out of bounds', () => {
     newest('b', 'c', HUGE),
     newestEventsOf(utf8('b'), writeNewest(entries)),
     answer({ first: HUGE }),
-    answer({ probe: 1, marks: marks([HUGE, 0]) }),
+    answer({ poll: 1, marks: marks([HUGE, 0]) }),
     answer({ events: Array.from({ length: 1_025 }, () => numbered('a', 2)) }),
   )
-  member.ask({ source: utf8(LONG_NAME), probe: 1, since: 1 })
+  member.ask({ source: utf8(LONG_NAME), poll: 1, since: 1 })
   member.ask({ from: utf8(LONG_NAME) })
   member.ask({ ranges: [1, HUGE] })
   assert.deepEqual([member.heard(), announced(member), member.messages(SERF.eventAnswer)], [[], [1], []])
@@ -169,7 +169,7 @@ test('drops events and confirmations of its own stream that it has not sent', ()
   member.heard()
   const { source, processNumber } = member.gossip.events.order.own
   member.receive(numbered('self', 129, processNumber), numbered('self', WRONG, processNumber, 1))
-  member.receive(answer({ source, processNumber, first: 0, probe: 16 * WRONG }))
+  member.receive(answer({ source, processNumber, first: 0, poll: 16 * WRONG }))
   member.send()
   assert.deepEqual([member.heard(), announced(member)], [['own'], [129]])
   assert.equal(member.stats()['drop.event-number'], 3)
@@ -186,7 +186,7 @@ test('repairs the streams of senders that are gone within one budget, apart from
   assert.deepEqual(member.heard(), ['a-2', 'a-3'])
   member.advance(12_000)
   const asked = member.stats()['events.asked']
-  assert.ok(asked <= 8_192, `${asked} requests and probes`)
+  assert.ok(asked <= 8_192, `${asked} requests and polls`)
   member.advance(9_000)
   assert.equal(member.stats()['events.lost'], 5 * 4_000)
 })

@@ -42,7 +42,7 @@ test('begins after the numbers of the first state, also with low Lamport times',
   const member = newcomer()
   member.join({ eventTime: 100, streams: BUSY, events: [inState(numbered('a', 6, 7, 99))] })
   member.receive(numbered('a', 5), numbered('a', 8), numbered('a', 7))
-  member.receive(answer({ probe: 1, marks: BUSY[0].marks }))
+  member.receive(answer({ poll: 1, marks: BUSY[0].marks }))
   assert.deepEqual(member.heard(), ['a-7', 'a-8'])
 })
 
@@ -80,7 +80,7 @@ test('does not take events for new because a peer has received them late', () =>
   member.join({ streams: [stream('a', marks([2, 90_000]))] })
   member.advance(1_000)
   member.merge({ streams: [stream('a', marks([2, 91_000], [5, 10]))], events: [inState(numbered('a', 4))] })
-  member.receive(answer({ probe: 1, marks: marks([4, 60_000], [5, 500]) }), numbered('a', 5))
+  member.receive(answer({ poll: 1, marks: marks([4, 60_000], [5, 500]) }), numbered('a', 5))
   member.merge({ streams: [stream('a', marks([6, 5_000]))] })
   member.receive(numbered('a', 6))
   assert.deepEqual(member.heard(), ['a-5', 'a-6'], 'and no state moves a start that is fixed')
@@ -113,13 +113,13 @@ test('asks the sender where its stream begins, and parks its events meanwhile', 
   member.receive(numbered('a', 42, 7, 120), numbered('a', 42, 7, 120), numbered('a', 40, 7, 3))
   assert.deepEqual(member.heard(), [])
   assert.equal(member.stats()['events.held'], 2)
-  const [{ to, ranges, since, probe }, ...more] = member.questions()
+  const [{ to, ranges, since, poll }, ...more] = member.questions()
   assert.deepEqual([to, ranges, since, more], ['a', [42, 42], 1_000, []])
-  member.receive(answer({ probe, marks: marks([39, 2_000], [42, 10]) }))
+  member.receive(answer({ poll, marks: marks([39, 2_000], [42, 10]) }))
   assert.deepEqual(member.heard(), ['a-40'])
   member.advance(100)
   assert.deepEqual(
-    member.questions().map(({ ranges, since, probe }) => [ranges, since, probe]),
+    member.questions().map(({ ranges, since, poll }) => [ranges, since, poll]),
     [[[41, 41], 0, 0]],
   )
   assert.ok(member.hasGossiped(numbered('a', 42, 7, 120)))
@@ -129,10 +129,10 @@ test('believes the sender, but no other member, that a stream has no old events'
   const member = throughAgent()
   member.receive(numbered('a', 1))
   member.merge({ streams: [stream('a', marks([1, 0]))] })
-  member.receive(answer({ first: 0, probe: 1, marks: marks([1, 0]) }))
-  member.receive(answer({ first: 0 }), answer({ first: 1, probe: 1 }))
+  member.receive(answer({ first: 0, poll: 1, marks: marks([1, 0]) }))
+  member.receive(answer({ first: 0 }), answer({ first: 1, poll: 1 }))
   assert.deepEqual(member.heard(), [])
-  member.receive(answer({ probe: 1, marks: marks([1, 0]) }))
+  member.receive(answer({ poll: 1, marks: marks([1, 0]) }))
   assert.deepEqual(member.heard(), ['a-1'])
 })
 
@@ -162,8 +162,8 @@ test('asks the sender about an event that has waited for its first peer', () => 
 
   const member = new EventMember()
   member.receive(markAsWaited(numbered('a', 1)), markAsWaited(numbered('c', 1)))
-  member.receive(answer({ probe: 1, marks: marks([1, 60_000]) }))
-  member.receive(answer({ source: utf8('c'), probe: 2, marks: marks([1, 0]) }))
+  member.receive(answer({ poll: 1, marks: marks([1, 60_000]) }))
+  member.receive(answer({ source: utf8('c'), poll: 2, marks: marks([1, 0]) }))
   assert.deepEqual(member.heard(), ['c-1'])
 })
 
@@ -182,7 +182,7 @@ test('counts the whole stream if nobody responds', () => {
   member.receive(answer({ first: 0 }), numbered('a', 4))
   member.advance(990)
   assert.deepEqual(
-    member.questions().filter(({ probe }) => probe === 0),
+    member.questions().filter(({ poll }) => poll === 0),
     [],
     'it requests nothing yet',
   )
@@ -196,7 +196,7 @@ test('waits up to a minute for a sender that it does not list, and tells nobody 
   // A younger member knows no more about the earlier events.
   member.merge({ streams: [stream('far', marks([200, 0]))] })
   member.advance(59_000)
-  member.ask({ source: utf8('far'), processNumber: 7, probe: 5, since: 1 })
+  member.ask({ source: utf8('far'), processNumber: 7, poll: 5, since: 1 })
   assert.deepEqual(member.answers().at(-1)?.marks, [])
   assert.deepEqual([member.heard(), member.gossip.events.starts.summarize('sync')], [[], []])
   member.advance(10_000)
@@ -224,11 +224,11 @@ test('waits for the first state, whose replay comes before newer events', () => 
   member.listPeers()
   member.advance(100)
   member.receive(numbered('a', 8, 7, 28), numbered('c', 5, 7, 30), newest('b', 'd', 9))
-  member.receive(answer({ probe: 1, marks: marks([7, 5_000], [8, 0]) }))
+  member.receive(answer({ poll: 1, marks: marks([7, 5_000], [8, 0]) }))
   assert.deepEqual(member.heard(), [])
   const events = [inState(numbered('a', 6, 7, 20)), inState(numbered('a', 7, 7, 27))]
   member.join({ oldEvents: 'deliver', eventTime: 28, streams: [stream('a', marks([7, 5_000]))], events })
-  member.receive(answer({ probe: 2, marks: marks([7, 5_000], [8, 0]) }))
+  member.receive(answer({ poll: 2, marks: marks([7, 5_000], [8, 0]) }))
   assert.deepEqual(member.heard(), ['a-7', 'a-8'])
   assert.equal(member.gossip.events.order.table.all.size, 2)
 })
@@ -266,7 +266,7 @@ test('delivers an event once that was replayed before its stream was known', () 
   })
   assert.deepEqual(member.heard(), ['a-1', 'a-2'])
   member.receive(numbered('a', 3, 7, 100))
-  member.receive(answer({ probe: 1, marks: marks([3, 0]), events: [numbered('a', 1), numbered('a', 2)] }))
+  member.receive(answer({ poll: 1, marks: marks([3, 0]), events: [numbered('a', 1), numbered('a', 2)] }))
   assert.deepEqual(member.heard(), ['a-3'])
 })
 
