@@ -62,7 +62,7 @@ export interface Route {
 }
 
 /** What the gaps of all streams share. */
-export interface RepairLink {
+export interface RepairPath {
   /** The recent round-trip time of polls. It grows when members are overloaded. */
   roundTripMs: number
 }
@@ -83,7 +83,7 @@ export class EventGap {
   /** Whether the response to a poll has shown that a request or its response was lost. */
   hasSeenLoss = false
   readonly #stream: SenderStream
-  readonly #link: RepairLink
+  readonly #path: RepairPath
   /** The highest known sequence numbers, with the times at which they were detected. */
   readonly #detected: { seq: number; at: number }[] = []
   /** How many of them have waited for gossip. */
@@ -95,9 +95,9 @@ export class EventGap {
   #polls: Poll[] = []
   #extendedUntil = Number.NEGATIVE_INFINITY
 
-  constructor(stream: SenderStream, link: RepairLink) {
+  constructor(stream: SenderStream, path: RepairPath) {
     this.#stream = stream
-    this.#link = link
+    this.#path = path
   }
 
   /** Events up to `stream.newest` exist. */
@@ -169,9 +169,9 @@ export class EventGap {
   onPollResponse(id: number, now: number): number[] {
     const poll = this.#polls.find((one) => one.id === id)
     if (poll === undefined) return []
-    const link = this.#link
+    const path = this.#path
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - poll.sentAt)
-    link.roundTripMs = Math.max(sample, link.roundTripMs + RECOVERY_WEIGHT * (sample - link.roundTripMs))
+    path.roundTripMs = Math.max(sample, path.roundTripMs + RECOVERY_WEIGHT * (sample - path.roundTripMs))
     // Only the sender's response fixes an open start, and that ends this gap.
     if (this.#stream.next === 0) return []
     this.silentPolls = 0
@@ -218,13 +218,13 @@ export class EventGap {
 
   /** If responses are slow, so is gossip. */
   get #holdMs(): number {
-    return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#link.roundTripMs
+    return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#path.roundTripMs
   }
 
   get #pollAfterMs(): number {
     const failures = Math.max(0, this.silentPolls - POLLS_BEFORE_BACKOFF)
     const maxMs = this.#isLossy ? MAX_LOSSY_POLL_AFTER_MS : MAX_POLL_AFTER_MS
-    return backoffDelay(failures, POLL_AFTER_MS, maxMs) + this.#link.roundTripMs
+    return backoffDelay(failures, POLL_AFTER_MS, maxMs) + this.#path.roundTripMs
   }
 
   get #isLossy(): boolean {
@@ -235,7 +235,7 @@ export class EventGap {
     const { hasEnded, held, next } = this.#stream
     const isUnreachable = !this.#isLossy && this.silentPolls > POLLS_BEFORE_BACKOFF
     const isShort = hasEnded || next === 0 || (isUnreachable && held.size > 0)
-    return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#link.roundTripMs
+    return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#path.roundTripMs
   }
 
   get #expiresAt(): number {

@@ -7,7 +7,7 @@
  */
 import { toLatin } from '../../util/bytes.ts'
 import type { GossipContext } from '../context.ts'
-import { EventGap, type RepairLink } from './event-gap.ts'
+import { EventGap, type RepairPath } from './event-gap.ts'
 import type { ParkedEvent, SenderStream, SequencedEvent } from './sender-stream.ts'
 import { MAX_STREAMS, StreamTable } from './stream-table.ts'
 
@@ -33,7 +33,7 @@ export class EventOrder {
   readonly table = new StreamTable()
   /** The streams with undelivered events, or whose start is unknown. */
   readonly gaps = new Map<SenderStream, EventGap>()
-  readonly link: RepairLink = { roundTripMs: 0 }
+  readonly path: RepairPath = { roundTripMs: 0 }
   /** The last process of each sender, by name. */
   readonly latest = new Map<string, SenderStream>()
   /** Streams whose start has changed, and whose parked events are to be applied again. */
@@ -222,7 +222,7 @@ export class EventOrder {
   /** Call this after each change of a stream. */
   #check(stream: SenderStream): void {
     if (stream.hasGap) {
-      const gap = this.gaps.get(stream) ?? new EventGap(stream, this.link)
+      const gap = this.gaps.get(stream) ?? new EventGap(stream, this.path)
       this.gaps.set(stream, gap)
       return gap.extend(this.#context.clock.now)
     }
