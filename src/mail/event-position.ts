@@ -8,20 +8,20 @@ import { toLatin } from '../util/bytes.ts'
 import { EVENT, EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */
-const MAX_STREAMS = 4_096
+const MAX_SEQUENCES = 4_096
 
 export interface EventPosition {
   /** Events before this Lamport time predate the process; 0 if unknown. */
   first: number
   /** The Lamport time after the last event. */
   next: number
-  /** The age of the process. For a stream that is not in `series`, all events since then count. */
+  /** The age of the process. For a sequence that is not in `sequences`, all events since then count. */
   ageMs?: number
-  series: readonly StreamPosition[]
+  sequences: readonly SequencePosition[]
 }
 
-/** The position in the stream of one sender process. */
-export interface StreamPosition {
+/** The position in the sequence of one sender process. */
+export interface SequencePosition {
   /** The sender's name, one character per byte. */
   source: string
   processNumber: number
@@ -34,21 +34,21 @@ export interface StreamPosition {
 export class EventPositionTracker {
   readonly #first: number
   #next: number
-  readonly #streams = new BoundedMap<string, StreamPosition>(MAX_STREAMS)
-  /** A cache: most events belong to the same stream as the previous one. */
-  #last: StreamPosition | undefined
+  readonly #sequences = new BoundedMap<string, SequencePosition>(MAX_SEQUENCES)
+  /** A cache: most events belong to the same sequence as the previous one. */
+  #last: SequencePosition | undefined
 
-  constructor({ first, next, series }: EventPosition) {
+  constructor({ first, next, sequences }: EventPosition) {
     this.#first = first
     this.#next = next
-    for (const one of series) this.#streams.set(`${one.processNumber} ${one.source}`, { ...one })
+    for (const one of sequences) this.#sequences.set(`${one.processNumber} ${one.source}`, { ...one })
   }
 
   get position(): EventPosition {
     return {
       first: this.#first,
       next: this.#next,
-      series: [...this.#streams.values()].map((one) => ({ ...one })),
+      sequences: [...this.#sequences.values()].map((one) => ({ ...one })),
     }
   }
 
@@ -75,8 +75,8 @@ export class EventPositionTracker {
     }
     const source = toLatin(senderName)
     const key = `${processNumber} ${source}`
-    const next = Math.max(seq + 1, this.#streams.get(key)?.next ?? 0)
+    const next = Math.max(seq + 1, this.#sequences.get(key)?.next ?? 0)
     this.#last = { source, processNumber, next, lamportTime }
-    this.#streams.set(key, this.#last)
+    this.#sequences.set(key, this.#last)
   }
 }

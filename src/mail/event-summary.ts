@@ -8,12 +8,13 @@ import { toLatin } from '../util/bytes.ts'
 import type { EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */
-const MAX_STREAMS = 4_096
+const MAX_SEQUENCES = 4_096
 
 /** The sequence numbers of one sender process, as a half-open range. */
 type Range = readonly [first: number, next: number]
 
 export interface EventSummary {
+  /** The sequences. The handshake of a share has this field, so its name stays. */
   streams: (readonly [key: string, range: Range])[]
   /** The Lamport time after the last event. */
   nextTime: number
@@ -22,12 +23,12 @@ export interface EventSummary {
 }
 
 export class SummedEvents {
-  readonly #streams = new BoundedMap<string, Range>(MAX_STREAMS)
+  readonly #sequences = new BoundedMap<string, Range>(MAX_SEQUENCES)
   #nextTime = 0
   #nextAgentTime = 0
 
   get summary(): EventSummary {
-    return { streams: [...this.#streams], nextTime: this.#nextTime, nextAgentTime: this.#nextAgentTime }
+    return { streams: [...this.#sequences], nextTime: this.#nextTime, nextAgentTime: this.#nextAgentTime }
   }
 
   add(event: EventReader): void {
@@ -47,20 +48,20 @@ export class SummedEvents {
   has(event: EventReader): boolean {
     if (event.lostEvents > 0) return false
     if (event.seq === 0) return event.lamportTime < this.#nextTime
-    return event.seq < (this.#streams.get(keyOf(event))?.[1] ?? 0)
+    return event.seq < (this.#sequences.get(keyOf(event))?.[1] ?? 0)
   }
 
   /** Counts the events of a newer summary that are missing here. Agent events count as one. */
   countMissing({ streams, nextAgentTime }: EventSummary): number {
     let count = nextAgentTime > this.#nextTime ? 1 : 0
     for (const [key, [first, next]] of streams)
-      count += Math.max(0, next - (this.#streams.get(key)?.[1] ?? first))
+      count += Math.max(0, next - (this.#sequences.get(key)?.[1] ?? first))
     return count
   }
 
   #extend(key: string, [first, next]: Range): void {
-    const [knownFirst, knownNext] = this.#streams.get(key) ?? [first, next]
-    this.#streams.set(key, [Math.min(first, knownFirst), Math.max(next, knownNext)])
+    const [knownFirst, knownNext] = this.#sequences.get(key) ?? [first, next]
+    this.#sequences.set(key, [Math.min(first, knownFirst), Math.max(next, knownNext)])
   }
 }
 

@@ -39,8 +39,8 @@ export class ReceivedEvents {
   /** Where gossip resumes if this process takes over. */
   get position(): EventPosition {
     const first = this.#first
-    const { next = 0, series = [] } = this.#tracker() ?? {}
-    return { first, next: Math.max(first, next), series, ageMs: this.#clock.now - this.#attachedAt }
+    const { next = 0, sequences = [] } = this.#tracker() ?? {}
+    return { first, next: Math.max(first, next), sequences, ageMs: this.#clock.now - this.#attachedAt }
   }
 
   /** Includes the events from before this process attached. */

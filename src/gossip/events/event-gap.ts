@@ -1,5 +1,5 @@
 /**
- * Decides when the missing events of one stream are requested, and when they count as lost.
+ * Decides when the missing events of one sequence are requested, and when they count as lost.
  *
  * A missing event is left to gossip for a moment and then requested once. If it does not arrive,
  * either a packet was lost or the peer is merely slow, and repeating the request would add to an
@@ -15,7 +15,7 @@
  * another, the gaps of a long partition would take hours.
  */
 import { backoffDelay } from '../../util/backoff.ts'
-import type { SenderStream } from './sender-stream.ts'
+import type { SenderSequence } from './sender-sequence.ts'
 
 /** How long a gap is left to gossip, which closes nearly all of them. */
 const HOLD_MS = 80
@@ -32,7 +32,7 @@ const PACE_MS = 20
 /** After this time, the missing events count as lost. */
 const TIMEOUT_MS = 10_000
 /**
- * The timeout for the start of a stream, and for events if their sender has exited, or if no member
+ * The timeout for the start of a sequence, and for events if their sender has exited, or if no member
  * responds while events wait behind the gap.
  */
 const SHORT_TIMEOUT_MS = 2_000
@@ -61,7 +61,7 @@ export interface Route {
   readonly isRelayed: boolean
 }
 
-/** What the gaps of all streams share. */
+/** What the gaps of all sequences share. */
 export interface RepairPath {
   /** The recent round-trip time of polls. It grows when members are overloaded. */
   roundTripMs: number
@@ -82,7 +82,7 @@ export class EventGap {
   silentPolls = 0
   /** Whether the response to a poll has shown that a request or its response was lost. */
   hasSeenLoss = false
-  readonly #stream: SenderStream
+  readonly #sequence: SenderSequence
   readonly #path: RepairPath
   /** The highest known sequence numbers, with the times at which they were detected. */
   readonly #detected: { seq: number; at: number }[] = []
@@ -95,14 +95,14 @@ export class EventGap {
   #polls: Poll[] = []
   #extendedUntil = Number.NEGATIVE_INFINITY
 
-  constructor(stream: SenderStream, path: RepairPath) {
-    this.#stream = stream
+  constructor(sequence: SenderSequence, path: RepairPath) {
+    this.#sequence = sequence
     this.#path = path
   }
 
-  /** Events up to `stream.newest` exist. */
+  /** Events up to `sequence.newest` exist. */
   extend(now: number): void {
-    const { newest: seq, next } = this.#stream
+    const { newest: seq, next } = this.#sequence
     this.#forget(next - 1)
     const last = this.#detected.at(-1)
     if (last?.seq === seq) return
@@ -113,7 +113,7 @@ export class EventGap {
   /** When `expiredUntil`, `request` or `poll` may return something. */
   get wakeAt(): number {
     const waiting = this.#detected.at(this.#due)
-    const { next } = this.#stream
+    const { next } = this.#sequence
     return Math.min(
       this.#expiresAt,
       this.#nextPollAt,
@@ -133,7 +133,7 @@ export class EventGap {
 
   /** The events to request now, as pairs of a first and a last number. */
   request(now: number): number[] {
-    const { next } = this.#stream
+    const { next } = this.#sequence
     if (next === 0) return []
     while (this.#due < this.#detected.length && this.#detected[this.#due].at + this.#holdMs <= now)
       this.#due += 1
@@ -143,18 +143,18 @@ export class EventGap {
     this.#requestAt = now + PACE_MS
     const { ranges, end } = this.#missing(first, this.#dueUntil, MAX_IN_FLIGHT - this.#inFlight)
     this.#requestedUntil = end - 1
-    // A partition leaves one hole in a stream, and random loss keeps adding new ones.
+    // A partition leaves one hole in a sequence, and random loss keeps adding new ones.
     this.#hasNewHoles ||= this.#due > 1 && this.#missing(next, end - 1, MAX_IN_FLIGHT).ranges.length > 2
     return ranges
   }
 
   /**
-   * The events to name in a round of polls, if one is due. While the start of the stream is
+   * The events to name in a round of polls, if one is due. While the start of the sequence is
    * unknown, polls ask for it.
    */
   poll(now: number): number[] {
     if (now < this.#nextPollAt) return []
-    const { next, newest } = this.#stream
+    const { next, newest } = this.#sequence
     this.silentPolls += 1
     this.#pollAt = now + this.#pollAfterMs
     return next === 0 ? [newest, newest] : this.#missing(next, this.#requestedUntil, MAX_IN_FLIGHT).ranges
@@ -173,9 +173,9 @@ export class EventGap {
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - poll.sentAt)
     path.roundTripMs = Math.max(sample, path.roundTripMs + RECOVERY_WEIGHT * (sample - path.roundTripMs))
     // Only the sender's response fixes an open start, and that ends this gap.
-    if (this.#stream.next === 0) return []
+    if (this.#sequence.next === 0) return []
     this.silentPolls = 0
-    const lost = this.#missing(this.#stream.next, poll.covers, MAX_IN_FLIGHT).ranges
+    const lost = this.#missing(this.#sequence.next, poll.covers, MAX_IN_FLIGHT).ranges
     if (lost.length === 0) return lost
     for (const one of this.#polls) one.covers = 0
     this.route = poll.route
@@ -196,9 +196,9 @@ export class EventGap {
     this.#extendedUntil = this.#pollAt + SHORT_TIMEOUT_MS
   }
 
-  /** Also true while the start of the stream is unknown. */
+  /** Also true while the start of the sequence is unknown. */
   get #isWaitingForResponse(): boolean {
-    return this.#requestedUntil >= this.#stream.next
+    return this.#requestedUntil >= this.#sequence.next
   }
 
   get #nextPollAt(): number {
@@ -206,9 +206,9 @@ export class EventGap {
   }
 
   get #inFlight(): number {
-    const stream = this.#stream
+    const sequence = this.#sequence
     let count = 0
-    for (let seq = stream.next; seq <= this.#requestedUntil; seq++) if (stream.lacks(seq)) count++
+    for (let seq = sequence.next; seq <= this.#requestedUntil; seq++) if (sequence.lacks(seq)) count++
     return count
   }
 
@@ -218,7 +218,7 @@ export class EventGap {
 
   /** If responses are slow, so is gossip. */
   get #holdMs(): number {
-    return (this.#stream.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#path.roundTripMs
+    return (this.#sequence.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#path.roundTripMs
   }
 
   get #pollAfterMs(): number {
@@ -232,14 +232,14 @@ export class EventGap {
   }
 
   get #timeoutMs(): number {
-    const { hasEnded, held, next } = this.#stream
+    const { hasEnded, held, next } = this.#sequence
     const isUnreachable = !this.#isLossy && this.silentPolls > POLLS_BEFORE_BACKOFF
     const isShort = hasEnded || next === 0 || (isUnreachable && held.size > 0)
     return (isShort ? SHORT_TIMEOUT_MS : TIMEOUT_MS) + TIMEOUT_ROUND_TRIPS * this.#path.roundTripMs
   }
 
   get #expiresAt(): number {
-    const { predecessor, waitsUntil } = this.#stream
+    const { predecessor, waitsUntil } = this.#sequence
     if (predecessor !== undefined) return waitsUntil
     const detectedAt = this.#detected.at(0)?.at ?? Number.POSITIVE_INFINITY
     return Math.max(detectedAt + this.#timeoutMs, this.#extendedUntil)
@@ -257,7 +257,7 @@ export class EventGap {
     const ranges: number[] = []
     let seq = first
     for (let left = limit; seq <= last && left > 0 && ranges.length < 2 * MAX_RANGES; seq++) {
-      if (!this.#stream.lacks(seq)) continue
+      if (!this.#sequence.lacks(seq)) continue
       left -= 1
       if (ranges.at(-1) === seq - 1) ranges[ranges.length - 1] = seq
       else ranges.push(seq, seq)

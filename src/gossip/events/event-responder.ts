@@ -1,7 +1,7 @@
 /**
  * Responds to retransmission requests with the events that this member keeps, within a budget so
- * that it does not worsen a flood. A poll gets no events, but the stream's history if it asks
- * where the stream starts.
+ * that it does not worsen a flood. A poll gets no events, but the sequence's history if it asks
+ * where the sequence starts.
  */
 import { isEqual } from '../../util/bytes.ts'
 import { TokenBucket } from '../../util/rate-limits.ts'
@@ -17,7 +17,7 @@ import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import type { KeptEvents } from './kept-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
-import type { SenderStream, SequencedEvent } from './sender-stream.ts'
+import type { SenderSequence, SequencedEvent } from './sender-sequence.ts'
 
 /** The rate limit for retransmitted events. The peer requests the rest again. */
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
@@ -53,37 +53,37 @@ export class EventResponder {
     const { members, self } = this.#context
     const { from, source, processNumber, ranges, since, poll, isRelayed } = request
     if (this.#routes.rowOf(from) < 0) return
-    const stream = this.#order.table.find(source, 0, source.length, processNumber)
-    const isOwn = this.#order.isOwn(stream)
+    const sequence = this.#order.table.find(source, 0, source.length, processNumber)
+    const isOwn = this.#order.isOwn(sequence)
     const first = isOwn ? this.#kept.firstOwn || this.#order.own.next : 0
     const hasEnded = !isOwn && members.hasName(self.row, source, 0, source.length)
     const response: RepairResponse = { source, processNumber, first, hasEnded, events: [], poll, marks: [] }
     if (isOwn) this.#onRequest(since > 0 ? this.#order.own.next : ranges[0])
     if (poll > 0) {
-      if (!isOwn && !hasEnded && !this.#canHelp(request, stream)) return
-      if (since > 0 && stream?.isUndated === false) response.marks = this.#marksOf(stream, since)
+      if (!isOwn && !hasEnded && !this.#canHelp(request, sequence)) return
+      if (since > 0 && sequence?.isUndated === false) response.marks = this.#marksOf(sequence, since)
       return this.#routes.send(from, writeRepairResponse(response), isRelayed)
     }
-    const found = isOwn ? this.#kept.ownWithin(ranges) : this.#kept.othersWithin(stream, ranges)
+    const found = isOwn ? this.#kept.ownWithin(ranges) : this.#kept.othersWithin(sequence, ranges)
     this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
   /** A response to a poll attracts the next request, so only a member that can help responds. */
-  #canHelp({ from, source, ranges, since }: RepairRequest, stream: SenderStream | undefined): boolean {
+  #canHelp({ from, source, ranges, since }: RepairRequest, sequence: SenderSequence | undefined): boolean {
     const isFlowControl = isEqual(from, source)
-    return isFlowControl || since > 0 || this.#kept.othersWithin(stream, ranges).next().done !== true
+    return isFlowControl || since > 0 || this.#kept.othersWithin(sequence, ranges).next().done !== true
   }
 
-  /** The history of a stream, which is most exact around the first contact of the requester. */
-  #marksOf(stream: SenderStream, contactAgeMs: number): AgedMark[] {
+  /** The history of a sequence, which is most exact around the first contact of the requester. */
+  #marksOf(sequence: SenderSequence, contactAgeMs: number): AgedMark[] {
     const { now } = this.#context.clock
-    const { history, announced } = stream
-    const kept = this.#order.isOwn(stream) ? this.#kept.own : this.#kept.others
+    const { history, announced } = sequence
+    const kept = this.#order.isOwn(sequence) ? this.#kept.own : this.#kept.others
     const marks = new Map(
       history.aged(now, Number.POSITIVE_INFINITY, announced).map(({ seq, ageMs }) => [seq, ageMs]),
     )
     for (const latencyMs of LATENCIES_MS) {
-      const event = kept.newestBy(stream, now - contactAgeMs - latencyMs)
+      const event = kept.newestBy(sequence, now - contactAgeMs - latencyMs)
       if (event === undefined || event.seq > announced) continue
       marks.set(event.seq, Math.max(marks.get(event.seq) ?? 0, Math.floor(now - event.at)))
     }

@@ -21,7 +21,7 @@ import type { SendWindow } from './send-window.ts'
 
 /**
  * The largest event that any configuration allows (Serf's `UserEventSizeLimit`). Serf checks only
- * the events that it sends. A larger one can arrive on a stream, and would stay in every member's
+ * the events that it sends. A larger one can arrive on a sequence, and would stay in every member's
  * buffer and make their states too large.
  */
 export const MAX_EVENT_BYTES = 9216

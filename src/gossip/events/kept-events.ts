@@ -1,6 +1,6 @@
 /** Recent events, kept for retransmission. Beyond either limit the oldest is dropped. */
 import { Fifo } from '../../util/fifo.ts'
-import type { SenderStream, SequencedEvent } from './sender-stream.ts'
+import type { SenderSequence, SequencedEvent } from './sender-sequence.ts'
 
 /** At 200 events a second, a partition of half a minute needs 6,000. */
 export const MAX_OWN_EVENTS = 8_192
@@ -27,12 +27,12 @@ class EventWindow {
       this.#bytes -= this.events.shift()?.event.bytes.length ?? 0
   }
 
-  /** The event of a stream with the highest number that this member had at a time. */
-  newestBy(stream: SenderStream, time: number): SequencedEvent | undefined {
+  /** The event of a sequence with the highest number that this member had at a time. */
+  newestBy(sequence: SenderSequence, time: number): SequencedEvent | undefined {
     let newest: SequencedEvent | undefined
     for (const event of this.events) {
       if (event.at > time) break
-      if (event.stream === stream && event.seq > (newest?.seq ?? 0)) newest = event
+      if (event.sequence === sequence && event.seq > (newest?.seq ?? 0)) newest = event
     }
     return newest
   }
@@ -58,9 +58,9 @@ export class KeptEvents {
   }
 
   /** Events of another sender within ranges. */
-  *othersWithin(stream: SenderStream | undefined, ranges: readonly number[]): Generator<SequencedEvent> {
+  *othersWithin(sequence: SenderSequence | undefined, ranges: readonly number[]): Generator<SequencedEvent> {
     for (const event of this.others.events)
-      if (event.stream === stream && isWithin(event.seq, ranges)) yield event
+      if (event.sequence === sequence && isWithin(event.seq, ranges)) yield event
   }
 }
 

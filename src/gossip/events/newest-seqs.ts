@@ -1,7 +1,7 @@
 /**
  * Detects tail loss: a lost last event leaves no gap behind it. Pings therefore carry the newest
  * sequence numbers: always that of this process, and those of other senders for a while after their
- * last event. A process that took over a member also lists the streams of its predecessors.
+ * last event. A process that took over a member also lists the sequences of its predecessors.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -31,7 +31,7 @@ export class NewestSeqs implements TimedPart {
     this.#order = order
   }
 
-  /** Other members may not know how far the stream of the previous process went. */
+  /** Other members may not know how far the sequence of the previous process went. */
   onContinue(): void {
     this.#isContinuing = true
     this.onEvent()
@@ -50,11 +50,11 @@ export class NewestSeqs implements TimedPart {
     const since = clock.now - Math.max(RECENT_MS, RECENT_PROBES * settings.probeInterval)
     const all = [...order.latest.values()]
     if (this.#isContinuing)
-      for (const stream of order.table.all)
-        if (stream.successor !== undefined && order.isOwn(order.latest.get(toLatin(stream.source))))
-          all.push(stream)
-    const own = all.filter((stream) => order.isOwn(stream))
-    const recent = all.filter((stream) => !order.isOwn(stream) && stream.history.lastAt >= since)
+      for (const sequence of order.table.all)
+        if (sequence.successor !== undefined && order.isOwn(order.latest.get(toLatin(sequence.source))))
+          all.push(sequence)
+    const own = all.filter((sequence) => order.isOwn(sequence))
+    const recent = all.filter((sequence) => !order.isOwn(sequence) && sequence.history.lastAt >= since)
     this.wakeAt = recent.length === 0 ? Number.POSITIVE_INFINITY : clock.now + UPDATE_INTERVAL_MS
     const first = random.below(recent.length)
     const list: NewestEvent[] = []

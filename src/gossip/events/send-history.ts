@@ -1,5 +1,5 @@
 /**
- * When the events of one stream were sent, as far as this member can tell. A mark states that all
+ * When the events of one sequence were sent, as far as this member can tell. A mark states that all
  * events up to a sequence number had been sent by a time on this member's clock.
  *
  * Members exchange marks as ages, so their clocks need not agree. Latency only makes a mark later,

@@ -13,7 +13,7 @@ import { writeRepairRequest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { DirectEvents } from './direct-events.ts'
 import type { RepairRoutes } from './repair-routes.ts'
-import type { SenderStream } from './sender-stream.ts'
+import type { SenderSequence } from './sender-sequence.ts'
 
 const WINDOW_EVENTS = 512
 const POLL_EVERY_EVENTS = WINDOW_EVENTS / 4
@@ -46,8 +46,8 @@ export class SendWindow {
     this.#direct = direct
   }
 
-  /** Whether the next event of this stream must wait. */
-  isFull({ newest }: SenderStream): boolean {
+  /** Whether the next event of this sequence must wait. */
+  isFull({ newest }: SenderSequence): boolean {
     const { now } = this.#context.clock
     return this.#receivers.some(
       ({ confirmed = newest, polledAt = now }) =>
@@ -56,16 +56,16 @@ export class SendWindow {
   }
 
   /** An event of this process was accepted. */
-  onSent(own: SenderStream): void {
+  onSent(own: SenderSequence): void {
     if (own.newest % POLL_EVERY_EVENTS === 0) this.#poll(own)
   }
 
   /** Calls are waiting. The last polls may have been lost. */
-  onWaiting(own: SenderStream): void {
+  onWaiting(own: SenderSequence): void {
     if (this.#context.clock.now >= this.#retryAt && this.isFull(own)) this.#poll(own)
   }
 
-  onResponse(poll: number, { newest }: SenderStream): void {
+  onResponse(poll: number, { newest }: SenderSequence): void {
     const receiver = this.#receivers.at(poll % MAX_RECEIVERS)
     if (poll === 0 || receiver === undefined) return
     const seq = Math.floor(poll / MAX_RECEIVERS)
@@ -74,7 +74,7 @@ export class SendWindow {
     receiver.polledAt = undefined
   }
 
-  #poll({ source, processNumber, newest }: SenderStream): void {
+  #poll({ source, processNumber, newest }: SenderSequence): void {
     const { now } = this.#context.clock
     this.#retryAt = now + RETRY_MS
     this.#addReceivers(newest)

@@ -5,7 +5,7 @@
  *     from a Folkmoot member    has a sequence number. `event-order.ts` delivers it in order, and
  *                               `event-repair.ts` requests what is missing
  *     from a Serf agent         delivered immediately, unless its Lamport time is too old
- *     from before the join      ignored, unless a join asks for it: see `stream-starts.ts`
+ *     from before the join      ignored, unless a join asks for it: see `sequence-starts.ts`
  *
  * This is the hottest path. A new event costs one copy, which the queue and the buffer share, and
  * one record for the application. A duplicate costs one lookup.
@@ -21,7 +21,7 @@ import {
   readNewestEvents,
   readRepairRequest,
   readRepairResponse,
-  type StreamSummary,
+  type SequenceSummary,
 } from '../../wire/messages/event-repair.ts'
 import type { SlotEvent } from '../../wire/messages/push-pull-state.ts'
 import { readUserEvent, UserEventCursor, writeUserEvent } from '../../wire/messages/user-events.ts'
@@ -40,7 +40,7 @@ import { NewestSeqs } from './newest-seqs.ts'
 import { OldEventLimit } from './old-events.ts'
 import { RepairRoutes } from './repair-routes.ts'
 import { SendWindow } from './send-window.ts'
-import type { Arrival, SenderStream, SequencedEvent } from './sender-stream.ts'
+import type { Arrival, SenderSequence, SequencedEvent } from './sender-sequence.ts'
 import {
   isValidName,
   isValidNewest,
@@ -48,8 +48,8 @@ import {
   isValidRequest,
   isValidResponse,
   isValidSummary,
-} from './stream-bounds.ts'
-import { type StateOrigin, StreamStarts } from './stream-starts.ts'
+} from './sequence-bounds.ts'
+import { SequenceStarts, type StateOrigin } from './sequence-starts.ts'
 import { WaitingEvent } from './waiting-event.ts'
 
 /** How often to check whether dispatch has room again. */
@@ -61,9 +61,9 @@ export interface PeerEvents {
   readonly oldEvents: OldEvents
   /** The peer's event clock. */
   readonly eventTime: number
-  /** The peer's name, if it lists streams. */
+  /** The peer's name, if it lists sequences. */
   readonly from: Uint8Array
-  readonly streams: readonly StreamSummary[]
+  readonly sequences: readonly SequenceSummary[]
   /** In the order of their Lamport times. */
   readonly events: readonly SlotEvent[]
 }
@@ -74,7 +74,7 @@ export class UserEvents implements TimedPart {
   readonly seen: SeenEvents
   readonly old: OldEventLimit
   readonly order: EventOrder
-  readonly starts: StreamStarts
+  readonly starts: SequenceStarts
   readonly sender: EventSender
   readonly direct: DirectEvents
   readonly #repair: EventRepair
@@ -89,7 +89,7 @@ export class UserEvents implements TimedPart {
    * Counts of events that were dropped because dispatch was behind. They are reported when it has
    * room again.
    */
-  readonly #dropped = new Map<SenderStream, number>()
+  readonly #dropped = new Map<SenderSequence, number>()
   readonly #context: GossipContext
   readonly #cursor = new UserEventCursor()
   readonly #writer = new Writer()
@@ -102,7 +102,7 @@ export class UserEvents implements TimedPart {
     const { settings, counters } = context
     const order = new EventOrder(context, {
       deliver: (event) => this.#deliver(event),
-      lose: (stream, count) => this.#lose(stream, count),
+      lose: (sequence, count) => this.#lose(sequence, count),
     })
     const routes = new RepairRoutes(context)
     const direct = new DirectEvents(context)
@@ -117,7 +117,7 @@ export class UserEvents implements TimedPart {
     this.seen = new SeenEvents(settings.eventBuffer)
     this.old = new OldEventLimit(context, this.seen)
     this.order = order
-    this.starts = new StreamStarts(context, order, this.old)
+    this.starts = new SequenceStarts(context, order, this.old)
     this.sender = sender
     this.direct = direct
     this.#routes = routes
@@ -139,7 +139,7 @@ export class UserEvents implements TimedPart {
     const { eventTime = 0, crash } = restored ?? {}
     const position = crash && {
       next: 0,
-      series: [],
+      sequences: [],
       ...crash.position,
       first: crash.position?.first || eventTime + 1,
     }
@@ -198,22 +198,22 @@ export class UserEvents implements TimedPart {
   }
 
   /**
-   * Merges the streams and events of a peer's state. The events are delivered, but not broadcast.
+   * Merges the sequences and events of a peer's state. The events are delivered, but not broadcast.
    */
   merge(state: PeerEvents): void {
     const { old, starts } = this
     const areOld = starts.onState(state.origin)
     const areEventsUsable = old.onState(state.oldEvents, state.eventTime)
-    if (state.streams.length > 0) this.#mergeStreams(state, areOld)
+    if (state.sequences.length > 0) this.#mergeSequences(state, areOld)
     if (areEventsUsable) for (const event of state.events) this.#applyFromState(event)
   }
 
-  #mergeStreams({ from, streams }: PeerEvents, areOld: boolean): void {
+  #mergeSequences({ from, sequences }: PeerEvents, areOld: boolean): void {
     const { counters } = this.#context
-    if (!isValidName(from)) return counters.add('drop.event-stream', streams.length)
+    if (!isValidName(from)) return counters.add('drop.event-stream', sequences.length)
     const peer = this.#routes.addPeer(from)
-    for (const stream of streams) {
-      if (isValidSummary(stream)) this.starts.merge(stream, peer, areOld)
+    for (const sequence of sequences) {
+      if (isValidSummary(sequence)) this.starts.merge(sequence, peer, areOld)
       else counters.add('drop.event-stream')
     }
   }
@@ -234,56 +234,57 @@ export class UserEvents implements TimedPart {
   #applySequenced(start: number, end: number, arrival: Arrival): void {
     const { order, starts } = this
     const { bytes, sourceStart, sourceEnd, processNumber, seq, lamportTime, hasWaited } = this.#cursor
-    let stream = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (stream === undefined || stream.next === 0) {
+    let sequence = order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (sequence === undefined || sequence.next === 0) {
       const looksNew = lamportTime >= this.old.joinTime
-      // The state does not list its stream, so only its Lamport time is known.
-      if (stream === undefined && !looksNew && arrival === 'state')
+      // The state does not list its sequence, so only its Lamport time is known.
+      if (sequence === undefined && !looksNew && arrival === 'state')
         return this.#applyAsSerf(start, end, arrival)
-      stream ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
-      starts.onEvent(stream, seq, arrival === 'message' && !hasWaited, looksNew)
+      sequence ??= order.findOrAdd(bytes, sourceStart, sourceEnd, processNumber)
+      starts.onEvent(sequence, seq, arrival === 'message' && !hasWaited, looksNew)
     }
-    if (seq < (stream.next || stream.first) && arrival === 'message') this.#onPassed(stream, lamportTime)
-    if (seq < stream.first) this.#applyOld(stream, start, end, arrival)
-    else if (stream.next === 0) this.#park(stream, start, end, arrival)
-    else this.#applyInOrder(stream, start, end, arrival)
+    if (seq < (sequence.next || sequence.first) && arrival === 'message')
+      this.#onPassed(sequence, lamportTime)
+    if (seq < sequence.first) this.#applyOld(sequence, start, end, arrival)
+    else if (sequence.next === 0) this.#park(sequence, start, end, arrival)
+    else this.#applyInOrder(sequence, start, end, arrival)
   }
 
   /** A duplicate is never newer than the last delivered event. This may be a wrongly skipped one. */
-  #onPassed(stream: SenderStream, lamportTime: number): void {
-    if (lamportTime > stream.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(stream)
+  #onPassed(sequence: SenderSequence, lamportTime: number): void {
+    if (lamportTime > sequence.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(sequence)
   }
 
   /** Only a join that asks for old events delivers them, and never after newer ones of their sender. */
-  #applyOld(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
+  #applyOld(sequence: SenderSequence, start: number, end: number, arrival: Arrival): void {
     const { lamportTime } = this.#cursor
     if (!this.old.areWanted) return this.old.onSkipped(lamportTime)
-    if (lamportTime <= stream.deliveredTime || stream.isOvertaken(lamportTime)) return
-    stream.deliveredTime = lamportTime
+    if (lamportTime <= sequence.deliveredTime || sequence.isOvertaken(lamportTime)) return
+    sequence.deliveredTime = lamportTime
     this.#applyAsSerf(start, end, arrival)
   }
 
-  #park(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
+  #park(sequence: SenderSequence, start: number, end: number, arrival: Arrival): void {
     const { bytes, seq, lamportTime } = this.#cursor
-    if (stream.parked.has(seq)) return
-    if (!this.order.hasRoom(stream, seq)) return this.#context.counters.add('drop.event-order')
+    if (sequence.parked.has(seq)) return
+    if (!this.order.hasRoom(sequence, seq)) return this.#context.counters.add('drop.event-order')
     const looksNew = lamportTime >= this.old.joinTime
-    this.order.park(stream, seq, { message: this.#slab.keep(bytes, start, end), looksNew, arrival })
+    this.order.park(sequence, seq, { message: this.#slab.keep(bytes, start, end), looksNew, arrival })
   }
 
   #applyParked(): void {
-    for (const stream of this.order.started)
-      for (const { message, arrival } of this.order.unpark(stream))
+    for (const sequence of this.order.started)
+      for (const { message, arrival } of this.order.unpark(sequence))
         this.apply(message, 0, message.length, arrival)
   }
 
-  #applyInOrder(stream: SenderStream, start: number, end: number, arrival: Arrival): void {
+  #applyInOrder(sequence: SenderSequence, start: number, end: number, arrival: Arrival): void {
     const { counters, lamport, clock } = this.#context
     const cursor = this.#cursor
     const { seq, lamportTime } = cursor
-    if (!stream.lacks(seq)) return
-    if (this.order.isOwn(stream) && !this.#isSending) return counters.add('drop.event-number')
-    if (!this.order.hasRoom(stream, seq)) return counters.add('drop.event-order')
+    if (!sequence.lacks(seq)) return
+    if (this.order.isOwn(sequence) && !this.#isSending) return counters.add('drop.event-number')
+    if (!this.order.hasRoom(sequence, seq)) return counters.add('drop.event-order')
     const status = this.seen.statusOf(lamportTime, lamport.events.time, cursor, 'number')
     const event = this.#copyOf(cursor, start, end)
     const copy = this.#copies.claim(event, lamportTime)
@@ -291,19 +292,19 @@ export class UserEvents implements TimedPart {
     if (!isKnown && copy === undefined) this.#count(cursor)
     if (status === 'new') {
       this.seen.add(lamportTime, event)
-      if (arrival === 'message') this.#forward(stream, event.bytes)
+      if (arrival === 'message') this.#forward(sequence, event.bytes)
     }
     const source = isKnown ? 'known' : sourceOf(cursor, arrival)
-    const sequenced: SequencedEvent = { stream, seq, event, lamportTime, at: clock.now, source }
-    const kept = this.order.isOwn(stream) ? this.#kept.own : this.#kept.others
+    const sequenced: SequencedEvent = { sequence, seq, event, lamportTime, at: clock.now, source }
+    const kept = this.order.isOwn(sequence) ? this.#kept.own : this.#kept.others
     kept.add(sequenced)
     this.order.take(sequenced)
     this.#newest.onEvent()
   }
 
-  #forward(stream: SenderStream, message: Uint8Array): void {
+  #forward(sequence: SenderSequence, message: Uint8Array): void {
     const { broadcasts } = this.#context
-    if (this.order.isOwn(stream)) {
+    if (this.order.isOwn(sequence)) {
       if (this.direct.add(message)) return
       broadcasts.noteOwnBroadcast()
       if (this.#waiting.add(message)) return
@@ -311,24 +312,24 @@ export class UserEvents implements TimedPart {
     broadcasts.add('events', message)
   }
 
-  #deliver({ stream, event, lamportTime, source }: SequencedEvent): void {
+  #deliver({ sequence, event, lamportTime, source }: SequencedEvent): void {
     const { counters, outbox } = this.#context
     if (source === 'known') return
-    if (this.#dropped.has(stream) && outbox.hasRoom) this.#reportDropped()
+    if (this.#dropped.has(sequence) && outbox.hasRoom) this.#reportDropped()
     if (outbox.userEvent(event, lamportTime, source)) return
     counters.add('drop.event-dispatch')
-    this.#dropped.set(stream, (this.#dropped.get(stream) ?? 0) + 1)
+    this.#dropped.set(sequence, (this.#dropped.get(sequence) ?? 0) + 1)
   }
 
   /** Events of a sender were lost. The application is notified before the next one. */
-  #lose(stream: SenderStream, count: number): void {
+  #lose(sequence: SenderSequence, count: number): void {
     const { counters, outbox } = this.#context
     counters.add('events.lost', count)
-    outbox.eventsLost(stream.source, count)
+    outbox.eventsLost(sequence.source, count)
   }
 
   #reportDropped(): void {
-    for (const [stream, count] of this.#dropped) this.#lose(stream, count)
+    for (const [sequence, count] of this.#dropped) this.#lose(sequence, count)
     this.#dropped.clear()
   }
 
@@ -357,8 +358,8 @@ export class UserEvents implements TimedPart {
   /** Most events of a state are duplicates. The others are re-encoded as their original message. */
   #applySequencedFromState(event: SlotEvent): void {
     const { bytes, lamportTime, sourceStart, sourceEnd, processNumber, seq } = event
-    const stream = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
-    if (stream !== undefined && seq >= stream.first && !stream.lacks(seq)) return
+    const sequence = this.order.table.find(bytes, sourceStart, sourceEnd, processNumber)
+    if (sequence !== undefined && seq >= sequence.first && !sequence.lacks(seq)) return
     if (!isValidOrigin(event)) return this.#context.counters.add('drop.user-event')
     if (this.#isTooLong(event.nameEnd - event.nameStart + event.payloadEnd - event.payloadStart)) return
     const name = bytes.subarray(event.nameStart, event.nameEnd)

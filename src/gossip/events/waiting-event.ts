@@ -1,5 +1,5 @@
 /**
- * A receiver takes the next event of a stream for recent if gossip brings it. The events of a
+ * A receiver takes the next event of a sequence for recent if gossip brings it. The events of a
  * member that is alone stay queued until it has a peer, though. So the first of them is marked once
  * it has waited, and receivers ask the sender for its age.
  */

@@ -10,7 +10,7 @@ import type { SeenEvent } from '../../mail/event-records.ts'
 import { STATUS } from '../../mail/event-records.ts'
 import { parseIp } from '../../wire/address.ts'
 import { writeNodeFromSlab, writePushPullHeader } from '../../wire/messages/claim.ts'
-import { maxBytesOf, type StreamSummary } from '../../wire/messages/event-repair.ts'
+import { maxBytesOf, type SequenceSummary } from '../../wire/messages/event-repair.ts'
 import { type EventSlot, writePushPullState } from '../../wire/messages/push-pull-state.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
@@ -59,8 +59,8 @@ export class StateWriter {
     const { members, counters } = this.#context
     const isKnown = reason === 'sync' ? this.#environment.rowsKnownTo?.(ip) : undefined
     const body = new Writer(this.#lastLength + SPARE_BYTES)
-    const streams = this.#events.starts.summarize(reason)
-    const room = this.size.roomBeside(this.#events.seen.stateBytes + maxBytesOf(streams))
+    const sequences = this.#events.starts.summarize(reason)
+    const room = this.size.roomBeside(this.#events.seen.stateBytes + maxBytesOf(sequences))
     const inSerf: number[] = []
     const { rowCount } = members
     const first = this.#nextPart % Math.max(1, rowCount)
@@ -93,7 +93,7 @@ export class StateWriter {
       timeBytes += TIME_BYTES + (offsets.meta - offsets.name) * names
     }
     const nodesLength = body.length
-    this.#writeUserState(body, inSerf, streams)
+    this.#writeUserState(body, inSerf, sequences)
     this.#lastLength = body.length
     const head = new Writer()
     const userStateLength = body.length - nodesLength
@@ -123,7 +123,7 @@ export class StateWriter {
   }
 
   /** Writes Serf's part. `rows` are the members of this state that Serf knows. */
-  #writeUserState(writer: Writer, rows: readonly number[], streams: StreamSummary[]): void {
+  #writeUserState(writer: Writer, rows: readonly number[], sequences: SequenceSummary[]): void {
     const { members, lamport, self } = this.#context
     // Members may have been removed between two slices.
     const known = rows.filter((row) => members.isUsed(row) && members.status[row] !== STATUS.none)
@@ -133,7 +133,7 @@ export class StateWriter {
       eventTime: lamport.events.time,
       queryTime: lamport.queries.time,
       left,
-      ...(streams.length > 0 && { senders: { from: members.name(self.row), streams } }),
+      ...(sequences.length > 0 && { senders: { from: members.name(self.row), sequences } }),
       statuses: {
         count: known.length,
         each: (visit) => {

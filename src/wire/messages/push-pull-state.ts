@@ -6,7 +6,7 @@
 import { SERF } from '../message-types.ts'
 import { Malformed, type Reader, readMessage } from '../msgpack/reader.ts'
 import type { Writer } from '../msgpack/writer.ts'
-import { readStreams, type StreamSummary, view, writeStreams } from './event-repair.ts'
+import { readSequences, type SequenceSummary, view, writeSequences } from './event-repair.ts'
 import { indexesOf, keysOf, recordReader, SERF_MESSAGES, SLOT, SLOT_EVENT } from './fields.ts'
 import { type Origin, type UserEventCursor, writeOrigin } from './user-events.ts'
 
@@ -23,9 +23,9 @@ export interface StateIndex {
   statusCount: number
   eventsAt: number
   eventsCount: number
-  /** Only from Folkmoot members: their name, and the streams of all senders. */
+  /** Only from Folkmoot members: their name, and the sequences of all senders. */
   from: Uint8Array
-  streams: StreamSummary[]
+  sequences: SequenceSummary[]
 }
 
 const STATE = recordReader(SERF_MESSAGES.pushPull)
@@ -47,7 +47,7 @@ export function indexPushPullState(bytes: Uint8Array, start: number, end: number
     eventsAt: -1,
     eventsCount: 0,
     from: new Uint8Array(0),
-    streams: [],
+    sequences: [],
   }
   return readMessage(index, bytes, start, end, stateFields) ? index : undefined
 }
@@ -62,7 +62,7 @@ function stateField(index: StateIndex, field: number, reader: Reader): void {
   if (field === STATE_FIELD.EventLTime) index.eventTime = reader.lamportOrEndless()
   else if (field === STATE_FIELD.LTime) index.lamportTime = reader.lamportOrEndless()
   else if (field === STATE_FIELD.QueryLTime) index.queryTime = reader.lamportOrEndless()
-  else if (field === STATE_FIELD.Streams) index.streams = readStreams(reader)
+  else if (field === STATE_FIELD.Streams) index.sequences = readSequences(reader)
   else if (field === STATE_FIELD.Writer) index.from = view(reader)
   else if (field === STATE_FIELD.Events) {
     index.eventsCount = reader.array()
@@ -167,8 +167,8 @@ export interface PushPullState {
   }
   /** Serf's event buffer; undefined for an empty slot. */
   slots: readonly (EventSlot | undefined)[]
-  /** The name of this member, and the streams of all senders. */
-  senders?: { from: Uint8Array; streams: readonly StreamSummary[] }
+  /** The name of this member, and the sequences of all senders. */
+  senders?: { from: Uint8Array; sequences: readonly SequenceSummary[] }
 }
 
 const { EventLTime, Events, LTime, LeftMembers, QueryLTime, StatusLTimes } = keysOf(SERF_MESSAGES.pushPull)
@@ -199,7 +199,7 @@ export function writePushPullState(writer: Writer, state: PushPullState): void {
   })
   if (state.senders === undefined) return
   writer.key(Streams)
-  writeStreams(writer, state.senders.streams)
+  writeSequences(writer, state.senders.sequences)
   writer.key(WriterName)
   writer.raw(state.senders.from)
 }

@@ -14,7 +14,7 @@ import {
   type RepairResponse,
   readRepairRequest,
   readRepairResponse,
-  type StreamSummary,
+  type SequenceSummary,
   writeNewest,
   writeRepairRequest,
   writeRepairResponse,
@@ -46,9 +46,9 @@ export function numbered(
 
 /** A response about process 7 of `a`, by default from `a` itself. */
 export function answer(given: Partial<RepairResponse>): Uint8Array {
-  const stream = { source: utf8('a'), processNumber: 7 }
+  const sequence = { source: utf8('a'), processNumber: 7 }
   return writeRepairResponse({
-    ...stream,
+    ...sequence,
     first: 1,
     hasEnded: false,
     events: [],
@@ -66,7 +66,7 @@ export function newest(from: string, sender: string, number: number, processNumb
 export const marks = (...pairs: [seq: number, ageMs: number][]): AgedMark[] =>
   pairs.map(([seq, ageMs]) => ({ seq, ageMs }))
 
-export const stream = (sender: string, told: AgedMark[], processNumber = 7): StreamSummary => ({
+export const sequence = (sender: string, told: AgedMark[], processNumber = 7): SequenceSummary => ({
   ...{ source: utf8(sender), processNumber, marks: told },
 })
 
@@ -127,7 +127,7 @@ export class EventMember extends LoneGossip {
     this.listPeers()
     this.gossip.events.merge({
       ...{ origin: 'push', oldEvents: 'unasked', eventTime: 1 },
-      ...{ from: utf8('b'), streams: [], events: [], ...state },
+      ...{ from: utf8('b'), sequences: [], events: [], ...state },
     })
     this.receive()
   }
@@ -140,7 +140,7 @@ export class EventMember extends LoneGossip {
     )
   }
 
-  /** A question of `b`, by default about the stream of this member. */
+  /** A question of `b`, by default about the sequence of this member. */
   ask(question: Partial<RepairRequest>): void {
     const { source, processNumber } = this.gossip.events.order.own
     const asked = {

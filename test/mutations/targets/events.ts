@@ -9,7 +9,7 @@ const TESTS = [
   'faulty-peer',
   'old-events',
   'send-history',
-  'stream-starts',
+  'sequence-starts',
   'user-events',
 ].map((name) => `test/unit/gossip/events/${name}.test.ts`)
 
@@ -27,17 +27,17 @@ export const TARGETS: readonly Target[] = [
   }),
   target('event-gap'),
   target('event-order', {
-    'begin: stream.parked.size > 0 -> true': SHORTCUT,
-    'take: seq === stream.next && !this.#waits(stream) -> false': SHORTCUT,
+    'begin: sequence.parked.size > 0 -> true': SHORTCUT,
+    'take: seq === sequence.next && !this.#waits(sequence) -> false': SHORTCUT,
     '#forgetOldest: oldest === undefined -> false (2)':
-      'a full table has other streams; this narrows the type',
+      'a full table has other sequences; this narrows the type',
   }),
   target('event-repair', { 'wake: gap.wakeAt > now -> false': SHORTCUT }),
   target('event-responder'),
   target('event-sender', {
     '#accept: !fits -> true': 'a numbered event is noted when it is queued for gossip',
   }),
-  target('sender-stream'),
+  target('sender-sequence'),
   target('kept-events'),
   target('newest-seqs'),
   target('old-events'),
@@ -47,11 +47,11 @@ export const TARGETS: readonly Target[] = [
   }),
   target('send-history'),
   target('send-window'),
-  target('stream-table', {
+  target('sequence-table', {
     'find: last?.processNumber === processNumber && hasName(last, bytes, start, end) -> false': SHORTCUT,
     'remove: others.length === 0 -> false': 'only frees memory',
   }),
-  target('stream-starts'),
+  target('sequence-starts'),
   target('waiting-event'),
   { source: 'src/cluster/events/event-calls.ts', tests: ['test/unit/cluster/events/event-calls.test.ts'] },
 ]
@@ -60,7 +60,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'an event of a previous process is delivered after those of the next',
     source: 'src/gossip/events/event-order.ts',
-    changes: [["stream.isOvertaken(lamportTime) && event.source !== 'known'", 'false']],
+    changes: [["sequence.isOvertaken(lamportTime) && event.source !== 'known'", 'false']],
     test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {
@@ -78,7 +78,7 @@ export const BUGS: readonly UnitBug[] = [
   {
     name: 'several events that dispatch had no room for count as one',
     source: 'src/gossip/events/user-events.ts',
-    changes: [['(this.#dropped.get(stream) ?? 0) + 1', '1']],
+    changes: [['(this.#dropped.get(sequence) ?? 0) + 1', '1']],
     test: 'test/unit/gossip/events/event-order.test.ts',
   },
   {

@@ -94,7 +94,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'events from before a join are delivered': {
     source: 'src/gossip/events/event-order.ts',
-    changes: [['stream.first = seq + 1', '']],
+    changes: [['sequence.first = seq + 1', '']],
   },
   'a key is installed and not stored': {
     source: 'src/dispatch/files/keyring.ts',

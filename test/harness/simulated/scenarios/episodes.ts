@@ -2,7 +2,7 @@
  * Plays the episodes of a scenario: ordinary operations with user events, on a whole network or
  * during a partition. They come after the faults, so the cluster has a history.
  */
-import { GOSSIP_LIFETIME_MS } from '../../../../src/gossip/events/stream-starts.ts'
+import { GOSSIP_LIFETIME_MS } from '../../../../src/gossip/events/sequence-starts.ts'
 import type { ClusterOptions } from '../../../../src/options/options.ts'
 import { CALM } from '../../../../src/simulator/network.ts'
 import type { SimulatedNode } from '../../../../src/simulator/node/node.ts'

@@ -9,7 +9,7 @@ import {
   marks,
   newest,
   numbered,
-  stream,
+  sequence,
 } from '../../../helpers/actors/event-member.ts'
 import { userEvent } from '../../../helpers/actors/gossip-alone.ts'
 
@@ -92,7 +92,7 @@ test('orders two processes by the ages of their events, whichever is learned of 
   const member = new EventMember()
   member.advance(20_000)
   member.receive(numbered('a', 1, 8, 1))
-  member.merge({ streams: [stream('a', marks([1, 30_000], [2, 9_000]))] })
+  member.merge({ sequences: [sequence('a', marks([1, 30_000], [2, 9_000]))] })
   member.receive(numbered('a', 2, 8, 2))
   assert.deepEqual(member.heard(), ['a-1'], 'the second event waits for the older process')
   member.receive(answer({ first: 0, poll: 1, marks: marks([2, 9_000]) }))
@@ -108,7 +108,7 @@ test('reports a late event of a process after any later process has delivered on
   member.receive(numbered('a', 2, 8, 11))
   member.advance(10)
   member.heard()
-  member.merge({ streams: [stream('a', marks([1, 0]), 9)] })
+  member.merge({ sequences: [sequence('a', marks([1, 0]), 9)] })
   member.advance(10)
   member.receive(numbered('a', 1, 10, 30))
   member.advance(3_000)
@@ -123,7 +123,7 @@ test('puts a process that it learns of late between the two others', () => {
   member.advance(200)
   member.heard()
   member.receive(numbered('a', 1, 9, 20))
-  member.merge({ streams: [stream('a', marks([1, 100]), 8)] })
+  member.merge({ sequences: [sequence('a', marks([1, 100]), 8)] })
   member.receive(numbered('a', 1, 8, 10))
   assert.deepEqual(member.heard(), [], 'both wait for the first process')
   member.receive(answer({ first: 0, events: [numbered('a', 2)] }))
@@ -137,7 +137,7 @@ test('puts a process that it learns of late before the two others', () => {
   member.advance(10)
   member.receive(numbered('a', 1, 9, 20))
   member.heard()
-  member.merge({ streams: [stream('a', marks([1, 100]))] })
+  member.merge({ sequences: [sequence('a', marks([1, 100]))] })
   member.receive(numbered('a', 1))
   assert.deepEqual(member.heard(), ['1 of a lost'], 'the second process has delivered an event')
   member.receive(numbered('a', 2, 8, 11))
@@ -180,7 +180,7 @@ test('does not report an event of a previous process that the application has fr
   assert.deepEqual(member.heard(), ['a-2', 'a-1'])
 })
 
-test('bounds the held events of each stream and of all, but takes those that it requests', () => {
+test('bounds the held events of each sequence and of all, but takes those that it requests', () => {
   const member = new EventMember()
   const held = () => member.stats()['events.held']
   const flood = (sender: string) => {
@@ -199,7 +199,7 @@ test('bounds the held events of each stream and of all, but takes those that it 
   assert.deepEqual(member.heard(), ['d-2'])
 })
 
-test('forgets the stream that was silent for longest, and delivers none of its events again', () => {
+test('forgets the sequence that was silent for longest, and delivers none of its events again', () => {
   const member = new EventMember({ options: { eventBuffer: 8 } })
   const { order } = member.gossip.events
   member.send()
@@ -215,19 +215,19 @@ test('forgets the stream that was silent for longest, and delivers none of its e
   member.receive(numbered('c', 1, 9, 5_000))
   assert.deepEqual(member.heard(), ['1 of a lost', 'a-3', 'c-1'])
   assert.deepEqual([order.table.all.size, order.latest.has('a'), order.held], [4_096, false, 0])
-  member.merge({ streams: [stream('a', marks([3, 20]))] })
-  assert.equal(order.table.find(utf8('a'), 0, 1, 7), undefined, 'an old stream replaces no other')
+  member.merge({ sequences: [sequence('a', marks([3, 20]))] })
+  assert.equal(order.table.find(utf8('a'), 0, 1, 7), undefined, 'an old sequence replaces no other')
   member.receive(numbered('a', 4, 7, 5_001))
   member.receive(answer({ poll: 1, marks: marks([3, 20], [4, 0]) }))
   assert.deepEqual(member.heard(), ['a-4'])
   assert.ok(order.latest.has('b'), 'only the earlier process of b is forgotten')
-  member.merge({ streams: [stream('new', marks([1, 0]), 11), stream('c', marks([2, 20]), 9)] })
+  member.merge({ sequences: [sequence('new', marks([1, 0]), 11), sequence('c', marks([2, 20]), 9)] })
   assert.ok(order.latest.has('new'))
   assert.equal(order.latest.get('c')?.newest, 2)
   assert.ok(order.table.all.has(order.own))
 })
 
-test('keeps a stream whose process number a forgotten stream shared', () => {
+test('keeps a sequence whose process number a forgotten sequence shared', () => {
   const { table } = new EventMember().gossip.events.order
   const [a, b] = [table.add(utf8('a'), 7), table.add(utf8('b'), 7)]
   table.remove(a)

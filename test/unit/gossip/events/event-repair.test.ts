@@ -6,7 +6,14 @@ import { SERF } from '../../../../src/wire/message-types.ts'
 import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { utf8 } from '../../../harness/text.ts'
-import { answer, EventMember, marks, newest, numbered, stream } from '../../../helpers/actors/event-member.ts'
+import {
+  answer,
+  EventMember,
+  marks,
+  newest,
+  numbered,
+  sequence,
+} from '../../../helpers/actors/event-member.ts'
 import { dead } from '../../../helpers/actors/gossip-alone.ts'
 
 /** A member that has these events of `a`. */
@@ -210,9 +217,9 @@ test('turns to the member that reported the events if their sender is gone', () 
       end(member)
       member.receive(newest('a', 'a', 1))
       if (tell === 'ping') member.receive(newest('c', 'a', 2))
-      else member.merge({ from: utf8('c'), streams: [stream('a', marks([2, 0]))] })
+      else member.merge({ from: utf8('c'), sequences: [sequence('a', marks([2, 0]))] })
       member.receive(newest('b', 'a', 2))
-      member.merge({ streams: [stream('a', marks([2, 0]))] })
+      member.merge({ sequences: [sequence('a', marks([2, 0]))] })
       assert.deepEqual(asked(member, 180), ['request c 2,2', 'poll a 2,2', 'poll c 2,2'])
     }
 })
@@ -243,7 +250,7 @@ test('asks only running Folkmoot members besides the sender, and relays only thr
   assert.deepEqual(new Set(asked(member, 2_000)), new Set(['poll a 2,2', 'request a 2,2']))
 })
 
-test('ignores responses about unknown streams, and pings without events', () => {
+test('ignores responses about unknown sequences, and pings without events', () => {
   const member = new EventMember()
   member.receive(answer({ events: [numbered('a', 1)] }), newest('b', 'a', 0))
   assert.deepEqual([member.heard(), asked(member, 1_000)], [[], []])
@@ -361,9 +368,9 @@ test('has pings carry its own newest number for good, and those of others for 10
   assert.equal(listed(250).length, 12)
 })
 
-test('has pings carry the end of the stream that it continues, also after own events', () => {
-  const series = [{ source: 'self', processNumber: 7, next: 5, lamportTime: 4 }]
-  const position = { first: 1, next: 5, series }
+test('has pings carry the end of the sequence that it continues, also after own events', () => {
+  const sequences = [{ source: 'self', processNumber: 7, next: 5, lamportTime: 4 }]
+  const position = { first: 1, next: 5, sequences }
   const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [], position }
   const member = new EventMember({
     restored: { eventTime: 4, memberTime: 0, queryTime: 0, members: [], crash },
@@ -391,7 +398,7 @@ test('has pings leave out its previous process after a plain restart', () => {
   assert.equal(readNewest(new Reader().reset(mail.bytes, 0)).length, 1)
 })
 
-test('takes an unknown stream from a ping if it is that of another sender', () => {
+test('takes an unknown sequence from a ping if it is that of another sender', () => {
   const member = withEvents(1)
   const list = ['a', 'b'].map((sender) => ({ source: utf8(sender), processNumber: 7, seq: 1 }))
   member.receive(newestEventsOf(utf8('a'), writeNewest(list)))

@@ -1,7 +1,7 @@
 /** A wrong name, count or number of a peer is dropped, is not passed on, and heals. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
+import { writeSequence } from '../../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE, SERF } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
@@ -16,7 +16,7 @@ import {
   marks,
   newest,
   numbered,
-  stream,
+  sequence,
 } from '../../../helpers/actors/event-member.ts'
 
 const LONG_NAME = 'x'.repeat(1_025)
@@ -48,7 +48,7 @@ const summaries = (member: EventMember) => member.gossip.events.starts.summarize
 const announced = (member: EventMember) => summaries(member).map((one) => one.marks.at(-1)?.seq)
 
 const CLAIMS: Record<string, (member: EventMember, seq: number) => void> = {
-  'a state': (member, seq) => member.merge({ streams: [stream('a', marks([seq, 0]))] }),
+  'a state': (member, seq) => member.merge({ sequences: [sequence('a', marks([seq, 0]))] }),
   'a ping': (member, seq) => member.receive(newest('b', 'a', seq)),
   'an event': (member, seq) => member.receive(numbered('a', seq, 7, 1)),
   'the marks of a response': (member, seq) => member.receive(answer({ poll: 99, marks: marks([seq, 0]) })),
@@ -83,7 +83,7 @@ for (const [where, claim] of Object.entries(CLAIMS)) {
 
 test('does not pass on a number that is far ahead', () => {
   const member = withFirstEvent()
-  member.merge({ streams: [stream('a', marks([WRONG, 0]))] })
+  member.merge({ sequences: [sequence('a', marks([WRONG, 0]))] })
   member.advance(300)
   const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
   assert.ok(mail?.type === 'newest-events')
@@ -96,7 +96,7 @@ test('does not pass on a number that is far ahead', () => {
 test('corrects a wrong start after an event or a ping of the sender', () => {
   for (const sign of [numbered('a', 2), newest('a', 'a', 2)]) {
     const member = new EventMember({ hasJoined: false })
-    member.join({ streams: [stream('a', marks([WRONG, 60_000]))] })
+    member.join({ sequences: [sequence('a', marks([WRONG, 60_000]))] })
     member.advance(1_000)
     member.receive(sign)
     withSender(member, 2)
@@ -127,16 +127,16 @@ test('takes nothing back for a history that it has not asked for, or that confir
   assert.deepEqual([more, announced(member), member.stats()['drop.event-number']], [[], [3], undefined])
 })
 
-test('drops a stream of a state that is out of bounds, and merges the others', () => {
+test('drops a sequence of a state that is out of bounds, and merges the others', () => {
   const member = new EventMember()
   const wrong = [
-    stream(LONG_NAME, marks([1, 0])),
-    stream('a', marks([HUGE, 0])),
-    stream('b', marks([1, 2 ** 40 + 1])),
-    stream('c', marks([9, 5], [2, 0])),
+    sequence(LONG_NAME, marks([1, 0])),
+    sequence('a', marks([HUGE, 0])),
+    sequence('b', marks([1, 2 ** 40 + 1])),
+    sequence('c', marks([9, 5], [2, 0])),
   ]
-  member.merge({ streams: [...wrong, stream(LONG_NAME.slice(1), marks([1, 0], [4, 0]))] })
-  member.merge({ from: utf8(LONG_NAME), streams: [stream('d', marks([1, 0]))] })
+  member.merge({ sequences: [...wrong, sequence(LONG_NAME.slice(1), marks([1, 0], [4, 0]))] })
+  member.merge({ from: utf8(LONG_NAME), sequences: [sequence('d', marks([1, 0]))] })
   assert.deepEqual([announced(member), member.stats()['drop.event-stream']], [[4], 5])
 })
 
@@ -163,7 +163,7 @@ test('drops events and repair messages that are out of bounds', () => {
   assert.ok(!events.some((event) => member.hasGossiped(event)))
 })
 
-test('drops events and confirmations of its own stream that it has not sent', () => {
+test('drops events and confirmations of its own sequence that it has not sent', () => {
   const member = new EventMember({ isDirect: true, options: { extraGossipRounds: 1 } })
   member.send(128)
   member.heard()
@@ -175,11 +175,11 @@ test('drops events and confirmations of its own stream that it has not sent', ()
   assert.equal(member.stats()['drop.event-number'], 3)
 })
 
-test('repairs the streams of senders that are gone within one budget, apart from running ones', () => {
+test('repairs the sequences of senders that are gone within one budget, apart from running ones', () => {
   const member = withFirstEvent()
   member.advance(1_000)
   member.merge({
-    streams: Array.from({ length: 4_000 }, (_, i) => stream(`job-${i}`, marks([1, 0], [5, 0]), i)),
+    sequences: Array.from({ length: 4_000 }, (_, i) => sequence(`job-${i}`, marks([1, 0], [5, 0]), i)),
   })
   member.receive(numbered('a', 3))
   withSender(member, 3, 200)
@@ -207,7 +207,7 @@ test('keeps no watch connection for an overlong name', () => {
   for (const [id, name] of ['a', LONG_NAME].entries()) {
     const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8(name) }
     const ping = writePing({ seqNo: 1, node: utf8('self'), watch: true, ...source })
-    const bytes = writeStream(ping, { compression: false, label: new Uint8Array(0) }, 'opener')
+    const bytes = writeSequence(ping, { compression: false, label: new Uint8Array(0) }, 'opener')
     member.gossip.receive({ type: 'stream-accepted', stream: id + 1, ip: '127.0.0.2', port: 1 }, member.now)
     member.gossip.receive({ type: 'stream-data', stream: id + 1, bytes }, member.now)
     member.advance(0)

@@ -49,7 +49,7 @@ test('takes no limit from an invalid clock', () => {
 
 test('holds nothing back in a member that continues after a crash', () => {
   const { old, now } = limits()
-  old.begin(0, { first: 1, next: 1, series: [] })
+  old.begin(0, { first: 1, next: 1, sequences: [] })
   old.onState('unasked', 10)
   assert.equal(now().minTime, 0)
 })

@@ -1,5 +1,5 @@
 /**
- * The bounds of what a peer can say about event streams. No member writes a value beyond them, and
+ * The bounds of what a peer can say about event sequences. No member writes a value beyond them, and
  * one that was kept would reach every other member with the next state or ping.
  */
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
@@ -8,7 +8,7 @@ import type {
   NewestEvents,
   RepairRequest,
   RepairResponse,
-  StreamSummary,
+  SequenceSummary,
 } from '../../wire/messages/event-repair.ts'
 
 /** Nine years at a million events a second. The ID of a flow control poll stays exact. */
@@ -25,7 +25,7 @@ export function isValidOrigin(event: { sourceStart: number; sourceEnd: number; s
   return event.sourceEnd - event.sourceStart <= MAX_PEER_NAME_BYTES && event.seq <= MAX_SEQ
 }
 
-export function isValidSummary({ source, marks }: StreamSummary): boolean {
+export function isValidSummary({ source, marks }: SequenceSummary): boolean {
   return isValidName(source) && marks.every(isValidMark)
 }
 

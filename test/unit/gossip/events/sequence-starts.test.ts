@@ -1,7 +1,7 @@
-/** Where a sender's stream begins for a member, whatever the Lamport times of its events are. */
+/** Where a sender's sequence begins for a member, whatever the Lamport times of its events are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { StateOrigin } from '../../../../src/gossip/events/stream-starts.ts'
+import type { StateOrigin } from '../../../../src/gossip/events/sequence-starts.ts'
 import type { RestoredState } from '../../../../src/mail/commands.ts'
 import { textOf } from '../../../../src/util/bytes.ts'
 import { newestEventsOf, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
@@ -14,7 +14,7 @@ import {
   marks,
   newest,
   numbered,
-  stream,
+  sequence,
 } from '../../../helpers/actors/event-member.ts'
 import { alive, userEvent } from '../../../helpers/actors/gossip-alone.ts'
 
@@ -36,19 +36,19 @@ function throughAgent(): EventMember {
 
 const firstOfA = ({ gossip }: EventMember) => gossip.events.order.table.find(utf8('a'), 0, 1, 7)?.first
 /** Event 4 is older than the process, and event 5 is from its first second. */
-const BUSY = [stream('a', marks([4, 5_000], [5, 500], [6, 0]))]
+const BUSY = [sequence('a', marks([4, 5_000], [5, 500], [6, 0]))]
 
 test('begins after the numbers of the first state, also with low Lamport times', () => {
   const member = newcomer()
-  member.join({ eventTime: 100, streams: BUSY, events: [inState(numbered('a', 6, 7, 99))] })
+  member.join({ eventTime: 100, sequences: BUSY, events: [inState(numbered('a', 6, 7, 99))] })
   member.receive(numbered('a', 5), numbered('a', 8), numbered('a', 7))
   member.receive(answer({ poll: 1, marks: BUSY[0].marks }))
   assert.deepEqual(member.heard(), ['a-7', 'a-8'])
 })
 
-test('asks nobody about a stream that is idle, or that continues by gossip', () => {
+test('asks nobody about a sequence that is idle, or that continues by gossip', () => {
   const member = newcomer()
-  member.join({ eventTime: 7, streams: [...BUSY, stream('c', marks([3, 9_000]))] })
+  member.join({ eventTime: 7, sequences: [...BUSY, sequence('c', marks([3, 9_000]))] })
   member.receive(numbered('a', 7))
   member.advance(5_000)
   assert.deepEqual([member.heard(), member.questions()], [['a-7'], []])
@@ -59,17 +59,17 @@ test('decides by ages if another member may have listed this one already', () =>
   twoSeeds.receive()
   twoSeeds.gossip.events.starts.summarize('join')
   twoSeeds.advance(600)
-  twoSeeds.join({ streams: [stream('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
+  twoSeeds.join({ sequences: [sequence('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
   assert.equal(firstOfA(twoSeeds), 5, 'from the first state that it sent')
   const restarted = newcomer()
-  restarted.join({ origin: 'response', streams: BUSY })
+  restarted.join({ origin: 'response', sequences: BUSY })
   assert.equal(firstOfA(restarted), 6)
 })
 
 test('counts from its start if it has founded the cluster', () => {
   const first = (ignoreOldEvents: boolean, origin: 'push' | 'newcomer') => {
     const member = newcomer({ options: { ignoreOldEvents } })
-    member.join({ origin, streams: BUSY })
+    member.join({ origin, sequences: BUSY })
     return firstOfA(member)
   }
   assert.deepEqual([first(true, 'push'), first(true, 'newcomer'), first(false, 'push')], [6, 5, 5])
@@ -77,11 +77,14 @@ test('counts from its start if it has founded the cluster', () => {
 
 test('does not take events for new because a peer has received them late', () => {
   const member = newcomer()
-  member.join({ streams: [stream('a', marks([2, 90_000]))] })
+  member.join({ sequences: [sequence('a', marks([2, 90_000]))] })
   member.advance(1_000)
-  member.merge({ streams: [stream('a', marks([2, 91_000], [5, 10]))], events: [inState(numbered('a', 4))] })
+  member.merge({
+    sequences: [sequence('a', marks([2, 91_000], [5, 10]))],
+    events: [inState(numbered('a', 4))],
+  })
   member.receive(answer({ poll: 1, marks: marks([4, 60_000], [5, 500]) }), numbered('a', 5))
-  member.merge({ streams: [stream('a', marks([6, 5_000]))] })
+  member.merge({ sequences: [sequence('a', marks([6, 5_000]))] })
   member.receive(numbered('a', 6))
   assert.deepEqual(member.heard(), ['a-5', 'a-6'], 'and no state moves a start that is fixed')
 })
@@ -91,7 +94,7 @@ test('ignores the old events of another cluster that it joins, but not those of 
     const member = new EventMember()
     member.advance(1_000)
     member.gossip.events.old.setJoinIgnoringOld(true)
-    member.join({ origin, streams: BUSY })
+    member.join({ origin, sequences: BUSY })
     return firstOfA(member)
   }
   assert.deepEqual([first('welcome'), first('response'), first('push')], [7, 5, 5])
@@ -103,11 +106,11 @@ test('does not take the second seed of its first join for another cluster', () =
   member.join()
   member.gossip.events.old.setJoinIgnoringOld(true)
   member.advance(1_000)
-  member.join({ streams: BUSY })
+  member.join({ sequences: BUSY })
   assert.equal(firstOfA(member), 5)
 })
 
-test('asks the sender where its stream begins, and parks its events meanwhile', () => {
+test('asks the sender where its sequence begins, and parks its events meanwhile', () => {
   const member = throughAgent()
   member.advance(1_000)
   member.receive(numbered('a', 42, 7, 120), numbered('a', 42, 7, 120), numbered('a', 40, 7, 3))
@@ -125,10 +128,10 @@ test('asks the sender where its stream begins, and parks its events meanwhile', 
   assert.ok(member.hasGossiped(numbered('a', 42, 7, 120)))
 })
 
-test('believes the sender, but no other member, that a stream has no old events', () => {
+test('believes the sender, but no other member, that a sequence has no old events', () => {
   const member = throughAgent()
   member.receive(numbered('a', 1))
-  member.merge({ streams: [stream('a', marks([1, 0]))] })
+  member.merge({ sequences: [sequence('a', marks([1, 0]))] })
   member.receive(answer({ first: 0, poll: 1, marks: marks([1, 0]) }))
   member.receive(answer({ first: 0 }), answer({ first: 1, poll: 1 }))
   assert.deepEqual(member.heard(), [])
@@ -136,7 +139,7 @@ test('believes the sender, but no other member, that a stream has no old events'
   assert.deepEqual(member.heard(), ['a-1'])
 })
 
-test('begins a stream with its first event by gossip, unless that may be from before the join', () => {
+test('begins a sequence with its first event by gossip, unless that may be from before the join', () => {
   const member = throughAgent()
   member.receive(numbered('a', 1, 7, 100), numbered('b', 1, 7, 99))
   member.merge({ events: [inState(numbered('d', 1, 7, 101))] })
@@ -175,7 +178,7 @@ test('begins by Lamport times if the sender keeps no history', () => {
   assert.deepEqual(member.heard(), ['a-41'])
 })
 
-test('counts the whole stream if nobody responds', () => {
+test('counts the whole sequence if nobody responds', () => {
   const member = throughAgent()
   member.receive(numbered('a', 3))
   member.advance(1_000)
@@ -194,7 +197,7 @@ test('waits up to a minute for a sender that it does not list, and tells nobody 
   const member = throughAgent()
   member.receive(numbered('far', 200, 7, 300))
   // A younger member knows no more about the earlier events.
-  member.merge({ streams: [stream('far', marks([200, 0]))] })
+  member.merge({ sequences: [sequence('far', marks([200, 0]))] })
   member.advance(59_000)
   member.ask({ source: utf8('far'), processNumber: 7, poll: 5, since: 1 })
   assert.deepEqual(member.answers().at(-1)?.marks, [])
@@ -203,7 +206,7 @@ test('waits up to a minute for a sender that it does not list, and tells nobody 
   assert.deepEqual(member.heard(), ['199 of far lost', 'far-200'])
 })
 
-test('starts a push/pull with an unlisted member that pings it, only while a stream waits for one', () => {
+test('starts a push/pull with an unlisted member that pings it, only while a sequence waits for one', () => {
   const member = throughAgent()
   const met: string[] = []
   member.gossip.events.onUnlisted = (name, ip, port) => met.push(`${textOf(name)} ${ip}:${port}`)
@@ -227,7 +230,7 @@ test('waits for the first state, whose replay comes before newer events', () => 
   member.receive(answer({ poll: 1, marks: marks([7, 5_000], [8, 0]) }))
   assert.deepEqual(member.heard(), [])
   const events = [inState(numbered('a', 6, 7, 20)), inState(numbered('a', 7, 7, 27))]
-  member.join({ oldEvents: 'deliver', eventTime: 28, streams: [stream('a', marks([7, 5_000]))], events })
+  member.join({ oldEvents: 'deliver', eventTime: 28, sequences: [sequence('a', marks([7, 5_000]))], events })
   member.receive(answer({ poll: 2, marks: marks([7, 5_000], [8, 0]) }))
   assert.deepEqual(member.heard(), ['a-7', 'a-8'])
   assert.equal(member.gossip.events.order.table.all.size, 2)
@@ -242,8 +245,8 @@ test('begins with the event that is its first contact, if it has no member to as
 
 test('replays old events if the join wants them, but not after newer ones of their sender', () => {
   const member = newcomer()
-  const streams = [stream('a', marks([6, 900])), stream('c', marks([4, 900]))]
-  member.join({ oldEvents: 'deliver', eventTime: 7, streams, events: [inState(numbered('a', 4))] })
+  const sequences = [sequence('a', marks([6, 900])), sequence('c', marks([4, 900]))]
+  member.join({ oldEvents: 'deliver', eventTime: 7, sequences, events: [inState(numbered('a', 4))] })
   member.receive(numbered('a', 5), numbered('a', 7))
   member.receive(numbered('c', 1, 8, 9))
   member.merge({ oldEvents: 'deliver', events: [inState(numbered('c', 4)), inState(numbered('a', 6))] })
@@ -253,11 +256,11 @@ test('replays old events if the join wants them, but not after newer ones of the
 test('keeps skipped events out of the replay after a restart', () => {
   const member = newcomer({ options: { seeds: ['127.0.0.1:8000'] } })
   member.join()
-  member.merge({ streams: [stream('a', marks([4, 60_000]))], events: [inState(numbered('a', 4, 7, 30))] })
+  member.merge({ sequences: [sequence('a', marks([4, 60_000]))], events: [inState(numbered('a', 4, 7, 30))] })
   assert.deepEqual([member.heard(), member.gossip.events.old.ignoredBefore], [[], 31])
 })
 
-test('delivers an event once that was replayed before its stream was known', () => {
+test('delivers an event once that was replayed before its sequence was known', () => {
   const member = newcomer()
   member.join({
     oldEvents: 'deliver',
@@ -270,9 +273,9 @@ test('delivers an event once that was replayed before its stream was known', () 
   assert.deepEqual(member.heard(), ['a-3'])
 })
 
-test('continues where another process stopped, and announces its streams', () => {
-  const series = [{ source: 'a', processNumber: 7, next: 5, lamportTime: 20 }]
-  const position = { first: 10, next: 21, ageMs: 5_000, series }
+test('continues where another process stopped, and announces its sequences', () => {
+  const sequences = [{ source: 'a', processNumber: 7, next: 5, lamportTime: 20 }]
+  const position = { first: 10, next: 21, ageMs: 5_000, sequences }
   const crash = { incarnation: 1, knownMembers: new Uint8Array(0), seeds: [], position }
   const member = new EventMember({ hasJoined: false, restored: { ...SNAPSHOT, crash } })
   member.advance(300)
@@ -283,16 +286,16 @@ test('continues where another process stopped, and announces its streams', () =>
     userEvent('plain', 19),
     numbered('c', 5, 7, 30),
   )
-  member.join({ oldEvents: 'unasked', streams: [stream('c', marks([3, 6_000], [4, 4_000]))] })
+  member.join({ oldEvents: 'unasked', sequences: [sequence('c', marks([3, 6_000], [4, 4_000]))] })
   member.receive(numbered('c', 3, 7, 28), numbered('c', 4, 7, 29))
   assert.deepEqual(member.heard(), ['a-5', 'c-4', 'c-5'])
 })
 
-test('lists the streams of the last day, with their recent history for a join', () => {
+test('lists the sequences of the last day, with their recent history for a join', () => {
   const member = new EventMember()
   const { starts, order } = member.gossip.events
   member.merge({
-    streams: [stream('d', marks([1, 25 * 3_600_000])), stream('e', []), stream('f', marks([0, 0]))],
+    sequences: [sequence('d', marks([1, 25 * 3_600_000])), sequence('e', []), sequence('f', marks([0, 0]))],
   })
   assert.equal(order.table.all.size, 1, 'entries without events are ignored')
   for (const number of [1, 2, 3]) {
@@ -300,8 +303,8 @@ test('lists the streams of the last day, with their recent history for a join', 
     member.advance(70_000)
   }
   member.receive()
-  assert.deepEqual(starts.summarize('sync'), [stream('a', marks([3, 70_000]))])
-  assert.deepEqual(starts.summarize('join'), [stream('a', marks([2, 140_000], [3, 70_000]))])
+  assert.deepEqual(starts.summarize('sync'), [sequence('a', marks([3, 70_000]))])
+  assert.deepEqual(starts.summarize('join'), [sequence('a', marks([2, 140_000], [3, 70_000]))])
 })
 
 test('numbers its events under the ID of its process, except after the crash of a thread', () => {
@@ -315,11 +318,11 @@ test('numbers its events under the ID of its process, except after the crash of 
   assert.deepEqual(starts.map(hasProcessId), [true, true, false])
 })
 
-test('believes nobody about its own stream', () => {
+test('believes nobody about its own sequence', () => {
   const member = new EventMember()
   member.send()
   const { own } = member.gossip.events.order
-  member.merge({ streams: [stream('self', marks([9, 0]), own.processNumber)] })
+  member.merge({ sequences: [sequence('self', marks([9, 0]), own.processNumber)] })
   member.receive(newest('b', 'self', 9, own.processNumber))
   member.receive(answer({ source: own.source, processNumber: own.processNumber, first: 9 }))
   assert.deepEqual([own.newest, own.next], [1, 2])
@@ -332,7 +335,7 @@ test('counts events from its first contact, if the first state comes later', () 
       member.advance(5_000)
       member.receive(contact)
       member.advance(1_000)
-      member.join({ origin, streams: [stream('a', marks([4, 3_000], [5, 500]))] })
+      member.join({ origin, sequences: [sequence('a', marks([4, 3_000], [5, 500]))] })
       assert.equal(firstOfA(member), 5)
     }
   }
@@ -344,7 +347,7 @@ test('counts events from while its host was suspended, which stops the monotonic
   member.join()
   member.advance(1_000)
   member.suspendedMs += 20_000
-  member.merge({ streams: [stream('a', marks([2, 22_000], [4, 15_000]))] })
+  member.merge({ sequences: [sequence('a', marks([2, 22_000], [4, 15_000]))] })
   member.receive(numbered('a', 4), numbered('a', 3))
   assert.deepEqual([firstOfA(member), member.heard()], [3, ['a-3', 'a-4']])
 })

@@ -1,5 +1,5 @@
 /**
- * Decides where each sender's stream begins for this member. One instant decides, the first
+ * Decides where each sender's sequence begins for this member. One instant decides, the first
  * contact: an event that was certainly sent before it is old, and every later one counts.
  *
  * Lamport times cannot decide that. A sender that is still joining, or is behind a partition, has a
@@ -14,22 +14,22 @@
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
-import type { AgedMark, StreamSummary } from '../../wire/messages/event-repair.ts'
+import type { AgedMark, SequenceSummary } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import type { OldEventLimit } from './old-events.ts'
-import type { SenderStream } from './sender-stream.ts'
-import { MAX_STREAMS } from './stream-table.ts'
+import type { SenderSequence } from './sender-sequence.ts'
+import { MAX_SEQUENCES } from './sequence-table.ts'
 
 /** A newcomer gets the marks of this time, which it may have to pass on when the sender is gone. */
 const JOIN_HISTORY_MS = 120_000
-/** States omit streams that have been idle for longer. */
+/** States omit sequences that have been idle for longer. */
 const MAX_SILENCE_MS = 24 * 3_600_000
 /** After this time, gossip no longer carries events from before the first contact. */
 export const GOSSIP_LIFETIME_MS = 10_000
-/** Other members may have received the last event of an evicted stream this much later. */
+/** Other members may have received the last event of an evicted sequence this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
-/** How long a stream waits for unlisted members: two push/pulls of the `lan` profile. */
+/** How long a sequence waits for unlisted members: two push/pulls of the `lan` profile. */
 const MAX_UNLISTED_MS = 60_000
 /** A smaller difference between the two clocks is drift, or the length of a turn. */
 const MIN_SUSPENSION_MS = 1_000
@@ -50,7 +50,7 @@ interface Instant {
  */
 export type StateOrigin = 'welcome' | 'response' | 'newcomer' | 'push'
 
-export class StreamStarts {
+export class SequenceStarts {
   readonly #context: GossipContext
   readonly #order: EventOrder
   readonly #old: OldEventLimit
@@ -81,13 +81,13 @@ export class StreamStarts {
     this.#started = this.#instant(position?.ageMs)
     if (position === undefined) return
     this.#firstContact = this.#started
-    for (const { source, processNumber, next, lamportTime } of position.series) {
+    for (const { source, processNumber, next, lamportTime } of position.sequences) {
       const name = fromLatin(source)
-      const stream = order.findOrAdd(name, 0, name.length, processNumber)
-      order.begin(stream)
-      stream.next = next
-      stream.deliveredTime = lamportTime
-      order.noteNewest(stream, next - 1)
+      const sequence = order.findOrAdd(name, 0, name.length, processNumber)
+      order.begin(sequence)
+      sequence.next = next
+      sequence.deliveredTime = lamportTime
+      order.noteNewest(sequence, next - 1)
     }
   }
 
@@ -96,8 +96,8 @@ export class StreamStarts {
     this.#firstContact ??= this.#instant()
   }
 
-  /** The streams for a state of this member. The peer lists this member from then on. */
-  summarize(reason: 'join' | 'sync'): StreamSummary[] {
+  /** The sequences for a state of this member. The peer lists this member from then on. */
+  summarize(reason: 'join' | 'sync'): SequenceSummary[] {
     const { now } = this.#context.clock
     this.#isFirstExchange = this.#firstContact === undefined
     this.onContact()
@@ -122,47 +122,47 @@ export class StreamStarts {
     return origin === 'welcome' && (this.#isFirstExchange || this.#old.isJoiningAgain)
   }
 
-  /** Merges one stream of a peer's state. */
-  merge({ source, processNumber, marks }: StreamSummary, peer: Uint8Array, isOld: boolean): void {
+  /** Merges one sequence of a peer's state. */
+  merge({ source, processNumber, marks }: SequenceSummary, peer: Uint8Array, isOld: boolean): void {
     const order = this.#order
     const last = marks.at(-1)
     const known = order.table.find(source, 0, source.length, processNumber)
     if (last === undefined || last.seq === 0 || order.isOwn(known)) return
-    // Members with full tables would otherwise keep replacing each other's streams.
-    if (known === undefined && order.table.all.size >= MAX_STREAMS && this.#isOld(last)) return
-    const stream = known ?? order.findOrAdd(source, 0, source.length, processNumber)
-    if (last.seq > stream.newest) stream.witness = peer
-    if (isOld) order.skipOld(stream, last.seq)
-    this.learn(stream, marks, false)
+    // Members with full tables would otherwise keep replacing each other's sequences.
+    if (known === undefined && order.table.all.size >= MAX_SEQUENCES && this.#isOld(last)) return
+    const sequence = known ?? order.findOrAdd(source, 0, source.length, processNumber)
+    if (last.seq > sequence.newest) sequence.witness = peer
+    if (isOld) order.skipOld(sequence, last.seq)
+    this.learn(sequence, marks, false)
   }
 
   /** Merges marks. `isFinal`: no member has better ones. */
-  learn(stream: SenderStream, marks: readonly AgedMark[], isFinal: boolean): void {
+  learn(sequence: SenderSequence, marks: readonly AgedMark[], isFinal: boolean): void {
     const order = this.#order
-    stream.hasFirstMark ||= marks.at(0)?.seq === 1
-    stream.history.merge(marks, this.#context.clock.now)
-    order.skipOld(stream, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
-    order.noteNewest(stream, marks.at(-1)?.seq ?? 0)
-    if (isFinal && this.#mayBegin(stream)) order.begin(stream)
+    sequence.hasFirstMark ||= marks.at(0)?.seq === 1
+    sequence.history.merge(marks, this.#context.clock.now)
+    order.skipOld(sequence, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
+    order.noteNewest(sequence, marks.at(-1)?.seq ?? 0)
+    if (isFinal && this.#mayBegin(sequence)) order.begin(sequence)
   }
 
   /**
-   * Handles an event of a stream whose start is open. `looksNew`: its Lamport time is not below
+   * Handles an event of a sequence whose start is open. `looksNew`: its Lamport time is not below
    * that of the join.
    */
-  onEvent(stream: SenderStream, seq: number, isRecent: boolean, looksNew: boolean): void {
+  onEvent(sequence: SenderSequence, seq: number, isRecent: boolean, looksNew: boolean): void {
     // The event may be the first contact itself.
-    if (this.#firstContact === undefined) this.#order.skipOld(stream, seq - 1)
+    if (this.#firstContact === undefined) this.#order.skipOld(sequence, seq - 1)
     this.onContact()
     const isNew = isRecent && (looksNew || this.ageMs > GOSSIP_LIFETIME_MS)
-    if (isNew && seq === stream.first && this.#mayBegin(stream)) this.#order.begin(stream)
+    if (isNew && seq === sequence.first && this.#mayBegin(sequence)) this.#order.begin(sequence)
   }
 
   /**
-   * Whether a stream must wait for members that this one does not list yet. A timeout would count
+   * Whether a sequence must wait for members that this one does not list yet. A timeout would count
    * its sender's whole life. That happens to members that restart together and find each other first.
    */
-  awaitsMembers({ isUndated, hasEnded, source, history }: SenderStream): boolean {
+  awaitsMembers({ isUndated, hasEnded, source, history }: SenderSequence): boolean {
     const { members, self, clock } = this.#context
     if (!isUndated || clock.now > history.firstAt + MAX_UNLISTED_MS) return false
     const row = members.find(source, 0, source.length)
@@ -170,7 +170,7 @@ export class StreamStarts {
   }
 
   /** The first state may replay old events, which must come before the new ones. */
-  #mayBegin({ first }: SenderStream): boolean {
+  #mayBegin({ first }: SenderSequence): boolean {
     return first === 1 || this.hasState
   }
 
@@ -179,7 +179,7 @@ export class StreamStarts {
   }
 
   /**
-   * Events that were sent after this time count. An evicted stream can return, and its events must
+   * Events that were sent after this time count. An evicted sequence can return, and its events must
    * not be delivered twice. The ages that peers report include the time for which this host was
    * suspended.
    */

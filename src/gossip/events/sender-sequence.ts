@@ -1,5 +1,5 @@
 /**
- * The stream of events of one sender process, by sequence number: where it begins for this member,
+ * The sequence of events of one sender process, by sequence number: where it begins for this member,
  * which event is delivered next, and which events are held behind a missing one.
  *
  *     old     delivered    missing    held      newest known
@@ -17,7 +17,7 @@ export type Arrival = 'message' | 'answer' | 'state'
 
 /** An event with its sequence number. */
 export interface SequencedEvent {
-  readonly stream: SenderStream
+  readonly sequence: SenderSequence
   readonly seq: number
   readonly event: SeenEvent
   readonly lamportTime: number
@@ -27,7 +27,7 @@ export interface SequencedEvent {
   readonly source: EventSource | 'known'
 }
 
-/** An event that arrived before the start of its stream was known. */
+/** An event that arrived before the start of its sequence was known. */
 export interface ParkedEvent {
   readonly message: Uint8Array
   /** Whether its Lamport time is not below that of the join. */
@@ -35,7 +35,7 @@ export interface ParkedEvent {
   readonly arrival: Arrival
 }
 
-export class SenderStream {
+export class SenderSequence {
   /** Name of the sender, in UTF-8. */
   readonly source: Uint8Array
   /** The random number that identifies the sender's process. */
@@ -64,10 +64,10 @@ export class SenderStream {
   /** The name of the member that last reported a newer event. It probably has that event. */
   witness: Uint8Array | undefined
   /** The sender's previous process, whose missing events come first, until `waitsUntil`. */
-  predecessor: SenderStream | undefined
+  predecessor: SenderSequence | undefined
   waitsUntil = 0
   /** The sender's next process. */
-  successor: SenderStream | undefined
+  successor: SenderSequence | undefined
 
   constructor(source: Uint8Array, processNumber: number) {
     this.source = source
