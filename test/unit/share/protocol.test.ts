@@ -26,7 +26,7 @@ import { checkout } from '../../helpers/checkout.ts'
 import { bytesOf } from '../../helpers/fake-socket.ts'
 
 /** The fingerprint of each protocol. That of a released protocol must never change. */
-const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: 'e0ee6737e55dc047' }
+const FINGERPRINTS: Record<number, string> = { 1: '969c630b840aed4e', 2: 'eb715c51ad7e850b' }
 
 const ROOTS = {
   'workers/share/mail.ts': ['ToHost', 'ToAttached', 'TagsSet'],

@@ -1,7 +1,7 @@
 /** A wrong name, count or number of a peer is dropped, is not passed on, and heals. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { writeSequence } from '../../../../src/wire/framing/stream-writer.ts'
+import { writeStream } from '../../../../src/wire/framing/stream-writer.ts'
 import { MESSAGE, SERF } from '../../../../src/wire/message-types.ts'
 import { EVIDENCE, writeSuspect } from '../../../../src/wire/messages/claim.ts'
 import { newestEventsOf, readNewest, writeNewest } from '../../../../src/wire/messages/event-repair.ts'
@@ -207,7 +207,7 @@ test('keeps no watch connection for an overlong name', () => {
   for (const [id, name] of ['a', LONG_NAME].entries()) {
     const source = { sourceAddress: null, sourcePort: 0, sourceNode: utf8(name) }
     const ping = writePing({ seqNo: 1, node: utf8('self'), watch: true, ...source })
-    const bytes = writeSequence(ping, { compression: false, label: new Uint8Array(0) }, 'opener')
+    const bytes = writeStream(ping, { compression: false, label: new Uint8Array(0) }, 'opener')
     member.gossip.receive({ type: 'stream-accepted', stream: id + 1, ip: '127.0.0.2', port: 1 }, member.now)
     member.gossip.receive({ type: 'stream-data', stream: id + 1, bytes }, member.now)
     member.advance(0)
