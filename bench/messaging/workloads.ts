@@ -77,7 +77,13 @@ export const WORKLOADS = {
   one: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
   json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json', run: requests(64) },
   bytes: { ...PAIR, title: '64 requests in flight, with bytes', content: SMALL_BYTES, run: requests(64) },
-  large: { ...PAIR, title: 'Requests of 1 MB, 4 in flight', content: LARGE_BYTES, run: requests(4) },
+  large: {
+    ...PAIR,
+    title: 'Requests of 1 MB, 4 in flight',
+    content: LARGE_BYTES,
+    sampleMs: 300,
+    run: requests(4),
+  },
   'publish-json': {
     ...PAIR,
     title: 'Published JSON, two subscribers',
