@@ -67,10 +67,10 @@ function tableOf({ title }: Workload, samples: Samples): Table {
 function aimOf([row, value, ours, theirs, wanted]: Target, samples: Samples): Aim {
   const isRate = value === 'perSecond'
   const text = `${row}, ${HEADINGS[value]}: ${ours} at ${isRate ? 'least' : 'most'} ${wanted} times ${theirs.join(' and ')}`
-  const missing = [ours, ...theirs].filter((name) => !samples.has(name))
-  if (missing.length > 0) return unmeasuredAim(text, `without ${missing.join(' and ')}`)
+  const others = theirs.filter((name) => samples.has(name))
+  if (!samples.has(ours) || others.length === 0) return unmeasuredAim(text, 'a system was left out')
   const measured = (name: SystemName) => valuesOf(samples.get(name) ?? [], value)
-  const [{ name, ratio }] = theirs
+  const [{ name, ratio }] = others
     .map((name) => ({ name, ratio: ratios(measured(ours), measured(name)) }))
     .sort((a, b) => (a.ratio.median - b.ratio.median) * (isRate ? 1 : -1))
   return aim(
