@@ -8,6 +8,7 @@ import type { Cluster, ClusterOptions, Connection, Drained, QueryEvent } from 'f
 import { serveCalls } from '../../harness/processes/child-process.ts'
 import type { EventRecord } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../event-recorder.ts'
+import { eventually } from '../eventually.ts'
 
 const TYPES = [
   'member-join',
@@ -27,6 +28,8 @@ const TYPES = [
 let cluster: Cluster | undefined
 let answer = ''
 const heard: string[] = []
+/** The names in all `member-join` events. */
+const joined = new Set<string>()
 const log: string[] = []
 const queries: QueryEvent[] = []
 const records: EventRecord[] = []
@@ -84,6 +87,7 @@ const functions = {
           'members' in event && Array.isArray(event.members) ? event.members.map(({ name }) => name) : []
         const name = 'name' in event ? event.name : 'connection' in event ? event.connection : names.join()
         heard.push(`${type} ${name}`)
+        if (type === 'member-join') for (const one of names) joined.add(one)
         if (answer !== '' && 'respond' in event && typeof event.respond === 'function')
           event.respond(answer).catch((error: unknown) => heard.push(`unanswered ${error}`))
       })
@@ -94,7 +98,15 @@ const functions = {
   log: () => log,
   /** An attached process has no worker thread. */
   runsMember: () => threads > 0,
-  forget: () => void heard.splice(0),
+  /** `members()` can list a member before its `member-join` is emitted, so this waits for those. */
+  async forget(): Promise<void> {
+    await eventually('an event for each member', () =>
+      own()
+        .members()
+        .every(({ name }) => joined.has(name)),
+    )
+    heard.splice(0)
+  },
   answerWith(text: string): void {
     answer = text
   },
