@@ -160,6 +160,7 @@ export class EventOrder {
       this.held -= wrong.length
     }
     sequence.newest = newest
+    sequence.pinged = undefined
     sequence.history.retract(newest)
     sequence.history.add(newest, this.#context.clock.now)
     const end = newest + 1

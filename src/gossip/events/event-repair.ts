@@ -126,12 +126,13 @@ export class EventRepair implements TimedPart {
     this.#meetIfUnlisted(peer, ip, port)
     // The first state will list these sequences.
     if (!this.#starts.hasState) return
-    for (const [index, { source, processNumber, seq }] of newest.entries()) {
+    for (const [index, { source, processNumber, seq, marks }] of newest.entries()) {
       if (seq === 0) continue
       // An unknown sequence would be mistaken for the newest one. A state will list it with its age.
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const sequence = order.findOrAdd(source, 0, source.length, processNumber)
+      if (marks !== undefined) this.#starts.onPinged(sequence, marks)
       if (!order.isOwn(sequence)) this.#onReported(sequence, seq, peer)
     }
   }
@@ -174,7 +175,7 @@ export class EventRepair implements TimedPart {
     this.#order.resume(sequence)
     const until = gap.expiredUntil(this.#context.clock.now)
     if (until === 0) return
-    if (sequence.next === 0) this.#order.begin(sequence)
+    if (sequence.next === 0) this.#starts.onTimeout(sequence)
     else this.#order.giveUp(sequence, until + 1)
   }
 

@@ -2,6 +2,8 @@
  * Detects tail loss: a lost last event leaves no gap behind it. Pings therefore carry the newest
  * sequence numbers: always that of this process, and those of other senders for a while after their
  * last event. A process that took over a member also lists the sequences of its predecessors.
+ *
+ * A ping may be all that a new member ever receives about a sender, so it also has a few marks.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -18,6 +20,11 @@ const RECENT_PROBES = 10
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
+/** The ages of an entry's marks, and the marks in a ping. Further entries have none. */
+const MARK_AGES_MS = [1_000, 4_000, 16_000, 64_000]
+const MAX_LIST_MARKS = 8
+/** An idle sender updates its marks when they have aged by this fraction. */
+const STALE_FRACTION = 0.25
 const EMPTY = new Uint8Array(0)
 
 export class NewestSeqs implements TimedPart {
@@ -55,18 +62,22 @@ export class NewestSeqs implements TimedPart {
           all.push(sequence)
     const own = all.filter((sequence) => order.isOwn(sequence))
     const recent = all.filter((sequence) => !order.isOwn(sequence) && sequence.history.lastAt >= since)
-    this.wakeAt = recent.length === 0 ? Number.POSITIVE_INFINITY : clock.now + UPDATE_INTERVAL_MS
+    const idleMs = recent.length > 0 ? 0 : Math.min(...own.map(({ history }) => clock.now - history.lastAt))
+    this.wakeAt = clock.now + Math.max(UPDATE_INTERVAL_MS, STALE_FRACTION * idleMs)
     const first = random.below(recent.length)
     const list: NewestEvent[] = []
     let bytes = 0
-    for (const { source, processNumber, announced } of [
+    let markCount = 0
+    for (const { source, processNumber, announced, history, isUndated } of [
       ...own,
       ...recent.slice(first),
       ...recent.slice(0, first),
     ]) {
       bytes += source.length + ENTRY_BYTES
       if (bytes > MAX_LIST_BYTES && list.length > 0) break
-      list.push({ source, processNumber, seq: announced })
+      const marks = isUndated ? [] : history.sample(clock.now, MARK_AGES_MS, announced)
+      markCount += marks.length
+      list.push({ source, processNumber, seq: announced, ...(markCount <= MAX_LIST_MARKS && { marks }) })
     }
     outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? EMPTY : writeNewest(list) })
   }

@@ -70,6 +70,14 @@ export class SendHistory {
     return marks.slice(Math.max(0, before)).map(({ seq, at }) => ({ seq, ageMs: Math.floor(now - at) }))
   }
 
+  /** For each of these ages, the last mark that is at least as old, up to the number `newest`. */
+  sample(now: number, agesMs: readonly number[], newest: number): AgedMark[] {
+    const marks = this.aged(now, Number.POSITIVE_INFINITY, newest)
+    return marks.filter(({ ageMs }, i) =>
+      agesMs.some((age) => ageMs >= age && (marks[i + 1]?.ageMs ?? 0) < age),
+    )
+  }
+
   /** Keeps the distance between marks proportional to their age. */
   #thin(now: number): void {
     const marks = this.#marks

@@ -41,6 +41,8 @@ export class SenderSequence {
   /** The random number that identifies the sender's process. */
   readonly processNumber: number
   readonly history = new SendHistory()
+  /** The coarse marks of pings. They decide the start only if no member responds with exact ones. */
+  pinged: SendHistory | undefined
   /** Events that wait for an earlier one. */
   readonly held = new Map<number, SequencedEvent>()
   readonly parked = new Map<number, ParkedEvent>()

@@ -5,6 +5,7 @@
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type {
   AgedMark,
+  NewestEvent,
   NewestEvents,
   RepairRequest,
   RepairResponse,
@@ -38,7 +39,11 @@ export function isValidResponse(response: RepairResponse): boolean {
 }
 
 export function isValidNewest({ from, newest }: NewestEvents): boolean {
-  return isValidName(from) && newest.every(({ source, seq }) => isValidName(source) && seq <= MAX_SEQ)
+  return isValidName(from) && newest.every(isValidEntry)
+}
+
+function isValidEntry({ source, seq, marks = [] }: NewestEvent): boolean {
+  return isValidName(source) && seq <= MAX_SEQ && marks.every(isValidMark) && (marks.at(-1)?.seq ?? 0) <= seq
 }
 
 /** The last mark counts as the newest, so none may be higher. */

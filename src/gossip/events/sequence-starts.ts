@@ -10,7 +10,8 @@
  *
  *     the sender's own marks    in the response to a poll. A peer responds for an exited sender
  *     the next event by gossip  which carries only recent events
- *     a timeout                 an old event may then be delivered, but no new one is skipped
+ *     a timeout                 with the marks of pings. An old event may then be delivered, but
+ *                               no new one is skipped
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
@@ -18,6 +19,7 @@ import type { AgedMark, SequenceSummary } from '../../wire/messages/event-repair
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
 import type { OldEventLimit } from './old-events.ts'
+import { SendHistory } from './send-history.ts'
 import type { SenderSequence } from './sender-sequence.ts'
 import { MAX_SEQUENCES } from './sequence-table.ts'
 
@@ -144,6 +146,23 @@ export class SequenceStarts {
     order.skipOld(sequence, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
     order.noteNewest(sequence, marks.at(-1)?.seq ?? 0)
     if (isFinal && this.#mayBegin(sequence)) order.begin(sequence)
+  }
+
+  /** Keeps the marks of a ping, in case all members that have better ones exit. */
+  onPinged(sequence: SenderSequence, marks: readonly AgedMark[]): void {
+    if (!sequence.isUndated) return
+    sequence.pinged ??= new SendHistory()
+    sequence.pinged.merge(marks, this.#context.clock.now)
+  }
+
+  /** No member has fixed the start of a sequence in time. */
+  onTimeout(sequence: SenderSequence): void {
+    this.learn(
+      sequence,
+      sequence.pinged?.aged(this.#context.clock.now, Number.POSITIVE_INFINITY) ?? [],
+      false,
+    )
+    this.#order.begin(sequence)
   }
 
   /**

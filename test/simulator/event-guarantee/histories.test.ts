@@ -8,6 +8,8 @@ import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
 import { type Exit, History } from './history.ts'
 
 const HISTORIES = scaled(IS_RELEASE ? 512 : 16)
+/** Histories that once failed. */
+const STORED_SEEDS = [847]
 const STEPS = 6
 const EXITS: readonly Exit[] = ['kill', 'leave', 'restart']
 
@@ -41,7 +43,7 @@ function disturb({ cluster: { sim }, members }: History, random: Random): void {
   else sim.heal()
 }
 
-for (let seed = SEED; seed < SEED + HISTORIES; seed++) {
+for (const seed of new Set([...Array.from({ length: HISTORIES }, (_, i) => SEED + i), ...STORED_SEEDS])) {
   const hasFaults = seed % 4 === 0
   const promise = hasFaults
     ? 'with network faults loses no event silently'

@@ -35,6 +35,27 @@ for (const restarted of ['a busy sender continues', 'a busy sender restarts with
   })
 }
 
+for (const [kind, rate] of Object.entries({ idle: 0, busy: 4 })) {
+  test(`ignores the old events of a sender that exits after only its packets have arrived: ${kind}`, async (t) => {
+    const history = await History.start(t, { seed: 1, members: 3 })
+    const [seed, other, sender] = history.members
+    history.cluster.send(sender, 'deploy', 5)
+    history.setRate(sender, rate)
+    // An event in flight would be the first contact of the new processes.
+    await history.wait(30_100)
+    for (const member of [seed, other]) {
+      history.cluster.sim.cut(member, sender)
+      history.exit(member, 'kill')
+    }
+    for (const member of [seed, other]) await history.boot(member)
+    await history.wait(3_000)
+    history.exit(sender, 'kill')
+    await history.wait(70_000)
+    await history.cluster.judge()
+    history.cluster.judgeExcesses('ignored')
+  })
+}
+
 test('ignores the old events of the other side after it has joined during a partition', async (t) => {
   const history = await History.start(t, { seed: 1, members: 3 })
   const { cluster } = history
