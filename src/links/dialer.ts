@@ -14,6 +14,8 @@ import { type Wire, wireOf } from './wire.ts'
  * responsive, and stays below the connections that a member accepts from one address at once.
  */
 const MAX_CONCURRENT_DIALS = 32
+/** Gossip greets even while the main thread is blocked, so a connection that is silent for 8 s is dead. */
+const GREETING_TICKS = 16
 
 export interface Dial {
   readonly link: Link
@@ -28,6 +30,7 @@ interface Stream extends Dial {
   readonly secret: Uint8Array
   /** The start of the greeting. Undefined when it is complete. */
   received: Uint8Array | undefined
+  ticks: number
 }
 
 export class Dialer {
@@ -77,6 +80,9 @@ export class Dialer {
 
   /** Unresponsive members do not keep their places. */
   tick(): void {
+    for (const stream of [...this.#open.values()])
+      if (stream.received !== undefined && ++stream.ticks > GREETING_TICKS)
+        stream.link.close('the handshake timed out')
     this.#active.clear()
     this.#advance()
   }
@@ -118,7 +124,7 @@ export class Dialer {
     const id = --this.#lastStream
     const wire = wireOf(streams, id, () => this.#open.delete(id))
     link.wire = wire
-    this.#open.set(id, { ...dial, wire, opener, secret, received: EMPTY })
+    this.#open.set(id, { ...dial, wire, opener, secret, received: EMPTY, ticks: 0 })
     streams.dial(id, member.address, member.port)
   }
 

@@ -205,9 +205,12 @@ export class Peer implements LinkOwner {
   /** `processId` is the member's new process, if that is known. */
   onRestart(processId: number | undefined): void {
     const isOld = this.receiverId === SOLE_PROCESS && processId !== undefined && this.processId !== processId
-    if (isOld && this.#link?.state !== 'connecting') this.disconnect('the member has restarted')
+    const link = this.#link
+    // A link that has been connecting for a while has probably reached the old process, or nothing.
+    if (link?.state === 'connecting' && link.ticks > 0) link.retire()
+    else if (isOld && link?.state !== 'connecting') this.disconnect('the member has restarted')
     // A restarted host resets a connection as soon as it is used.
-    else this.#link?.ping()
+    else link?.ping()
     this.retryNow()
   }
 

@@ -10,8 +10,6 @@ const HIDDEN_AFTER_MS = 31_000
 const REMOVED_AFTER_MS = 1_000
 /** Dead connections are replaced within 10 s of their next use. */
 const RECOVERY_MS = 20_000
-/** A connection that a proxy has accepted for a dead process waits for the timeout of its handshake. */
-const PROXY_RECOVERY_MS = 45_000
 
 type Fault = (run: Run, node: SimulatedProcess) => unknown
 
@@ -169,7 +167,7 @@ class Run implements Observer {
       // A join heals a partition sooner than the periodic reconnect.
       if (!isWhole()) for (const node of sim.nodes) this.join(node)
       await sim.until(isWhole)
-      await this.pass(this.counts.proxy === undefined ? RECOVERY_MS : PROXY_RECOVERY_MS)
+      await this.pass(RECOVERY_MS)
     } while (!isWhole())
   }
 

@@ -264,3 +264,26 @@ test('addresses each process of a share, and fails at once for one that has exit
     ['not-alive', 'not-alive', true],
   )
 })
+
+test('dials again at a restart if the handshake has hung', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  b.subscribe('echo', ({ payload }) => payload)
+  const request = a.request('b', 'echo', 'ok')
+  await world.run(100, () => world.connections.length > 0)
+  dropFirstConnection(world)
+  await world.run(1_000)
+  a.links.memberRestarted('b', b.id)
+  assert.equal(resultOf(await world.outcome(request)), 'ok')
+})
+
+test('replaces a connection that dies before the greeting within 10 s', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  b.record('news')
+  void a.publish('news', 'first')
+  await world.run(100, () => world.connections.length > 0)
+  dropFirstConnection(world)
+  await world.run(10_000)
+  assert.deepEqual(b.log, ['first'])
+})
