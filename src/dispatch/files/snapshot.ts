@@ -28,7 +28,8 @@ const COMPACT_BYTES_PER_MEMBER = 256
 /** The delay before a retry after a disk error. */
 const RETRY_DELAY_MS = 30_000
 /**
- * How often an append is synced. A power failure can lose this much; a process crash loses nothing.
+ * An append is synced if the last sync is this old. A power failure can lose the lines in between
+ * until the kernel has written them; a process crash loses nothing.
  */
 const SYNC_INTERVAL_MS = 5_000
 /** Beyond this, pending lines are dropped and the file is replaced. */
