@@ -22,7 +22,7 @@ import {
 const skip = await withoutRegistry()
 
 /** Members with each choice of threads, over real sockets. */
-const TESTS = 'cluster/start-and-stop'
+const TESTS = 'cluster/lifecycle/start-and-stop'
 
 describe('a fresh clone', { concurrency: 2, skip }, () => {
   for (const version of IS_RELEASE ? NODE_LINES : NODE_LINES.slice(-1)) {

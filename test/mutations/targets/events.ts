@@ -58,6 +58,12 @@ export const TARGETS: readonly Target[] = [
 
 export const BUGS: readonly UnitBug[] = [
   {
+    name: 'the first event of a Lamport time is not recognized as a duplicate',
+    source: 'src/gossip/events/event-buffer.ts',
+    changes: [['candidates.some(', 'candidates.slice(1).some(']],
+    test: 'test/unit/gossip/events/event-buffer.test.ts',
+  },
+  {
     name: 'an event of a previous process is delivered after those of the next',
     source: 'src/gossip/events/event-order.ts',
     changes: [["sequence.isOvertaken(lamportTime) && event.source !== 'known'", 'false']],

@@ -97,6 +97,8 @@ test('returns only to members of its snapshot with keepSeeds: false', () => {
   const world = new World({ seed: 5, options })
   const [one, two] = world.pool(2)
   world.runUntil(() => world.isOneView(), 10_000)
+  // A kill during the write would tear the snapshot.
+  world.run(1_000)
   one.kill()
   world.run(10 * MINUTE)
   assert.ok(Number.isNaN(gauge(world, two, 'folkmoot.rejoin.tries')))

@@ -104,6 +104,8 @@ test('finds its cluster when the network comes up after the start', () => {
 test('finds failed members again after the whole cluster was down', () => {
   const { world, nodes } = formed(22, 4)
   const lost = nodes[3]
+  // A snapshot is synced at most every 5 s, so an earlier failure would not survive the power loss.
+  world.run(6_000)
   lost.kill()
   world.runUntil(() => nodes[0].inStatus('failed').includes(lost.name), 5 * MINUTE)
   world.run(1_000)
@@ -175,7 +177,8 @@ for (const wish of ['deliver', 'ignore'] as const) {
     world.join(second, newcomer)
     world.run(20)
     assert.ok(newcomer.members.size > 1, 'the state was pushed')
-    world.event(first, 'new')
+    // A later event of the same sender would rule out the replay, which must keep their order.
+    world.event(second, 'new')
     world.run(10_000)
     assert.deepEqual(heardBy(world, newcomer), ['new'])
     const seeds = [`${first.ip}:${first.port}`]

@@ -29,10 +29,6 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
       ],
     ],
   },
-  'dedup off by one': {
-    source: 'src/gossip/events/event-buffer.ts',
-    changes: [['candidates.some(', 'candidates.slice(1).some(']],
-  },
   'a broadcast never retired': {
     source: 'src/gossip/broadcast/broadcast-queue.ts',
     changes: [['if (item.sends < limit)', 'if (item.sends < limit + 1_000_000)']],
@@ -46,10 +42,10 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     source: 'src/gossip/membership/membership.ts',
     changes: [
       ['members.incarnation.set(row, claim.incarnation)', ''],
-      ...['onChange', 'onAlive'].map((method): [string, string] => [
-        `this.#statuses.${method}(row)\n    return true`,
-        `this.#statuses.${method}(row); this.#context.members.incarnation.set(row, claim.incarnation); return true;`,
-      ]),
+      [
+        '    if (wasActive) this.restarts',
+        '    this.#context.members.incarnation.set(row, claim.incarnation); if (wasActive) this.restarts',
+      ],
     ],
   },
   'a failed probe is a death': {
