@@ -36,8 +36,8 @@ export class SharingProcess {
   }
 
   /** A process without a member. It is killed after the test if it still runs. */
-  static async fork(t: Scope, user: { uid?: number; gid?: number } = {}): Promise<SharingProcess> {
-    const child = fork(PROGRAM, [], { serialization: 'advanced', ...user })
+  static async fork(t: Scope, user?: { uid: number; gid: number }): Promise<SharingProcess> {
+    const child = fork(PROGRAM, user ? [`${user.uid}`, `${user.gid}`] : [], { serialization: 'advanced' })
     killAtExit(child)
     t.after(() => kill(child))
     const started = new SharingProcess(child)
