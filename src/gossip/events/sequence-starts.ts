@@ -23,8 +23,8 @@ import { SendHistory } from './send-history.ts'
 import type { SenderSequence } from './sender-sequence.ts'
 import { MAX_SEQUENCES } from './sequence-table.ts'
 
-/** A newcomer gets the marks of this time, which it may have to pass on when the sender is gone. */
-const JOIN_HISTORY_MS = 120_000
+/** A state has the marks of this time, which its reader may have to pass on when the sender is gone. */
+const STATE_HISTORY_MS = 120_000
 /** States omit sequences that have been idle for longer. */
 const MAX_SILENCE_MS = 24 * 3_600_000
 /** After this time, gossip no longer carries events from before the first contact. */
@@ -99,7 +99,7 @@ export class SequenceStarts {
   }
 
   /** The sequences for a state of this member. The peer lists this member from then on. */
-  summarize(reason: 'join' | 'sync'): SequenceSummary[] {
+  summarize(): SequenceSummary[] {
     const { now } = this.#context.clock
     this.#isFirstExchange = this.#firstContact === undefined
     this.onContact()
@@ -107,7 +107,7 @@ export class SequenceStarts {
       .filter(({ history, isUndated }) => !isUndated && history.lastAt > now - MAX_SILENCE_MS)
       .map(({ source, processNumber, history, announced }) => ({
         ...{ source, processNumber },
-        marks: history.aged(now, reason === 'join' ? JOIN_HISTORY_MS : 0, announced),
+        marks: history.aged(now, STATE_HISTORY_MS, announced),
       }))
   }
 

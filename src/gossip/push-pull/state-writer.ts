@@ -59,7 +59,7 @@ export class StateWriter {
     const { members, counters } = this.#context
     const isKnown = reason === 'sync' ? this.#environment.rowsKnownTo?.(ip) : undefined
     const body = new Writer(this.#lastLength + SPARE_BYTES)
-    const sequences = this.#events.starts.summarize(reason)
+    const sequences = this.#events.starts.summarize()
     const room = this.size.roomBeside(this.#events.seen.stateBytes + maxBytesOf(sequences))
     const inSerf: number[] = []
     const { rowCount } = members

@@ -113,7 +113,7 @@ export class EventMember extends LoneGossip {
   /** Sends this member's state, and merges the response. */
   join(state: Partial<PeerEvents> = {}): void {
     this.receive()
-    this.gossip.events.starts.summarize('join')
+    this.gossip.events.starts.summarize()
     this.merge({ origin: 'welcome', oldEvents: 'ignore', ...state })
   }
 

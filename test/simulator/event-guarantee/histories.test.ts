@@ -9,7 +9,7 @@ import { type Exit, History } from './history.ts'
 
 const HISTORIES = scaled(IS_RELEASE ? 512 : 16)
 /** Histories that once failed. */
-const STORED_SEEDS = [847]
+const STORED_SEEDS = [486, 847]
 const STEPS = 6
 const EXITS: readonly Exit[] = ['kill', 'leave', 'restart']
 

@@ -44,7 +44,7 @@ function withFirstEvent(): EventMember {
   return member
 }
 
-const summaries = (member: EventMember) => member.gossip.events.starts.summarize('join')
+const summaries = (member: EventMember) => member.gossip.events.starts.summarize()
 const announced = (member: EventMember) => summaries(member).map((one) => one.marks.at(-1)?.seq)
 
 const CLAIMS: Record<string, (member: EventMember, seq: number) => void> = {

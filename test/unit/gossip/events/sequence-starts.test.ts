@@ -57,7 +57,7 @@ test('asks nobody about a sequence that is idle, or that continues by gossip', (
 test('decides by ages if another member may have listed this one already', () => {
   const twoSeeds = newcomer()
   twoSeeds.receive()
-  twoSeeds.gossip.events.starts.summarize('join')
+  twoSeeds.gossip.events.starts.summarize()
   twoSeeds.advance(600)
   twoSeeds.join({ sequences: [sequence('a', marks([3, 5_000], [4, 1_000], [5, 500]))] })
   assert.equal(firstOfA(twoSeeds), 5, 'from the first state that it sent')
@@ -201,7 +201,7 @@ test('waits up to a minute for a sender that it does not list, and tells nobody 
   member.advance(59_000)
   member.ask({ source: utf8('far'), processNumber: 7, poll: 5, since: 1 })
   assert.deepEqual(member.answers().at(-1)?.marks, [])
-  assert.deepEqual([member.heard(), member.gossip.events.starts.summarize('sync')], [[], []])
+  assert.deepEqual([member.heard(), member.gossip.events.starts.summarize()], [[], []])
   member.advance(10_000)
   assert.deepEqual(member.heard(), ['199 of far lost', 'far-200'])
 })
@@ -303,8 +303,7 @@ test('lists the sequences of the last day, with their recent history for a join'
     member.advance(70_000)
   }
   member.receive()
-  assert.deepEqual(starts.summarize('sync'), [sequence('a', marks([3, 70_000]))])
-  assert.deepEqual(starts.summarize('join'), [sequence('a', marks([2, 140_000], [3, 70_000]))])
+  assert.deepEqual(starts.summarize(), [sequence('a', marks([2, 140_000], [3, 70_000]))])
 })
 
 test('numbers its events under the ID of its process, except after the crash of a thread', () => {
