@@ -37,6 +37,11 @@ export class DirectConnection {
     this.#memory = memory
   }
 
+  /** Gossip no longer counts the link, so nothing may be confirmed on it. It is only read to its end. */
+  get isLingering(): boolean {
+    return this.#linger !== undefined
+  }
+
   onData(chunk: Uint8Array): void {
     if (this.#linger !== undefined) this.#linger.hasData = true
     if (this.#early === undefined) return this.#link.consume(chunk)

@@ -244,7 +244,7 @@ export abstract class Link implements FrameSink {
 
   flush(): void {
     this.#willFlush = false
-    if (this.#isStarted && this.#session?.isEstablished !== false) {
+    if (this.#isStarted && this.#session?.isEstablished !== false && !this.#direct?.isLingering) {
       while (!this.isClosed && this.#writeBatch());
     }
     const isShort = this.context.memory.queuedBytes > MAX_QUEUED_BYTES.process

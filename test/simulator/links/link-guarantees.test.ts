@@ -62,6 +62,10 @@ test('reports no loss for a subscription during a key rotation', async () => {
   for (const seed of [55, 123]) assert.deepEqual((await runLinks(seed)).violations, [])
 })
 
+test('reports what a new process of a share misses while a moved link is ending', async () => {
+  for (const seed of [1_599, 1_987]) assert.deepEqual((await runSharedLinks(seed)).violations, [])
+})
+
 test('repeats a seed exactly', async () => {
   const play = async () => (await runLinks(SEED, ['random faults'])).entries
   assert.deepEqual(await play(), await play())
