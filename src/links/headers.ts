@@ -43,6 +43,6 @@ function entriesOf(text: string): [string, unknown][] {
 }
 
 /** Also true for the objects of another realm, as in Jest. */
-function isPlainObject(value: unknown): value is object {
+export function isPlainObject(value: unknown): value is object {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
