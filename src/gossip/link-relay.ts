@@ -5,6 +5,7 @@
  */
 import type { TimedPart } from '../mail/actor.ts'
 import type { LinkOpener } from '../mail/commands.ts'
+import { MAX_UNREAD_LINK_BYTES } from '../mail/link-window.ts'
 import type { FromRelay, SharedProcess, ToRelay } from '../mail/mail.ts'
 import { isEqual, textOf } from '../util/bytes.ts'
 import { fingerprint } from '../wire/framing/keyring.ts'
@@ -18,11 +19,8 @@ import type { LinkRefusal } from './membership/link-admission.ts'
 import type { LinkRequest } from './streams/tcp-streams.ts'
 
 const MAX_LINKS = 16_384
-/**
- * Bytes that a main thread has not read. The link that exceeds a limit is closed. A window does not
- * count topics, so with the longest topics and empty payloads it holds 4.2 times its size.
- */
-const MAX_UNREAD_BYTES = { link: 18 * 2 ** 20, all: 256 * 2 ** 20 } as const
+/** Bytes that a main thread has not read. The link that exceeds a limit is closed. */
+const MAX_UNREAD_BYTES = { link: MAX_UNREAD_LINK_BYTES, all: 256 * 2 ** 20 } as const
 /** How long a link still brings new messages and requests after its key was removed. */
 const KEY_CHANGE_TIMEOUT_MS = 30_000
 /** The time for links to close by themselves before a hand-over. */

@@ -4,6 +4,8 @@
  * Streams cannot pause, so credit is the backpressure. A frame earns credit as soon as the main
  * thread has read it, whether or not its handler can run. Slow topics are throttled separately.
  */
+
+import { MAX_WINDOW_BYTES } from '../mail/link-window.ts'
 import { Fifo } from '../util/fifo.ts'
 import type { LinkContext } from './context.ts'
 import { DirectConnection } from './direct-connection.ts'
@@ -19,7 +21,6 @@ import {
   type Frame,
   MAX_HELD_BYTES,
   MAX_QUEUED_BYTES,
-  MAX_WINDOW_BYTES,
   WINDOW_BYTES,
 } from './protocol.ts'
 import { SendWindow } from './send-window.ts'

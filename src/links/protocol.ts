@@ -87,10 +87,6 @@ export const FRAME_COST_BYTES = 64
 export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640 } as const
 /** The cost of the frames that the peer's main thread has not read, per link and direction. */
 export const WINDOW_BYTES = MiB
-/** What `hello` announces. A window grows to this on paths with a long round trip. */
-export const MAX_WINDOW_BYTES = 4 * MiB
-/** A window does not count topics, so with the longest topics and empty payloads it has 4.2 times its size. */
-export const MAX_UNREAD_LINK_BYTES = 18 * MiB
 /** Queued for one topic of one peer, for one peer, and in the whole process. */
 export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
 /** Received from one process and from all, and not handled yet. */

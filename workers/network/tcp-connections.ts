@@ -3,6 +3,7 @@
  * for gossip.
  */
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
+import { MAX_UNREAD_LINK_BYTES } from '../../src/mail/link-window.ts'
 import type { StreamEvents, Streams } from '../../src/mail/transport.ts'
 import { Ipv6Zones } from './ipv6-zones.ts'
 
@@ -10,7 +11,7 @@ import { Ipv6Zones } from './ipv6-zones.ts'
  * A write behind this many unsent bytes closes the connection. A push/pull is a single write, and a
  * link stays within its window unless the peer sends credit for bytes that it has not read.
  */
-const MAX_UNSENT_BYTES = 18 * 2 ** 20
+const MAX_UNSENT_BYTES = MAX_UNREAD_LINK_BYTES
 
 export class TcpConnections implements Streams {
   readonly #events: StreamEvents
