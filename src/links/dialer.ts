@@ -14,7 +14,10 @@ import { type Wire, wireOf } from './wire.ts'
  * responsive, and stays below the connections that a member accepts from one address at once.
  */
 const MAX_CONCURRENT_DIALS = 32
-/** Gossip greets even while the main thread is blocked, so a connection that is silent for 8 s is dead. */
+/**
+ * Gossip greets even while the main thread is blocked, so a connection that is silent for 8 s is dead.
+ * With `threads: 'none'`, a member that is blocked for so long misses its probes too.
+ */
 const GREETING_TICKS = 16
 
 export interface Dial {
