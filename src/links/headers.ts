@@ -2,6 +2,7 @@
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
 import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
+import { isPlainObject } from '../util/plain-object.ts'
 import { encodeFrame, FRAME } from './protocol.ts'
 import type { MessageHeaders } from './types.ts'
 
@@ -40,9 +41,4 @@ function entriesOf(text: string): [string, unknown][] {
   } catch {
     return []
   }
-}
-
-/** Also true for the objects of another realm, as in Jest. */
-export function isPlainObject(value: unknown): value is object {
-  return Object.prototype.toString.call(value) === '[object Object]'
 }

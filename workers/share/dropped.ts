@@ -1,7 +1,7 @@
 /** Counts the malformed messages of other processes. Gossip's metrics include the count. */
 import type { Reply } from '../../src/mail/actor.ts'
 import type { Command } from '../../src/mail/commands.ts'
-import { isPlain } from './checks/shapes.ts'
+import { isPlainObject } from '../../src/util/plain-object.ts'
 
 export class DroppedMessages {
   readonly #metric: string
@@ -18,7 +18,7 @@ export class DroppedMessages {
   /** Adds the count to a reply with gossip's metrics. */
   addTo(command: Command, reply: Reply<unknown>): Reply<unknown> {
     if (this.#count === 0 || command.type !== 'metrics' || command.of !== 'gossip') return reply
-    if (!reply.ok || !isPlain(reply.value) || !isPlain(reply.value.counters)) return reply
+    if (!reply.ok || !isPlainObject(reply.value) || !isPlainObject(reply.value.counters)) return reply
     const counters = { ...reply.value.counters, [this.#metric]: this.#count }
     return { ...reply, value: { ...reply.value, counters } }
   }

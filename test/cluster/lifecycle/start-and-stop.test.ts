@@ -223,6 +223,8 @@ test('rejects invalid arguments, and names what was expected', async (t) => {
     () => Reflect.apply(members, cluster, [{ status: 'dead' }]),
     /there is no status dead, only alive/,
   )
+  for (const tags of ['web', ['web'], new Map([['role', 'web']])])
+    assert.throws(() => Reflect.apply(members, cluster, [{ tags }]), /tags must be an object/)
   assert.throws(() => Reflect.apply(query, cluster, ['n', '', { filter: {} }]), /there is no option filter/)
   assert.throws(() => Reflect.apply(events, cluster, [{ types: 'member-join' }]), /types must be a list/)
   assert.equal(cluster.state, 'alive')

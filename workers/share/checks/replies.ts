@@ -1,12 +1,13 @@
 /** What an attached process accepts as the reply to each command. */
 
-import type { SeedOutcome } from '../../../src/errors/errors.ts'
+import type { SeedOutcome } from '../../../src/errors/joins.ts'
 import type { SerializedError } from '../../../src/errors/serialize.ts'
 import type { Reply } from '../../../src/mail/actor.ts'
 import type { Answer, CommandType, CompletedPing } from '../../../src/mail/commands.ts'
 import type { HistoryEntry } from '../../../src/mail/history-entry.ts'
 import type { NetworkCoordinate, PathReport } from '../../../src/mail/network-types.ts'
 import type { HistogramState } from '../../../src/util/histogram.ts'
+import { isPlainObject } from '../../../src/util/plain-object.ts'
 import { MAX_KEYS } from '../../../src/wire/framing/keyring.ts'
 import type { TagsSet } from '../mail.ts'
 import {
@@ -16,7 +17,6 @@ import {
   dictionary,
   flag,
   float,
-  isPlain,
   list,
   nullable,
   object,
@@ -65,7 +65,7 @@ function isError(value: unknown): value is SerializedError {
   for (const error of errors) {
     if (errors.length > MAX_ERRORS || !errorFields(error)) return false
     for (const cause of [...(error.errors ?? []), ...(error.cause === undefined ? [] : [error.cause])]) {
-      if (!isPlain(cause)) return false
+      if (!isPlainObject(cause)) return false
       if (!('value' in cause)) errors.push(cause.error)
     }
   }
@@ -73,7 +73,8 @@ function isError(value: unknown): value is SerializedError {
 }
 
 const isReply = (value: unknown): value is Reply<unknown> =>
-  isPlain(value) && (value.ok === true ? count(value.after) : value.ok === false && isError(value.error))
+  isPlainObject(value) &&
+  (value.ok === true ? count(value.after) : value.ok === false && isError(value.error))
 
 const none = oneOf(null)
 const told = object<{ told: number }>({ told: count })

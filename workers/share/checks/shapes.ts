@@ -2,6 +2,7 @@
  * Builds type guards for the messages of another process. A guard names every field of its type,
  * so the type checker finds a field that is added without a check.
  */
+import { isPlainObject } from '../../../src/util/plain-object.ts'
 
 export type Shape<Value> = (value: unknown) => value is Value
 
@@ -81,7 +82,7 @@ export function dictionary<Item>(
   maxItems: number,
 ): Shape<Record<string, Item>> {
   return (value): value is Record<string, Item> => {
-    if (!isPlain(value)) return false
+    if (!isPlainObject(value)) return false
     const names = Object.keys(value)
     return names.length <= maxItems && names.every((name) => key(name) && item(value[name]))
   }
@@ -91,7 +92,7 @@ export function dictionary<Item>(
 export function object<Value>(fields: Fields<Value>): Shape<Value>
 export function object(fields: AnyFields): (value: unknown) => boolean {
   const entries = Object.entries(fields)
-  return (value) => isPlain(value) && entries.every(([name, shape]) => shape(value[name]))
+  return (value) => isPlainObject(value) && entries.every(([name, shape]) => shape(value[name]))
 }
 
 /** With `closed`, a value has no other fields than those of its variant. */
@@ -116,10 +117,5 @@ export function union(
         (others === undefined || Object.keys(value).every(isKnown)),
     )
   }
-  return (value) => isPlain(value) && (shapes.get(value[tag])?.(value) ?? false)
-}
-
-/** V8's serialization also has maps, dates, errors and boxed values. */
-export function isPlain(value: unknown): value is Record<string, unknown> {
-  return Object.prototype.toString.call(value) === '[object Object]'
+  return (value) => isPlainObject(value) && (shapes.get(value[tag])?.(value) ?? false)
 }
