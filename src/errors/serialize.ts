@@ -6,6 +6,7 @@
 
 import * as errors from './errors.ts'
 import { FolkmootError, isFolkmootError } from './errors.ts'
+import * as joins from './joins.ts'
 import * as keys from './keys.ts'
 import * as links from './links.ts'
 import * as share from './share.ts'
@@ -120,7 +121,7 @@ function textOf(value: unknown): string {
 
 /** The error classes of this package by name. */
 const CLASSES = new Map(
-  [errors, keys, links, share]
+  [errors, joins, keys, links, share]
     .flatMap((module) => Object.values<unknown>(module))
     .filter(isOurClass)
     .map((one) => [one.name, one]),

@@ -3,7 +3,8 @@
  * reply. Mail between the actors is in `mail.ts`.
  */
 
-import type { ActorName, SeedOutcome } from '../errors/errors.ts'
+import type { ActorName } from '../errors/errors.ts'
+import type { SeedOutcome } from '../errors/joins.ts'
 import type { Report } from '../util/counters.ts'
 import type { Reply } from './actor.ts'
 import type { EventPosition } from './event-position.ts'

@@ -1,11 +1,6 @@
 /** What the failures at single seeds mean for a whole join. */
-import {
-  type FolkmootError,
-  JoinFailed,
-  JoinRefused,
-  type SeedOutcome,
-  seedErrors,
-} from '../errors/errors.ts'
+import type { FolkmootError } from '../errors/errors.ts'
+import { JoinFailed, JoinRefused, type SeedOutcome, seedErrors } from '../errors/joins.ts'
 import { staleKeyring } from '../util/log-limiter.ts'
 import { parseAddress } from '../wire/address.ts'
 

@@ -2,7 +2,8 @@
  * Notices are events that change no member, such as a name conflict. They are rare and rate-limited
  * at the source, so they stay plain objects all the way to the application.
  */
-import type { ActorName, Refusal, SeedOutcome } from '../errors/errors.ts'
+import type { ActorName } from '../errors/errors.ts'
+import type { Refusal, SeedOutcome } from '../errors/joins.ts'
 
 /** An address on the network. */
 export interface NoticeAddress {

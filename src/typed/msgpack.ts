@@ -5,7 +5,7 @@
  */
 import { Packr } from 'msgpackr'
 import { Reader } from '../wire/msgpack/reader.ts'
-import type { Codec } from './typed.ts'
+import type { Codec } from './codec.ts'
 
 const options = {
   useRecords: false,

@@ -3,7 +3,8 @@
  * is logged, and a refusal also becomes an event. The join is retried, so the same outcome is
  * reported only once in ten minutes.
  */
-import { type FolkmootError, JoinFailed, JoinRefused, seedErrors } from '../../errors/errors.ts'
+import type { FolkmootError } from '../../errors/errors.ts'
+import { JoinFailed, JoinRefused, seedErrors } from '../../errors/joins.ts'
 import { Throttle } from '../../util/rate-limits.ts'
 import type { GossipContext } from '../context.ts'
 import type { UndialedSeeds } from './seed-dialer.ts'

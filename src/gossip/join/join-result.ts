@@ -1,6 +1,6 @@
 /** The result of a join, as pure functions of the evidence that `join-confirmation.ts` collects. */
 
-import type { Doubt, Refusal } from '../../errors/errors.ts'
+import type { Doubt, Refusal } from '../../errors/joins.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'

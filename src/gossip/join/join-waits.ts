@@ -4,7 +4,8 @@
  * silent delay the answer by `MAX_SILENCE_MS` at most. Each process has one call pending at most.
  */
 
-import type { FolkmootError, JoinRefused } from '../../errors/errors.ts'
+import type { FolkmootError } from '../../errors/errors.ts'
+import type { JoinRefused } from '../../errors/joins.ts'
 import type { JoinOutcome } from '../../mail/commands.ts'
 import { isRefusalOfCluster, unreachedError } from '../../mail/join-refusals.ts'
 import type { GossipContext } from '../context.ts'

@@ -5,8 +5,9 @@
  *     which seeds --> resolve, dial, push/pull --> announce --> wait until a member lists this one
  */
 
-import type { SeedOutcome } from '../../errors/errors.ts'
-import { type FolkmootError, JoinRefused, JoinUnconfirmed } from '../../errors/errors.ts'
+import type { FolkmootError } from '../../errors/errors.ts'
+import type { SeedOutcome } from '../../errors/joins.ts'
+import { JoinRefused, JoinUnconfirmed } from '../../errors/joins.ts'
 import type { GossipCommand } from '../../mail/commands.ts'
 import { unreachedError } from '../../mail/join-refusals.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'

@@ -9,7 +9,7 @@
  * member has joined, but another process at such an address gets no state.
  */
 
-import type { SeedOutcome } from '../../errors/errors.ts'
+import type { SeedOutcome } from '../../errors/joins.ts'
 import type { RestoredState } from '../../mail/commands.ts'
 import { EventReader } from '../../mail/event-records.ts'
 import type { ResolvedAddress, Self } from '../../mail/mail.ts'

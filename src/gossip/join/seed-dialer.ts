@@ -10,7 +10,7 @@
  * one dial at a time.
  */
 
-import type { Refusal, SeedOutcome } from '../../errors/errors.ts'
+import type { Refusal, SeedOutcome } from '../../errors/joins.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'

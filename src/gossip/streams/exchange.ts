@@ -1,6 +1,6 @@
 /** The caller's view of a push/pull, and the interpretation of peers' errors. */
 
-import type { Refusal } from '../../errors/errors.ts'
+import type { Refusal } from '../../errors/joins.ts'
 import type { StreamStep } from '../../wire/framing/stream-reader.ts'
 import { readError } from '../../wire/messages/pings.ts'
 import type { PeerEntry } from '../table/own-entry.ts'

@@ -12,7 +12,7 @@
  * The deadline is absolute, so a peer cannot keep a stream open by trickling bytes.
  */
 
-import type { Refusal } from '../../errors/errors.ts'
+import type { Refusal } from '../../errors/joins.ts'
 import type { ToGossip } from '../../mail/mail.ts'
 import { toLatin } from '../../util/bytes.ts'
 import { FramingWarnings } from '../../util/log-limiter.ts'

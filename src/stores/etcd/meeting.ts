@@ -11,7 +11,7 @@
  * clusters that formed separately.
  */
 
-import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/errors.ts'
+import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/joins.ts'
 import { StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
 import { Backoff } from '../../util/backoff.ts'

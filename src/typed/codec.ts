@@ -1,0 +1,18 @@
+/** Turns values into payloads and back. `undefined` becomes an empty payload without a codec. */
+export interface Codec {
+  /** Throws for a value that it cannot encode. */
+  encode(value: unknown): Uint8Array | string
+  /** Throws for bytes that it cannot decode. */
+  decode(payload: Uint8Array): unknown
+}
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true })
+
+export const JSON_CODEC: Codec = {
+  encode: (value) => {
+    const text: string | undefined = JSON.stringify(value)
+    if (text === undefined) throw new TypeError(`JSON cannot encode a ${typeof value}`)
+    return text
+  },
+  decode: (payload) => JSON.parse(UTF8.decode(payload)),
+}
