@@ -70,3 +70,13 @@ test('keeps sending in leave() while a slow subscriber makes progress', async (t
   await sim.advance('10s')
   assert.deepEqual([handled, log], [6_000, []])
 })
+
+for (const how of ['undelivered', 'done'])
+  test(`ends drain() with ${how} if a live subscriber ${how === 'done' ? 'accepts' : 'rejects'} TCP`, async (t) => {
+    const { sim, log, a } = await scene(t)
+    if (how === 'undelivered') sim.reject({ to: sim.nodes[1] })
+    void a.publish('news', 'last words')
+    const drained = await sim.settled(a.drain())
+    assert.equal(drained.how, how)
+    assert.equal(log.includes('last words'), how === 'done')
+  })
