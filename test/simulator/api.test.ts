@@ -308,6 +308,7 @@ test('rejects invalid options, and restores the real timers', async (t) => {
   await assert.rejects(sim.settled(new Promise(() => undefined), 1_000), SimulationTimeout)
   for (const time of [-1, Number.NaN]) await assert.rejects(sim.advance(time), InvalidArgument)
   await assert.rejects(sim.advance('soon'), InvalidArgument)
+  assert.throws(() => Reflect.apply(sim.cut, sim, [...sim.nodes, 'tcp']), InvalidArgument)
   const both = [sim.advance(10), sim.advance(10)]
   await assert.rejects(both[1], InvalidArgument)
   await both[0]

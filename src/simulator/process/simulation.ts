@@ -226,6 +226,8 @@ export class Simulation {
    * directions. Default: both.
    */
   cut(from: SimulatedProcess, to: SimulatedProcess, what: Cut = 'all'): void {
+    if (what !== 'udp' && what !== 'all')
+      throw new InvalidArgument("cut: the third argument must be 'udp' or 'all'. reject() blocks only TCP")
     this.#note(`nothing passes from ${from.name} to ${to.name}${what === 'all' ? '' : ` over ${what}`}`)
     this.#world.network.cut(nodeOf(from), nodeOf(to), what)
   }
