@@ -2,6 +2,7 @@ import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
 const tests = ['test/unit/client/']
+const VALUE = 'It is a value, not a condition.'
 
 export const TARGETS: readonly Target[] = [
   {
@@ -11,10 +12,18 @@ export const TARGETS: readonly Target[] = [
   },
   { source: 'src/client/agent-control.ts', tests },
   { source: 'src/client/agent-session.ts', tests },
-  { source: 'src/client/calls.ts', tests },
+  {
+    source: 'src/client/calls.ts',
+    tests,
+    accepted: { 'make: onAbort(signal, () => end(signal.reason)) -> true': VALUE },
+  },
   { source: 'src/client/connections.ts', tests },
   { source: 'src/client/event-reader.ts', tests },
-  { source: 'src/util/async-queue.ts', tests: ['test/unit/util/async-queue.test.ts'] },
+  {
+    source: 'src/util/async-queue.ts',
+    tests: ['test/unit/util/async-queue.test.ts'],
+    accepted: { 'constructor: onAbort(options.signal, () => this.close()) -> true': VALUE },
+  },
   { source: 'src/client/feed.ts', tests },
   { source: 'src/client/keys.ts', tests },
   { source: 'src/client/agent-connection.ts', tests },

@@ -7,10 +7,12 @@ const TESTS = [
   'event-repair',
   'event-sender',
   'faulty-peer',
+  'kept-events',
   'old-events',
   'send-history',
   'sequence-starts',
   'user-events',
+  'waiting-event',
 ].map((name) => `test/unit/gossip/events/${name}.test.ts`)
 
 const SHORTCUT = 'saves work, and changes no result'
@@ -28,6 +30,8 @@ export const TARGETS: readonly Target[] = [
   target('event-gap'),
   target('event-order', {
     'begin: sequence.parked.size > 0 -> true': SHORTCUT,
+    'skipOld: sequence.parked.size > 0 -> true': SHORTCUT,
+    'giveUp: end <= sequence.next -> false': SHORTCUT,
     'take: seq === sequence.next && !this.#waits(sequence) -> false': SHORTCUT,
     '#forgetOldest: oldest === undefined -> false (2)':
       'a full table has other sequences; this narrows the type',
@@ -36,13 +40,17 @@ export const TARGETS: readonly Target[] = [
   target('event-responder'),
   target('event-sender', {
     '#accept: !fits -> true': 'a numbered event is noted when it is queued for gossip',
+    'send: name !== this.#lastName.text -> true': SHORTCUT,
+    '#sizeError: raw + MAX_ENCODING_BYTES <= limit && broadcasts.fits(raw + MAX_ENCODING_BYTES) -> false':
+      SHORTCUT,
   }),
   target('sender-sequence'),
   target('kept-events'),
-  target('newest-seqs'),
+  target('newest-seqs', { 'wake: { marks } -> true': 'a value, not a condition' }),
   target('old-events'),
   target('repair-routes', {
     'isRunning: row >= 0 -> true': 'avoids reading outside the table',
+    'send: to < 0 -> false': 'avoids reading outside the table',
     'runningPeers: this.isRunning(name) -> true': SHORTCUT,
   }),
   target('send-history'),

@@ -2,10 +2,22 @@ import type { Target } from '../mutate.ts'
 import type { UnitBug } from '../targets.ts'
 
 const HOST_STATE = ['test/unit/share/host-state.test.ts', 'test/unit/share/hand-over.test.ts']
+const NARROWS = 'narrows the type'
 
 export const TARGETS: readonly Target[] = [
   { source: 'workers/share/host.ts', tests: ['test/unit/share/host.test.ts'] },
-  { source: 'workers/share/host-state.ts', tests: HOST_STATE },
+  {
+    source: 'workers/share/host-state.ts',
+    tests: HOST_STATE,
+    accepted: {
+      "receive: command.type === 'query' -> true": NARROWS,
+      "receive: command.type === 'next-pings' -> true": NARROWS,
+      "#relay: mail.type === 'link-share' -> false": NARROWS,
+      "#relay: mail.type === 'link-close' -> false": NARROWS,
+      '#admit: hello.linkId !== undefined -> true': NARROWS,
+      "#renumbered: 'ticket' in command -> true": NARROWS,
+    },
+  },
   { source: 'workers/share/admission.ts', tests: HOST_STATE },
   { source: 'workers/share/member-tags.ts', tests: HOST_STATE },
   { source: 'workers/share/succession.ts', tests: HOST_STATE },

@@ -161,6 +161,61 @@ describe('routing', () => {
     assert.deepEqual(host.told.at(-1), { type: 'detach', slot: 1 })
   })
 
+  test('a query or a reader that has failed is not closed again', () => {
+    for (const reply of [OK, TOO_LARGE]) {
+      const host = new LoneHost()
+      host.hello(1)
+      host.command(1, { type: 'query', query: 1, request: REQUEST })
+      host.command(1, { type: 'next-pings', reader: 1 })
+      host.reply('query', reply)
+      host.reply('next-pings', reply)
+      host.state.disconnected(1)
+      assert.deepEqual([host.count('query-close'), host.count('end-pings')], reply.ok ? [1, 1] : [0, 0])
+    }
+  })
+
+  test('a join without a ticket gets none', () => {
+    const host = new LoneHost()
+    const join: Command = { type: 'join', seeds: [], ticket: undefined }
+    host.hello(1)
+    host.command(1, join)
+    assert.deepEqual(host.asked, [join])
+  })
+
+  test('the crash of a process is reported to the host process alone', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    assert.equal(host.state.route({ type: 'process-crashed', lifeline: 'path' }, 1), false)
+  })
+
+  test('a malformed command is rejected, and a malformed message before the hello disconnects', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    host.state.malformed(1)
+    host.state.malformed(1, 7)
+    host.state.malformed(2, 8)
+    assert.deepEqual(
+      host.got(1, 'reply').map(({ commandId, reply }) => [commandId, reply.error.code]),
+      [[7, 'ERR_INVALID_ARGUMENT']],
+    )
+    assert.deepEqual([host.receivers('reply'), host.disconnected], [[1], [2]])
+  })
+
+  test('the lifeline of a process is watched only if its last connection ends without a goodbye', () => {
+    const host = new LoneHost()
+    const watchedAfter = (id: number) => {
+      host.state.disconnected(id)
+      return [...host.lifelines.keys()]
+    }
+    host.hello(1)
+    host.hello(2, { linkId: 20 })
+    for (const id of [3, 4]) host.hello(id, { linkId: 30 })
+    host.state.receive(2, { type: 'goodbye' })
+    host.state.receive(4, { type: 'beat' })
+    assert.deepEqual(host.disconnected, [2])
+    assert.deepEqual([1, 2, 3, 4].map(watchedAfter), [[], [], [], [30]])
+  })
+
   test('attached processes get the replica whenever it changes', () => {
     const host = new LoneHost()
     const replicas = () => host.got(1, 'replica').map(({ replica }) => replica)

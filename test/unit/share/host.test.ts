@@ -87,6 +87,13 @@ test('a connection is closed for a malformed hello, or if there are too many', a
   for (const socket of sockets) socket.destroy()
 })
 
+test('an attached process keeps its connection after a malformed command', async (t) => {
+  const { served, connect } = hostOf(t)
+  await served.begin('gossip', SELF)
+  const socket = connect(helloOf(), { type: 'command', commandId: 7, command: { type: 'unknown' } })
+  assert.equal(socket.destroyed, false)
+})
+
 test('a process that does not read is disconnected at 64 MiB', async (t) => {
   const { host, served, connect } = hostOf(t)
   await served.begin('gossip', SELF)

@@ -441,3 +441,38 @@ test('does not take the sender for another member', () => {
   member.questions()
   assert.equal(asked(member, 100).length, 2)
 })
+
+test('gives a silent sender five polls on a slow path, before it gives up early', () => {
+  const member = new EventMember()
+  member.gossip.events.order.path.roundTripMs = 1_000
+  member.receive(numbered('a', 1), numbered('a', 3))
+  member.advance(6_400)
+  assert.deepEqual(member.heard(), ['a-1'])
+  member.advance(300)
+  assert.deepEqual(member.heard(), ['1 of a lost', 'a-3'])
+})
+
+test('learns of a sender from the first entry of a ping', () => {
+  const member = new EventMember()
+  member.receive(newest('b', 'a', 2))
+  assert.deepEqual(asked(member, 0), ['poll a 2,2'])
+})
+
+test('responds to a request for events that it has not sent, so that the requester can doubt them', () => {
+  const member = new EventMember()
+  member.ask({})
+  assert.deepEqual(
+    member.answers().map(({ first, events }) => [first, events]),
+    [[1, []]],
+  )
+})
+
+test('has pings carry at most eight marks', () => {
+  const member = new EventMember()
+  member.receive(...Array.from({ length: 12 }, (_, i) => numbered(`job-${i + 10}`, 1)))
+  member.advance(2_500)
+  const mail = member.toDetector.findLast(({ type }) => type === 'newest-events')
+  assert.ok(mail?.type === 'newest-events')
+  const listed = readNewest(new Reader().reset(mail.bytes, 0))
+  assert.deepEqual([listed.length, listed.flatMap(({ marks = [] }) => marks).length], [12, 8])
+})

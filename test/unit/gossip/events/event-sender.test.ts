@@ -230,3 +230,9 @@ test('returns the numbered message to the processes of a shared member', () => {
   }
   assert.deepEqual([hasMessage(10), hasMessage(9_180)], [true, false])
 })
+
+test('sets no timer while no call waits', () => {
+  const member = new EventMember()
+  member.send()
+  assert.equal(member.gossip.events.sender.wakeAt, Number.POSITIVE_INFINITY)
+})

@@ -127,6 +127,57 @@ test('takes nothing back for a history that it has not asked for, or that confir
   assert.deepEqual([more, announced(member), member.stats()['drop.event-number']], [[], [3], undefined])
 })
 
+test('takes nothing back for the history of a member other than the sender', () => {
+  const member = withFirstEvent()
+  member.receive(newest('b', 'a', 3), answer({}))
+  const [{ poll }] = member.questions()
+  member.receive(answer({ first: 0, poll, marks: marks([1, 0]) }))
+  assert.deepEqual(announced(member), [3])
+})
+
+test('doubts a number only if its sender withholds the events, or pings with a lower one', () => {
+  const member = withFirstEvent()
+  member.receive(answer({}), numbered('a', 2))
+  member.advance(3_000)
+  member.receive(newest('b', 'a', 1), newest('b', 'a', 3), answer({ first: 0 }))
+  assert.deepEqual(member.questions(), [])
+  member.receive(newest('a', 'a', 1))
+  assert.equal(member.questions().length, 1)
+})
+
+test('does not date an event that is far ahead for other members', () => {
+  const member = withFirstEvent()
+  member.receive(numbered('a', WRONG, 7, 2))
+  member.advance(500)
+  member.ask({ source: utf8('a'), processNumber: 7, poll: 1, since: 1 })
+  assert.equal(member.answers()[0].marks.at(-1)?.seq, 1)
+})
+
+test('returns to the start of a run of losses that reaches beyond a corrected number', () => {
+  const { order } = withFirstEvent().gossip.events
+  const [ofA] = order.table.all
+  order.giveUp(ofA, 5)
+  order.retract(ofA, 10)
+  assert.equal(ofA.next, 5, 'the events that it lacks stay due')
+  order.giveUp(ofA, 9)
+  order.retract(ofA, 6)
+  assert.equal(ofA.next, 2)
+})
+
+test('does not return to losses before a delivered event', () => {
+  const member = withFirstEvent()
+  const { order } = member.gossip.events
+  const [ofA] = order.table.all
+  order.giveUp(ofA, 3)
+  member.receive(numbered('a', 3))
+  order.giveUp(ofA, 9)
+  order.retract(ofA, 6)
+  assert.equal(ofA.next, 4)
+  member.receive(...[4, 5, 6, 7].map((seq) => numbered('a', seq)))
+  order.retract(ofA, 6)
+  assert.equal(ofA.next, 7)
+})
+
 test('drops a sequence of a state that is out of bounds, and merges the others', () => {
   const member = new EventMember()
   const wrong = [
@@ -181,8 +232,10 @@ test('repairs the sequences of senders that are gone within one budget, apart fr
   member.merge({
     sequences: Array.from({ length: 4_000 }, (_, i) => sequence(`job-${i}`, marks([1, 0], [5, 0]), i)),
   })
+  // The request is then due right after the second round of polls, which empties the budget.
+  member.advance(20)
   member.receive(numbered('a', 3))
-  withSender(member, 3, 200)
+  withSender(member, 3, 150)
   assert.deepEqual(member.heard(), ['a-2', 'a-3'])
   member.advance(12_000)
   const asked = member.stats()['events.asked']

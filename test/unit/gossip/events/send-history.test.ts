@@ -41,3 +41,9 @@ test('keeps the earliest time of each number, and few marks of a burst', () => {
   history.merge(marks([2, 150], [3, 10], [6, 0]), 200)
   assert.deepEqual(history.aged(200, ALL), marks([2, 150], [4, 96], [6, 0]))
 })
+
+test('samples the last mark of each age', () => {
+  const history = new SendHistory()
+  history.merge(marks([1, 9_000], [2, 5_000], [3, 3_000], [4, 2_000], [5, 500]), 10_000)
+  assert.deepEqual(history.sample(10_000, [1_000, 4_000, 16_000], ALL), marks([2, 5_000], [4, 2_000]))
+})

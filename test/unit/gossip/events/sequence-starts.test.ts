@@ -206,6 +206,74 @@ test('waits up to a minute for a sender that it does not list, and tells nobody 
   assert.deepEqual(member.heard(), ['199 of far lost', 'far-200'])
 })
 
+test('requests nothing while the start is open, and each event once after the timeout', () => {
+  const member = throughAgent()
+  member.receive(numbered('a', 3))
+  member.receive(answer({ first: 0, poll: member.questions()[0].poll }))
+  member.advance(1_000)
+  member.receive(numbered('a', 4))
+  member.advance(1_150)
+  assert.deepEqual(
+    member.questions().flatMap(({ poll, ranges }) => (poll === 0 ? [ranges] : [])),
+    [[1, 2]],
+  )
+})
+
+test('frees a parked event as soon as a state shows that it is old', () => {
+  const member = throughAgent()
+  member.receive(numbered('a', 40))
+  member.merge({ sequences: [sequence('a', marks([40, 60_000]))] })
+  assert.deepEqual([member.heard(), member.stats()['events.held']], [[], 0])
+})
+
+test('falls back on the marks of a ping if nobody responds', () => {
+  const member = throughAgent()
+  const entry = { source: utf8('a'), processNumber: 7, seq: 5, marks: marks([4, 60_000]) }
+  const ping = newestEventsOf(utf8('b'), writeNewest([entry]))
+  member.receive(ping)
+  member.advance(15_000)
+  assert.deepEqual(member.heard(), ['1 of a lost'])
+
+  const dated = new EventMember()
+  dated.receive(numbered('a', 1))
+  dated.receive(ping)
+  assert.equal([...dated.gossip.events.order.table.all][0].pinged, undefined)
+})
+
+test('passes on the high number of a sequence whose start is open', () => {
+  const member = newcomer()
+  member.join({ sequences: [sequence('a', marks([20_000, 60_000]))] })
+  assert.equal(member.gossip.events.starts.summarize()[0].marks.at(-1)?.seq, 20_000)
+})
+
+test('waits for the first state before it counts a whole sequence, but not for a first event', () => {
+  const member = newcomer()
+  member.listPeers()
+  member.receive(numbered('a', 3), numbered('c', 1))
+  assert.deepEqual(member.heard(), ['c-1'])
+  member.advance(15_000)
+  assert.deepEqual(member.heard(), [])
+})
+
+test('waits in its first minute for members that can date the events of an exited process', () => {
+  for (const sender of ['a', 'self'])
+    for (const ageMs of [0, 60_000]) {
+      const member = throughAgent()
+      member.advance(ageMs)
+      member.receive(numbered(sender, 3))
+      member.receive(answer({ first: 0, hasEnded: true }))
+      member.advance(15_000)
+      assert.deepEqual(member.heard(), ageMs === 0 ? [] : [`2 of ${sender} lost`, `${sender}-3`])
+    }
+})
+
+test('counts no polls for a sender that it cannot address', () => {
+  const member = throughAgent()
+  member.receive(numbered('far', 200, 7, 300))
+  member.advance(1_000)
+  assert.equal(member.stats()['events.asked'], undefined)
+})
+
 test('starts a push/pull with an unlisted member that pings it, only while a sequence waits for one', () => {
   const member = throughAgent()
   const met: string[] = []

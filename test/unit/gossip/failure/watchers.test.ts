@@ -144,7 +144,8 @@ function choosing() {
           .join(),
       ),
   }
-  const watchers = new Watchers(context, environment, new WatchedStreams())
+  const streams = new WatchedStreams()
+  const watchers = new Watchers(context, environment, streams)
   watchers.onNewWatched = (row) => newWards.push(row)
   /** Ends a turn, and wakes the part after so many milliseconds. */
   const after = (milliseconds: number) => {
@@ -154,7 +155,7 @@ function choosing() {
     watchers.wake()
     return lists.splice(0)
   }
-  return { lone, self: context.self, watchers, newWards, after }
+  return { lone, self: context.self, watchers, streams, newWards, after }
 }
 
 test('chooses its first watchers at once and others a second after a change, and reports only a new list', () => {
@@ -168,6 +169,17 @@ test('chooses its first watchers at once and others a second after a change, and
   assert.deepEqual([after(999), after(1)], [[], ['b']])
   watchers.keysChanged()
   assert.deepEqual(after(1_000), ['b'])
+})
+
+test('reports a member that has connected as soon as it is listed as alive', () => {
+  const { lone, watchers, streams, newWards } = choosing()
+  for (const [stream, name] of ['self', 'late'].entries()) streams.add(stream, name, '127.0.0.1')
+  watchers.check()
+  assert.deepEqual(newWards, [])
+  lone.receive(alive({ incarnation: 1, name: 'late', port: 9_000 }))
+  watchers.check()
+  watchers.check()
+  assert.deepEqual(newWards, [3])
 })
 
 test('reports each ward once, and forgets one that is gone', () => {
