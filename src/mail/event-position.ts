@@ -27,7 +27,7 @@ export interface SequencePosition {
   processNumber: number
   /** The next expected sequence number. */
   next: number
-  /** Lamport time of the last event. */
+  /** Lamport time of the last event; 0 if unknown. */
   lamportTime: number
 }
 

@@ -5,6 +5,7 @@
 
 import { BoundedMap } from '../util/bounded-map.ts'
 import { toLatin } from '../util/bytes.ts'
+import type { SequencePosition } from './event-position.ts'
 import type { EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */
@@ -59,6 +60,13 @@ export class SummedEvents {
     return count
   }
 
+  /** The positions of the sequences that have had no event since an older summary. */
+  unchangedSince({ streams }: EventSummary): SequencePosition[] {
+    return streams
+      .filter(([key, [, next]]) => this.#sequences.get(key)?.[1] === next)
+      .map(([key, [, next]]) => ({ ...sequenceOf(key), next, lamportTime: 0 }))
+  }
+
   #extend(key: string, [first, next]: Range): void {
     const [knownFirst, knownNext] = this.#sequences.get(key) ?? [first, next]
     this.#sequences.set(key, [Math.min(first, knownFirst), Math.max(next, knownNext)])
@@ -67,4 +75,9 @@ export class SummedEvents {
 
 function keyOf({ processNumber, senderName }: EventReader): string {
   return `${processNumber} ${toLatin(senderName)}`
+}
+
+function sequenceOf(key: string): Pick<SequencePosition, 'source' | 'processNumber'> {
+  const space = key.indexOf(' ')
+  return { source: key.slice(space + 1), processNumber: Number(key.slice(0, space)) >>> 0 }
 }

@@ -23,6 +23,8 @@ export class ReceivedEvents {
   readonly #tracker: () => EventPosition | undefined
   readonly #recent: RecentEvents
   readonly #queries = new BoundedMap<string, { origin: QueryOrigin; deadline: number }>(MAX_QUERIES)
+  /** What the member had delivered when this process first attached. */
+  #earlier: EventSummary | undefined
 
   /**
    * `memory`: the member's crash memory at the time when this process first attached. `tracker`:
@@ -36,10 +38,15 @@ export class ReceivedEvents {
     this.#recent = new RecentEvents(clock)
   }
 
-  /** Where gossip resumes if this process takes over. */
+  /**
+   * Where gossip resumes if this process takes over. That includes the senders from before it
+   * attached: an event that was in flight then is old for this process, but not for the others.
+   */
   get position(): EventPosition {
     const first = this.#first
-    const { next = 0, sequences = [] } = this.#tracker() ?? {}
+    const { next = 0, sequences: received = [] } = this.#tracker() ?? {}
+    const idle = this.#earlier === undefined ? [] : this.#recent.all.unchangedSince(this.#earlier)
+    const sequences = [...idle, ...received]
     return { first, next: Math.max(first, next), sequences, ageMs: this.#clock.now - this.#attachedAt }
   }
 
@@ -54,6 +61,7 @@ export class ReceivedEvents {
   }
 
   add({ buffers, runs, earlier }: EventDelivery): void {
+    this.#earlier ??= earlier
     if (earlier !== undefined) this.#recent.all.merge(earlier)
     for (let run = 0; run < runs.length; run += 3) {
       const reader = new EventReader(buffers[runs[run]], runs[run + 1])

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Facades } from '../../../../src/dispatch/delivery/facades.ts'
 import { MemberView } from '../../../../src/dispatch/member-view.ts'
+import { EventPositionTracker } from '../../../../src/mail/event-position.ts'
 import {
   EVENT,
   EventReader,
@@ -201,6 +202,29 @@ test('events that only a killed host process had for a slow process are counted 
   for (const mail of next.got.get(1) ?? []) if (mail.type === 'events') slow.add(mail)
   next.facades.attach({ type: 'attach', slot: 2, received: slow.summary })
   assert.deepEqual([next.lagged(2), next.heard(2)], [0, []], 'a second move reports nothing')
+})
+
+test('a process that takes over continues the sequences that it has no event of', () => {
+  const old = new Shared()
+  old.member('m0', 0)
+  old.userEvent(1, { name: 'busy sender', processNumber: 7, number: 334 })
+  old.userEvent(2, { name: 'm2', processNumber: 8, number: 5 })
+  old.facades.attach({ type: 'attach', slot: 1 })
+  old.userEvent(3, { name: 'm2', processNumber: 8, number: 6 })
+  const tracker = new EventPositionTracker({ first: 0, next: 0, sequences: [] })
+  const received = new ReceivedEvents(new Uint8Array(0), old.clock, () => tracker.position)
+  for (const mail of old.got.get(1) ?? []) {
+    if (mail.type !== 'events') continue
+    received.add(mail)
+    tracker.addAll(mail)
+  }
+  assert.deepEqual(
+    received.position.sequences.map(({ source, processNumber, next }) => [source, processNumber, next]),
+    [
+      ['busy sender', 7, 335],
+      ['m2', 8, 7],
+    ],
+  )
 })
 
 test('a slow process gets all its events when the member closes', () => {
