@@ -10,7 +10,8 @@ import { PATIENT } from './members.ts'
 
 /** A member in this process, and a share whose processes each have their name as a topic. */
 async function readerAndShare(t: TestContext, names: string[]) {
-  const reader = await tolerantMember(t, { nodeName: 'reader', tags: FLOODED })
+  // A slow take-over would fail the member, and the reader would forget the topics of its processes.
+  const reader = await tolerantMember(t, { nodeName: 'reader', tags: FLOODED, restartGrace: 3_600_000 })
   const options = { ...LOAD_TOLERANT, nodeName: 'shared', share: folderOf(t, 'share-') }
   const processes = names.map(() => new MessagingProcess())
   t.after(() => Promise.all(processes.map((one) => one.kill())))
