@@ -87,10 +87,8 @@ for (const kind of ['Folkmoot', 'Redis']) {
     )
     await eventually('two servers', async () => (await ann.call('serverCount')) === 2)
     const client = await connect(t, bob.url, 'bob')
-    // Redis disconnects a subscriber that falls 32 MB behind, as can happen on a busy machine.
-    const bytes = kind === 'Redis' && !IS_RELEASE ? 30e6 : 200e6
     const count = IS_RELEASE ? 200_000 : 20_000
-    await ann.call('burst', count, bytes / count, 'bob')
+    await ann.call('burst', count, 200e6 / count, 'bob')
     const expected = Array.from({ length: count / 100 }, (_, i) => i * 100)
     assert.deepEqual(await client.newsBefore('end'), expected)
   })

@@ -39,8 +39,11 @@ function select({ nsp = '/', to, except, local, timeout = TIMEOUT_MS }: Target) 
 
 async function redisAdapter(port: number) {
   const [redis, adapter] = await Promise.all([import('redis'), import('@socket.io/redis-adapter')])
-  const connect = () => redis.createClient({ socket: { host: '127.0.0.1', port } }).connect()
-  return adapter.createAdapter(await connect(), await connect())
+  // By default, a burst on a busy machine times out in the client, or makes Redis drop the subscriber.
+  const options = { socket: { host: '127.0.0.1', port }, commandOptions: { timeout: 0 } }
+  const publisher = await redis.createClient(options).connect()
+  await publisher.configSet('client-output-buffer-limit', 'pubsub 0 0 0')
+  return adapter.createAdapter(publisher, await redis.createClient(options).connect())
 }
 
 const functions = {
