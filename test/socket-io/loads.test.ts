@@ -75,7 +75,7 @@ test('lists a socket without the field that cannot be sent, and logs its ID', as
   const [, bob, cay, dan] = two.io.of('/').sockets.values()
   bob.data.circular = circular
   cay.data.large = 2n ** 70n
-  dan.handshake.auth.deep = nested(50_000)
+  dan.handshake.auth.circular = circular
   const listed = (await one.io.fetchSockets()).map(({ id, data, handshake }) => [
     id,
     data.user,
