@@ -176,7 +176,7 @@ describe('routing', () => {
 
   test('a join without a ticket gets none', () => {
     const host = new LoneHost()
-    const join: Command = { type: 'join', seeds: [], ticket: undefined }
+    const join: Command = Object.assign({ type: 'join' as const, seeds: [] }, Object({ ticket: undefined }))
     host.hello(1)
     host.command(1, join)
     assert.deepEqual(host.asked, [join])
@@ -195,7 +195,7 @@ describe('routing', () => {
     host.state.malformed(1, 7)
     host.state.malformed(2, 8)
     assert.deepEqual(
-      host.got(1, 'reply').map(({ commandId, reply }) => [commandId, reply.error.code]),
+      host.got(1, 'reply').map(({ commandId, reply }) => [commandId, !reply.ok && reply.error.code]),
       [[7, 'ERR_INVALID_ARGUMENT']],
     )
     assert.deepEqual([host.receivers('reply'), host.disconnected], [[1], [2]])

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { KeptEvents } from '../../../../src/gossip/events/kept-events.ts'
 import { SenderSequence } from '../../../../src/gossip/events/sender-sequence.ts'
 import { utf8 } from '../../../harness/text.ts'
+import { inState, numbered } from '../../../helpers/actors/event-member.ts'
 
 test('finds the highest number that one sender had reached by a time, whatever the order of arrival', () => {
   const { others } = new KeptEvents()
@@ -14,7 +15,7 @@ test('finds the highest number that one sender had reached by a time, whatever t
     [a, 4],
   ] as const
   for (const [at, [sequence, seq]] of arrivals.entries())
-    others.add({ sequence, seq, at, event: { bytes: utf8('event') }, lamportTime: seq, source: 'single' })
+    others.add({ sequence, seq, at, event: inState(numbered('a', seq)), lamportTime: seq, source: 'single' })
   assert.deepEqual(
     [-1, 2, 3].map((time) => others.newestBy(a, time)?.seq),
     [undefined, 3, 4],
