@@ -219,7 +219,10 @@ export class Host {
         this.#streams.delete(stream)
       },
       resolve: () => undefined,
-      reply: (id, reply) => this.#replies.get(id)?.(reply),
+      reply: (id, reply) => {
+        this.#replies.get(id)?.(reply)
+        this.#replies.delete(id)
+      },
       log: () => undefined,
       toLinks: (mail, slot) => this.processes.find((one) => one.slot === slot)?.receive(mail),
     })
