@@ -225,6 +225,8 @@ test('rejects invalid arguments, and names what was expected', async (t) => {
   )
   for (const tags of ['web', ['web'], new Map([['role', 'web']])])
     assert.throws(() => Reflect.apply(members, cluster, [{ tags }]), /tags must be an object/)
+  for (const tags of [null, false])
+    assert.equal(Reflect.apply(members, cluster, [{ tags }]).length, cluster.memberCount)
   assert.throws(() => Reflect.apply(query, cluster, ['n', '', { filter: {} }]), /there is no option filter/)
   assert.throws(() => Reflect.apply(events, cluster, [{ types: 'member-join' }]), /types must be a list/)
   assert.equal(cluster.state, 'alive')
