@@ -1,7 +1,7 @@
 /** Processes that share a member, each with the program `shared-member.ts`. */
 
 import assert from 'node:assert/strict'
-import { type ChildProcess, fork } from 'node:child_process'
+import { type ChildProcess, type ForkOptions, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,6 +17,21 @@ const PROGRAM = join(import.meta.dirname, '../programs/shared-member.js')
 
 export interface Scope {
   after(end: () => unknown): void
+}
+
+interface User {
+  uid: number
+  gid: number
+}
+
+/**
+ * Some builds of Node.js 20 refuse `process.setuid()`. The user may read all files, because Node.js
+ * and the checkout can be in the home directory of root.
+ */
+function asUser({ uid, gid }: User): ForkOptions {
+  const ids = [`--reuid=${uid}`, `--regid=${gid}`, '--clear-groups']
+  const capabilities = ['--inh-caps=+dac_read_search', '--ambient-caps=+dac_read_search']
+  return { execPath: 'setpriv', execArgv: [...ids, ...capabilities, process.execPath] }
 }
 
 /** A folder in which processes find each other. It is removed after the test. */
@@ -36,8 +51,8 @@ export class SharingProcess {
   }
 
   /** A process without a member. It is killed after the test if it still runs. */
-  static async fork(t: Scope, user?: { uid: number; gid: number }): Promise<SharingProcess> {
-    const child = fork(PROGRAM, user ? [`${user.uid}`, `${user.gid}`] : [], { serialization: 'advanced' })
+  static async fork(t: Scope, user?: User): Promise<SharingProcess> {
+    const child = fork(PROGRAM, [], { serialization: 'advanced', ...(user && asUser(user)) })
     killAtExit(child)
     t.after(() => kill(child))
     const started = new SharingProcess(child)

@@ -10,14 +10,6 @@ import type { EventRecord } from '../../harness/simulated/event-rule.ts'
 import { EventRecorder } from '../event-recorder.ts'
 import { eventually } from '../eventually.ts'
 
-// The user changes here, since another one may not be allowed to execute this Node.js.
-const [uid, gid] = process.argv.slice(2).map(Number)
-if (uid !== undefined) {
-  process.setgroups?.([])
-  process.setgid?.(gid)
-  process.setuid?.(uid)
-}
-
 const TYPES = [
   'member-join',
   'member-leave',
