@@ -275,7 +275,11 @@ describe('beyond the original', { concurrency: 2 }, () => {
         const args = [`-snapshot=${join(folder, name)}`]
         const first = await SerfAgent.run(t, { program: before, name, flags: [...args, `-join=${seed.ip}`] })
         await knows(first, 'n1')
-        const isWritten = () => readFileSync(join(folder, name), 'utf8').includes('alive: n1 ')
+        const isWritten = async () => {
+          // Serf writes its buffer only when it appends a line, which a quiet cluster never causes.
+          if (before === 'serf') await first.event('flush', '', { coalesce: false })
+          return readFileSync(join(folder, name), 'utf8').includes('alive: n1 ')
+        }
         await eventually('the snapshot', isWritten, WAIT)
         await first.kill()
         await knows(await SerfAgent.run(t, { program: after, name, flags: args, ip: first.ip }), 'n1')
