@@ -6,6 +6,7 @@ import type { Cluster, ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { type Faults, plant } from '../helpers/faults/faults.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
+import { freshIp } from '../helpers/networks/addresses.ts'
 import { freeAddress, startLocal } from './local-members.ts'
 
 export const KINDS = ['own member', 'attached', 'attached after a hand-over'] as const
@@ -16,6 +17,11 @@ export const SUBJECT = 'subject'
 export const STALL_MS = 400
 /** Otherwise pings decide a name conflict, and on a busy machine the owner can miss one. */
 const NO_RECLAIM = { deadNodeReclaimTime: 0 }
+/**
+ * A suspicion lasts 15 s, which no stall of a test reaches. Watchers can miss the exit of a visitor
+ * that has just joined, and then only this timeout detects it.
+ */
+const SUSPICION_MULT = 15
 /** A snapshot is rewritten when it grows beyond this. */
 const SNAPSHOT_REWRITE_BYTES = 131_072
 
@@ -70,6 +76,7 @@ export function joinedScene(t: TestContext, kind: Kind): Promise<Scene> {
     kind,
     {
       threads: 'one',
+      suspicionMult: SUSPICION_MULT,
       queryTimeoutMult: 100,
       snapshotPath,
       admit,
@@ -95,8 +102,9 @@ export async function aloneScene(t: TestContext, kind: Kind): Promise<Scene> {
 }
 
 export function stageOf(t: TestContext, scene: Scene): Stage {
+  // Members gossip to the dead, so a port that another cluster reuses would merge the two.
   const start = (nodeName: string, options?: ClusterOptions) =>
-    startLocal(t, { nodeName, ...NO_RECLAIM, ...options })
+    startLocal(t, { nodeName, bind: `${freshIp()}:0`, ...NO_RECLAIM, ...options })
   const visitor = async (options?: ClusterOptions) => {
     const name = `visitor-${++lastNumber}`
     let other: Cluster | undefined
