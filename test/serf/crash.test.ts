@@ -136,11 +136,10 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
         ACTORS.map((actor) => `after-${actor}`),
       )
     }
-    const keys = await eventually('all tell their keys', async () => {
-      const { keys } = await cluster.keys.list()
-      return Object.values(keys).every((count) => count === CASES.length + 2) && keys
-    })
-    assert.deepEqual(Object.keys(keys), [key])
+    // A query that was lost in a crash leaves the query clocks unequal, and a restarted member ignores
+    // queries below its own. A join exchanges the clocks.
+    for (const other of subjects.slice(1)) await cluster.join([addressOf(other.cluster)])
+    assert.deepEqual({ ...(await cluster.keys.list()).keys }, { [key]: CASES.length + 2 })
     for (const { name } of CASES) {
       const lines = [/^alive: agent-one /m, /^alive: agent-two /m, /^event-clock: [1-9]/m]
       await eventually(`the snapshot of ${name} has both agents and the event clock`, async () => {
