@@ -31,7 +31,8 @@ test('user events pass agents that stand between two members, once and in order'
       namespace,
     )
     t.after(() => host.kill())
-    await host.call('start', { nodeName, threads: 'none', suspicionMult: 100 })
+    // If gossip misses the last events, a push/pull reveals them. One with the other member fails.
+    await host.call('start', { nodeName, threads: 'none', suspicionMult: 100, pushPullInterval: 1_000 })
     await host.call('join', nodeName, [between[0].ip])
     return { nodeName, host, heard }
   }
