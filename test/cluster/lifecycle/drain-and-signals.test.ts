@@ -381,21 +381,21 @@ test('ends the process at a second signal', {
 })
 
 test('removes the handlers of handleSignals() on request', async (t) => {
-  const before = process.listenerCount('SIGUSR2')
+  const before = process.listenerCount('SIGHUP')
   let ended = 0
   const failing = {
     drain: () => Promise.reject(new Error('no drain')),
     leave: () => Promise.reject(new Error('no leave')),
     shutdown: async () => undefined,
   }
-  const options = { signals: ['SIGUSR2' as const], drain: {}, ended: () => (ended += 1) }
+  const options = { signals: ['SIGHUP' as const], drain: {}, ended: () => (ended += 1) }
   handleSignals(failing, options)()
-  assert.equal(process.listenerCount('SIGUSR2'), before)
+  assert.equal(process.listenerCount('SIGHUP'), before)
   const remove = handleSignals(failing, options)
   t.after(remove)
-  process.emit('SIGUSR2', 'SIGUSR2')
+  process.emit('SIGHUP', 'SIGHUP')
   await until(() => ended === 1, 'it is over all the same')
-  assert.equal(process.listenerCount('SIGUSR2'), before)
+  assert.equal(process.listenerCount('SIGHUP'), before)
 })
 
 async function signalled(t: TestContext, seed: Cluster, how: string) {
