@@ -388,6 +388,13 @@ export interface SeenEvent {
   coalesce: boolean
 }
 
+const USER_EVENT_LINES = [/\tEvent: "user"\n/, /\tName: .*\n/, /\tPayload: .*\n/, /\tCoalesce: .*\n/]
+
+/** Serf writes each field separately, so the output can end in the middle of an event. */
+function isCompleteUserEvent(block: string): boolean {
+  return USER_EVENT_LINES.every((line) => line.test(block))
+}
+
 /**
  * The output of `monitor`, read as it grows. The fields come in any order. Texts are quoted as in
  * Go, and payloads are lists of bytes in hex.
@@ -402,7 +409,7 @@ export class Monitor extends Running {
   get userEvents(): SeenEvent[] {
     return this.output
       .split('Event Info:')
-      .filter((block) => block.includes('Event: "user"'))
+      .filter(isCompleteUserEvent)
       .map((block) => {
         const [, bytes = ''] = /Payload: (.*)/.exec(block) ?? []
         const payload = [...bytes.matchAll(/0x([0-9a-f]+)/g)].map(([, hex]) => Number.parseInt(hex, 16))
