@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { eventually } from '../helpers/eventually.ts'
 import { NetworkNamespace, pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { MemberProcess } from '../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
@@ -21,6 +22,7 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     desk.configure('addr flush dev eth0; addr add 10.9.0.77/24 dev eth0')
     await listsExactly(agent, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
     await listsExactly(laptop, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
+    await eventually('the agent logs the join', () => agent.output.includes('Join: laptop 10.9.0.77\n'))
     const events = [...agent.output.matchAll(/EventMember\w+: laptop \S+/g)].map(([event]) => event)
     assert.deepEqual(events, [
       'EventMemberJoin: laptop 10.9.0.3',
@@ -50,8 +52,9 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     desk.configure('addr flush dev eth0; addr add 10.9.0.77/24 dev eth0')
     await listsExactly(first, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
     await listsExactly(laptop, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
-    const events = first.events.map(({ type, name, address }) => `${type} ${name} ${address}`)
-    assert.deepEqual(events.slice(1), [
+    const events = () => first.events.map(({ type, name, address }) => `${type} ${name} ${address}`)
+    await eventually('the listener gets the join', () => events().includes('member-join laptop 10.9.0.77'))
+    assert.deepEqual(events().slice(1), [
       'member-join laptop 10.9.0.3',
       'member-leave laptop 10.9.0.3',
       'member-join laptop 10.9.0.77',

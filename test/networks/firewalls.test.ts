@@ -157,6 +157,10 @@ describe('firewalls and loss', { concurrency: 2, skip: withoutNamespaces || with
           async () => (await observer.listed('failed')).join() === blocked.join(),
           WAIT,
         )
+        await eventually(
+          `${observer.name} reports both`,
+          async () => new Set(await observer.failures()).size >= blocked.length,
+        )
       }
       // Checked before the firewall is removed. Afterwards the blocked members would report the
       // observers as dead until these refute it.

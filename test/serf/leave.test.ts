@@ -87,6 +87,7 @@ describe('endings', WITH_SERF, () => {
       await agent.sees('leaver', 'left')
       await killed.kill()
       await agent.sees('killed', 'failed')
+      await agent.prints('EventMemberFailed: killed')
       assert.equal((await agent.member('leaver'))?.status, 'left')
       assert.deepEqual(await agent.failures(), ['killed'])
     })
