@@ -22,7 +22,7 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     desk.configure('addr flush dev eth0; addr add 10.9.0.77/24 dev eth0')
     await listsExactly(agent, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
     await listsExactly(laptop, 'laptop 10.9.0.77 alive', 'office 10.9.0.2 alive')
-    await eventually('the agent logs the join', () => agent.output.includes('Join: laptop 10.9.0.77\n'))
+    await agent.prints('Join: laptop 10.9.0.77\n')
     const events = [...agent.output.matchAll(/EventMember\w+: laptop \S+/g)].map(([event]) => event)
     assert.deepEqual(events, [
       'EventMemberJoin: laptop 10.9.0.3',
