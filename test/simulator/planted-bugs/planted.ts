@@ -168,29 +168,29 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     trial: 'leaders',
   },
   'a broken link loses messages silently': {
-    source: 'src/links/outbound-link.ts',
+    source: 'src/links/sending/outbound-link.ts',
     changes: [['this.window.confirmed < this.#messagesThrough', 'false']],
     trial: 'links, breaks',
   },
   'a broken link leaves its requests pending': {
-    source: 'src/links/outbound-link.ts',
+    source: 'src/links/sending/outbound-link.ts',
     changes: [["request.fail('broken', reason)", 'void request']],
     trial: 'links',
   },
   'a request that was sent counts as safe to retry': {
-    source: 'src/links/request.ts',
+    source: 'src/links/sending/request.ts',
     changes: [['this.carrier !== undefined, detail', 'false, detail']],
     trial: 'links',
   },
   'a message overtakes the backlog of its topic': {
-    source: 'src/links/inbox.ts',
+    source: 'src/links/receiving/inbox.ts',
     changes: [
       ['lane.backlog.push(call)', 'lane.backlog.push(call); lane.backlog.push(lane.backlog.shift())'],
     ],
     trial: 'links, slow',
   },
   'a blocked subscriber holds up a publisher': {
-    source: 'src/links/protocol.ts',
+    source: 'src/links/frames/protocol.ts',
     changes: [['STALL_TICKS = 3', 'STALL_TICKS = 30']],
     trial: 'links, blocked',
   },
@@ -208,7 +208,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     trial: 'links, leave',
   },
   'a new process of a share misses messages silently': {
-    source: 'src/links/subscriptions.ts',
+    source: 'src/links/receiving/subscriptions.ts',
     changes: [['if (isLate)', 'if (false)']],
     trial: 'links, shared',
   },

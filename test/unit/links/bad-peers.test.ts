@@ -1,8 +1,8 @@
 /** Peers that are not admitted, stall, do not read, or send malformed bytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FrameReader } from '../../../src/links/frame-reader.ts'
-import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/links/protocol.ts'
+import { FrameReader } from '../../../src/links/frames/frame-reader.ts'
+import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/links/frames/protocol.ts'
 import { addMessage } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../src/util/random.ts'

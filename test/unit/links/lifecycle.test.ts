@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { OutboundLink } from '../../../src/links/outbound-link.ts'
+import { OutboundLink } from '../../../src/links/sending/outbound-link.ts'
 import type { Reply } from '../../../src/links/types.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { KEY, NEW_KEY, never, numbers, pair, resultOf, tally, WITH_KEY } from './scene.ts'

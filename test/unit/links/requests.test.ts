@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RequestFailed } from '../../../src/errors/links.ts'
-import { encodeFrame, FRAME } from '../../../src/links/protocol.ts'
+import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import type { Message } from '../../../src/links/types.ts'
 import { MiB, never, numbers, pair, tally, WITH_KEY } from './scene.ts'
 

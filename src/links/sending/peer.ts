@@ -8,19 +8,19 @@
  *
  * A broken link leads to `unreachable`, which dials with backoff. A failure of the member leads to `idle`.
  */
-import type { Member } from '../mail/member.ts'
-import { backoffDelay } from '../util/backoff.ts'
-import { BoundedSet } from '../util/bounded-map.ts'
-import { SOLE_PROCESS } from '../wire/messages/link-opener.ts'
-import type { LinkContext } from './context.ts'
-import type { Dialer } from './dialer.ts'
+import type { Member } from '../../mail/member.ts'
+import { backoffDelay } from '../../util/backoff.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
+import { SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
+import type { Dialer } from '../connection/dialer.ts'
+import { ANY_PROCESS, Outbox, type Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
+import type { LinkInfo } from '../types.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
-import { ANY_PROCESS, Outbox, type Outgoing } from './outbox.ts'
-import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Request, removeRequests } from './request.ts'
 import { SilenceCheck } from './silence-check.ts'
 import { SkippedTopics } from './skipped-topics.ts'
-import type { LinkInfo } from './types.ts'
 
 const MIN_RETRY_MS = 50
 const MAX_GRACE_RETRY_MS = 200

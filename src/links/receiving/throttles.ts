@@ -1,6 +1,6 @@
 /** The topics that have calls of one link in a backlog, and what their sender has yet to be told. */
-import type { Batch } from './outbox.ts'
-import { FRAME } from './protocol.ts'
+import type { Batch } from '../connection/outbox.ts'
+import { FRAME } from '../frames/protocol.ts'
 
 interface Throttle {
   readonly topic: string

@@ -3,9 +3,9 @@
  * turns out to be shared, its frames are staged in that first peer until the topics of its processes
  * are known.
  */
-import { hashOf } from '../util/bytes.ts'
-import { MAX_PROCESSES, SOLE_PROCESS } from '../wire/messages/link-opener.ts'
-import { ANY_PROCESS, type Outgoing } from './outbox.ts'
+import { hashOf } from '../../util/bytes.ts'
+import { MAX_PROCESSES, SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
+import { ANY_PROCESS, type Outgoing } from '../connection/outbox.ts'
 import type { Peer } from './peer.ts'
 import { Request } from './request.ts'
 

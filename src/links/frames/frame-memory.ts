@@ -3,7 +3,7 @@
  * keeps all of it alive while it waits: 64 KiB with Node's pool. So frames share small slabs, and only
  * while the queues of the process are short. At most about 4,000 waiting frames keep a slab each.
  */
-import type { LinkContext } from './context.ts'
+import type { LinkContext } from '../context.ts'
 
 const SLAB_BYTES = 4_096
 const MAX_SHARING_FRAME_BYTES = SLAB_BYTES / 4

@@ -1,10 +1,10 @@
 /** The headers of a message. They travel as JSON, in a frame of their own before the message. */
-import { InvalidArgument } from '../errors/errors.ts'
-import { MessageTooLarge } from '../errors/links.ts'
-import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
-import { isPlainObject } from '../util/plain-object.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { MessageTooLarge } from '../../errors/links.ts'
+import { MAX_HEADERS_BYTES } from '../../mail/sendable.ts'
+import { isPlainObject } from '../../util/plain-object.ts'
+import type { MessageHeaders } from '../types.ts'
 import { encodeFrame, FRAME } from './protocol.ts'
-import type { MessageHeaders } from './types.ts'
 
 const NO_HEADERS: MessageHeaders = Object.freeze(Object.create(null))
 

@@ -1,15 +1,15 @@
 /** The handlers of this process, and what the publishers know of them. */
 
-import { InvalidArgument } from '../errors/errors.ts'
-import { assertKnownOptions, assertSignal } from '../options/checks.ts'
-import { onAbort } from '../util/abort-signals.ts'
-import { BoundedSet } from '../util/bounded-map.ts'
-import type { LinkContext } from './context.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
+import { onAbort } from '../../util/abort-signals.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
+import type { LinkContext } from '../context.ts'
+import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
+import type { MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
 import type { InboundLink } from './inbound-link.ts'
 import type { HandlerTable } from './inbox.ts'
-import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from './protocol.ts'
 import { TopicAnnouncer } from './topic-announcer.ts'
-import type { MessageHandler, SubscribeOptions, Subscription } from './types.ts'
 
 const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096

@@ -2,7 +2,7 @@
  * What this process has published lately. A new member can have joined and subscribed before this one
  * lists it, and must learn that it has missed those messages.
  */
-import type { Member } from '../mail/member.ts'
+import type { Member } from '../../mail/member.ts'
 import { ANY_TOPIC } from './skipped-topics.ts'
 
 /** Two push/pulls, by which even a member that has missed all gossip lists the newcomer. */

@@ -1,12 +1,12 @@
 /** Opens the streams of outbound links: the opener, the greeting, and then the link takes over. */
-import type { LinkOpener } from '../mail/commands.ts'
-import type { Member } from '../mail/member.ts'
-import { messageOf } from '../util/error-text.ts'
-import { type Greeting, readGreeting, writeOffer } from '../wire/messages/link-opener.ts'
-import type { LinkContext, LinkStreams } from './context.ts'
+import type { LinkOpener } from '../../mail/commands.ts'
+import type { Member } from '../../mail/member.ts'
+import { messageOf } from '../../util/error-text.ts'
+import { type Greeting, readGreeting, writeOffer } from '../../wire/messages/link-opener.ts'
+import type { LinkContext, LinkStreams } from '../context.ts'
+import { EMPTY } from '../frames/protocol.ts'
 import type { DirectPort } from './direct-port.ts'
 import type { Link } from './link.ts'
-import { EMPTY } from './protocol.ts'
 import { type Wire, wireOf } from './wire.ts'
 
 /**

@@ -7,11 +7,11 @@
  * other frames in between. A link has one such payload at a time in each direction.
  */
 
-import { InvalidArgument } from '../errors/errors.ts'
-import { MessageTooLarge } from '../errors/links.ts'
-import type { Member } from '../mail/member.ts'
-import { encodeSendable } from '../mail/sendable.ts'
-import { hasLinksMark } from '../wire/messages/link-opener.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { MessageTooLarge } from '../../errors/links.ts'
+import type { Member } from '../../mail/member.ts'
+import { encodeSendable } from '../../mail/sendable.ts'
+import { hasLinksMark } from '../../wire/messages/link-opener.ts'
 import type { Allocate } from './frame-memory.ts'
 
 /** Frames of other types are ignored, so that later versions can add some. */

@@ -6,14 +6,14 @@
  *
  * A link that does not need the topics opens with the peer's `hello` already.
  */
-import type { RemoteError } from '../errors/links.ts'
-import { IdMap } from '../util/id-map.ts'
-import { printable } from '../util/printable.ts'
-import { readProcesses } from '../wire/messages/link-opener.ts'
-import type { LinkContext } from './context.ts'
-import { FEATURE, OWN_FEATURES } from './hello.ts'
-import { Link } from './link.ts'
-import type { Batch, Outbox, Outgoing } from './outbox.ts'
+import type { RemoteError } from '../../errors/links.ts'
+import { IdMap } from '../../util/id-map.ts'
+import { printable } from '../../util/printable.ts'
+import { readProcesses } from '../../wire/messages/link-opener.ts'
+import { Link } from '../connection/link.ts'
+import type { Batch, Outbox, Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { FEATURE, OWN_FEATURES } from '../frames/hello.ts'
 import {
   FRAME,
   type Frame,
@@ -21,7 +21,7 @@ import {
   MAX_PEER_TOPICS,
   MAX_TOPICS,
   NULL_RESPONSE,
-} from './protocol.ts'
+} from '../frames/protocol.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
 import type { SkippedTopics } from './skipped-topics.ts'
 

@@ -1,13 +1,13 @@
 /** A request of this process, from the call until it is settled. */
 
-import { type RemoteError, RequestFailed, type RequestFailure } from '../errors/links.ts'
-import { onAbort } from '../util/abort-signals.ts'
-import type { IdMap } from '../util/id-map.ts'
-import type { LinkContext } from './context.ts'
-import { LinkPayload } from './link-payload.ts'
-import { type Delivery, type Outbox, Outgoing } from './outbox.ts'
-import { OVERHEAD_BYTES } from './protocol.ts'
-import type { Reply } from './types.ts'
+import { type RemoteError, RequestFailed, type RequestFailure } from '../../errors/links.ts'
+import { onAbort } from '../../util/abort-signals.ts'
+import type { IdMap } from '../../util/id-map.ts'
+import { type Delivery, type Outbox, Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { LinkPayload } from '../frames/link-payload.ts'
+import { OVERHEAD_BYTES } from '../frames/protocol.ts'
+import type { Reply } from '../types.ts'
 
 class ReceivedReply extends LinkPayload implements Reply {
   override readonly from: string

@@ -2,8 +2,8 @@
  * How much a link may have in flight. A small request waits behind all of it, so the window grows
  * beyond its initial size only as far as the path carries in two round trips.
  */
-import { MAX_WINDOW_BYTES } from '../mail/link-window.ts'
-import { WINDOW_BYTES } from './protocol.ts'
+import { MAX_WINDOW_BYTES } from '../../mail/link-window.ts'
+import { WINDOW_BYTES } from '../frames/protocol.ts'
 
 /** On a shorter path the initial window carries over 200 MB/s, and a larger one only takes memory. */
 const MIN_GROWTH_RTT_MS = 5

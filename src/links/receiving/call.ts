@@ -1,11 +1,11 @@
 /** The records of the inbox: each received call, and the sender and topic that it counts toward. */
 
-import { Fifo } from '../util/fifo.ts'
-import type { IdMap } from '../util/id-map.ts'
-import { decodeHeaders } from './headers.ts'
-import { LinkPayload } from './link-payload.ts'
-import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from './protocol.ts'
-import type { Message, MessageHeaders } from './types.ts'
+import { Fifo } from '../../util/fifo.ts'
+import type { IdMap } from '../../util/id-map.ts'
+import { decodeHeaders } from '../frames/headers.ts'
+import { LinkPayload } from '../frames/link-payload.ts'
+import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from '../frames/protocol.ts'
+import type { Message, MessageHeaders } from '../types.ts'
 
 /** The running handlers of a topic, or of all topics of a sender. */
 export class Load {

@@ -6,9 +6,9 @@
  * Either connection can overtake the other, with its bytes and with its end.
  */
 
-import { MAX_UNREAD_LINK_BYTES } from '../mail/link-window.ts'
-import type { LinkContext } from './context.ts'
-import { MAX_HELD_BYTES } from './protocol.ts'
+import { MAX_UNREAD_LINK_BYTES } from '../../mail/link-window.ts'
+import type { LinkContext } from '../context.ts'
+import { MAX_HELD_BYTES } from '../frames/protocol.ts'
 import type { Wire } from './wire.ts'
 
 /** After the end of the first connection, the last bytes may arrive here for up to 10 s. */

@@ -6,12 +6,11 @@
  * fail with `full`, so handlers that call each other cannot deadlock.
  */
 
-import { HandlerCut } from '../errors/errors.ts'
-import { Fifo } from '../util/fifo.ts'
-import { IdMap, nextId } from '../util/id-map.ts'
-import { isThenable } from '../util/thenable.ts'
-import { Call, type Caller, Lane, type Origin, ReceivedMessage } from './call.ts'
-import type { LinkContext } from './context.ts'
+import { HandlerCut } from '../../errors/errors.ts'
+import { Fifo } from '../../util/fifo.ts'
+import { IdMap, nextId } from '../../util/id-map.ts'
+import { isThenable } from '../../util/thenable.ts'
+import type { LinkContext } from '../context.ts'
 import {
   EMPTY,
   FRAME,
@@ -20,8 +19,9 @@ import {
   MAX_HELD_BYTES,
   MAX_PART_BYTES,
   STALL_TICKS,
-} from './protocol.ts'
-import type { MessageHandler } from './types.ts'
+} from '../frames/protocol.ts'
+import type { MessageHandler } from '../types.ts'
+import { Call, type Caller, Lane, type Origin, ReceivedMessage } from './call.ts'
 
 /** Handlers whose promises are pending, and their payloads: for one topic of a sender, and for all its topics. */
 const MAX_RUNNING_HANDLERS = { topic: 1_024, sender: 16_384 } as const

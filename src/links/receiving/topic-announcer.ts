@@ -2,8 +2,8 @@
  * Tells the peer of one link which topics this process subscribes to. Frames are made when the window
  * has room for them, so a peer that does not read costs neither a copy of all topics nor their history.
  */
-import type { Batch } from './outbox.ts'
-import { FRAME } from './protocol.ts'
+import type { Batch } from '../connection/outbox.ts'
+import { FRAME } from '../frames/protocol.ts'
 
 export class TopicAnnouncer {
   /** The topics that were not sent yet. The iterator of a Map also visits those that are added later. */

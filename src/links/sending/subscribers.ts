@@ -1,10 +1,10 @@
 /** `subscribers()`: which processes subscribe to a topic, and when that changes. */
-import type { Member } from '../mail/member.ts'
-import { BoundedMap } from '../util/bounded-map.ts'
-import type { LinkContext } from './context.ts'
+import type { Member } from '../../mail/member.ts'
+import { BoundedMap } from '../../util/bounded-map.ts'
+import type { LinkContext } from '../context.ts'
+import { checkTopic, supportsLinks } from '../frames/protocol.ts'
+import type { Subscriber, Subscribers } from '../types.ts'
 import type { Destination } from './destination.ts'
-import { checkTopic, supportsLinks } from './protocol.ts'
-import type { Subscriber, Subscribers } from './types.ts'
 
 /** How long calls wait for the topics of a member, from the first call that has needed them. */
 const TOPICS_TIMEOUT_MS = 2_000

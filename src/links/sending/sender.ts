@@ -1,21 +1,21 @@
 /** The sending half of links: `publish()` and `request()`. */
 
-import { InvalidArgument } from '../errors/errors.ts'
-import { RequestFailed } from '../errors/links.ts'
-import type { Member } from '../mail/member.ts'
-import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
-import { IdMap, nextId } from '../util/id-map.ts'
-import type { LinkContext } from './context.ts'
+import { InvalidArgument } from '../../errors/errors.ts'
+import { RequestFailed } from '../../errors/links.ts'
+import type { Member } from '../../mail/member.ts'
+import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
+import { IdMap, nextId } from '../../util/id-map.ts'
+import type { Dialer } from '../connection/dialer.ts'
+import { Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { allocatorFor } from '../frames/frame-memory.ts'
+import { encodeHeaders } from '../frames/headers.ts'
+import { checkTopic, encodeChecked, FRAME, supportsLinks } from '../frames/protocol.ts'
+import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from '../types.ts'
 import { Destination } from './destination.ts'
-import type { Dialer } from './dialer.ts'
-import { allocatorFor } from './frame-memory.ts'
-import { encodeHeaders } from './headers.ts'
-import { Outgoing } from './outbox.ts'
 import type { Peer } from './peer.ts'
-import { checkTopic, encodeChecked, FRAME, supportsLinks } from './protocol.ts'
 import { RecentBroadcasts, type Selects } from './recent-broadcasts.ts'
 import { Request } from './request.ts'
-import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from './types.ts'
 
 const DEFAULT_TIMEOUT_MS = 5_000
 /** A loop that awaits `publish()` would never let a socket be read, so it yields after either limit. */

@@ -5,14 +5,11 @@
  * thread has read it, whether or not its handler can run. Slow topics are throttled separately.
  */
 
-import { MAX_WINDOW_BYTES } from '../mail/link-window.ts'
-import { Fifo } from '../util/fifo.ts'
-import type { LinkContext } from './context.ts'
-import { DirectConnection } from './direct-connection.ts'
-import { FrameReader, type FrameSink } from './frame-reader.ts'
-import { FEATURE, type Hello, NO_HELLO, OWN_FEATURES, readHello, writeHello } from './hello.ts'
-import type { Role } from './noise.ts'
-import { Batch, Outgoing } from './outbox.ts'
+import { MAX_WINDOW_BYTES } from '../../mail/link-window.ts'
+import { Fifo } from '../../util/fifo.ts'
+import type { LinkContext } from '../context.ts'
+import { FrameReader, type FrameSink } from '../frames/frame-reader.ts'
+import { FEATURE, type Hello, NO_HELLO, OWN_FEATURES, readHello, writeHello } from '../frames/hello.ts'
 import {
   encodeControl,
   encodeFrame,
@@ -22,7 +19,10 @@ import {
   MAX_HELD_BYTES,
   MAX_QUEUED_BYTES,
   WINDOW_BYTES,
-} from './protocol.ts'
+} from '../frames/protocol.ts'
+import { DirectConnection } from './direct-connection.ts'
+import type { Role } from './noise.ts'
+import { Batch, Outgoing } from './outbox.ts'
 import { SendWindow } from './send-window.ts'
 import { Session, type SessionTerms } from './session.ts'
 import type { Wire } from './wire.ts'

@@ -1,11 +1,11 @@
 /** A member that this process sends to, or whose subscriptions it follows. */
-import type { Member } from '../mail/member.ts'
-import type { LinkContext } from './context.ts'
-import type { Dialer } from './dialer.ts'
-import type { Outgoing } from './outbox.ts'
+import type { Member } from '../../mail/member.ts'
+import type { Dialer } from '../connection/dialer.ts'
+import type { Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { supportsLinks } from '../frames/protocol.ts'
 import { Peer, type PeerGroup } from './peer.ts'
 import { Processes } from './processes.ts'
-import { supportsLinks } from './protocol.ts'
 import type { Request } from './request.ts'
 
 /** A member can have joined before this one lists it. Frames for its name wait this long. */

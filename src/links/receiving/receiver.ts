@@ -1,16 +1,16 @@
 /** The receiving half of links: the links that other processes have dialled. */
-import type { FromRelay } from '../mail/mail.ts'
-import { writeProcesses } from '../wire/messages/link-opener.ts'
+import type { FromRelay } from '../../mail/mail.ts'
+import { writeProcesses } from '../../wire/messages/link-opener.ts'
+import type { DirectPort } from '../connection/direct-port.ts'
+import type { Link } from '../connection/link.ts'
+import type { Wire } from '../connection/wire.ts'
+import type { LinkContext } from '../context.ts'
+import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
+import type { LinkInfo, MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
 import { Origin } from './call.ts'
-import type { LinkContext } from './context.ts'
-import type { DirectPort } from './direct-port.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox } from './inbox.ts'
-import type { Link } from './link.ts'
-import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
 import { Subscriptions } from './subscriptions.ts'
-import type { LinkInfo, MessageHandler, SubscribeOptions, Subscription } from './types.ts'
-import type { Wire } from './wire.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const

@@ -1,5 +1,5 @@
 /** The byte stream under a link. */
-import type { LinkStreams } from './context.ts'
+import type { LinkStreams } from '../context.ts'
 
 /** Pieces that are smaller on average are faster to join than to write one by one. */
 const MIN_PIECE_BYTES = 4_096

@@ -1,5 +1,5 @@
 /** The payload of a message or a reply. */
-import { Received } from '../mail/payload.ts'
+import { Received } from '../../mail/payload.ts'
 
 const UTF8 = new TextEncoder()
 

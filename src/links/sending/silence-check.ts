@@ -4,9 +4,10 @@
  * A blocked receiver is silent too, and must keep its link. So a silent link is compared with a new
  * connection: if the peer's main thread responds there, it would have responded on the link.
  */
-import type { LinkContext } from './context.ts'
-import { Link } from './link.ts'
-import { HANDSHAKE_TIMEOUT_TICKS } from './protocol.ts'
+
+import { Link } from '../connection/link.ts'
+import type { LinkContext } from '../context.ts'
+import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 
 /** A link that owes a reply is checked after 3 s of silence. */
 const SILENT_TICKS = 6

@@ -1,7 +1,7 @@
 /** Splits the plaintext of a link into frames. Each length is checked before memory is allocated. */
 
-import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
-import type { LinkContext } from './context.ts'
+import { MAX_HEADERS_BYTES } from '../../mail/sendable.ts'
+import type { LinkContext } from '../context.ts'
 import {
   EMPTY,
   FRAME,

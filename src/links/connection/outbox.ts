@@ -2,8 +2,8 @@
  * The frames that wait for one peer, in one queue per topic. The topics take turns, so a busy or
  * throttled topic does not delay the others.
  */
-import { Fifo } from '../util/fifo.ts'
-import type { LinkContext } from './context.ts'
+import { Fifo } from '../../util/fifo.ts'
+import type { LinkContext } from '../context.ts'
 import {
   encodeControl,
   encodeFrame,
@@ -17,7 +17,7 @@ import {
   payloadStart,
   STALL_TICKS,
   TICK_INTERVAL_MS,
-} from './protocol.ts'
+} from '../frames/protocol.ts'
 
 /** Above this, `publish()` waits. */
 const HIGH_WATER_BYTES = 2 ** 20

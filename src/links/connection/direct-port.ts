@@ -6,11 +6,11 @@
  *     acceptor                the token. Only now does the link move, since both directions work
  */
 import { createHash } from 'node:crypto'
-import { isEqual } from '../util/bytes.ts'
-import type { LinkContext, LinkStreams, Listener } from './context.ts'
+import { isEqual } from '../../util/bytes.ts'
+import type { LinkContext, LinkStreams, Listener } from '../context.ts'
+import { FRAME } from '../frames/protocol.ts'
 import type { DirectConnection } from './direct-connection.ts'
 import type { Link } from './link.ts'
-import { FRAME } from './protocol.ts'
 import { type Wire, wireOf } from './wire.ts'
 
 const TOKEN_BYTES = 32
