@@ -1,0 +1,60 @@
+/** Requests and messages that reach a member while its `Cluster.create()` is still running. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { type Cluster, type ClusterOptions, MemoryNetwork } from 'folkmoot'
+import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
+import { SlowStart } from '../helpers/slow-start.ts'
+import { ENCRYPTIONS } from './members.ts'
+
+/** Shorter than the timeout of a handshake, after which the caller would dial again. */
+const IN_TIME = { timeout: 20_000 }
+/** Large enough for its buffers to be freed after their delivery. */
+const LARGE = 'x'.repeat(40_000)
+
+interface Setup {
+  caller?: ClusterOptions
+  server: ClusterOptions
+}
+
+const SETUPS: Record<string, (t: TestContext) => Setup> = {
+  'three threads': () => ({ server: { threads: 'per-actor' } }),
+  'one thread': () => ({ server: { threads: 'one' } }),
+  'no threads': () => ({ server: { threads: 'none' } }),
+  'encryption keys': () => ({ caller: ENCRYPTIONS['with keys'], server: ENCRYPTIONS['with keys'] }),
+  share: (t) => ({ server: { threads: 'one', share: folderOf(t) } }),
+  'a custom transport': () => {
+    const network = new MemoryNetwork()
+    const at = (ip: string): ClusterOptions => ({ bind: `${ip}:7946`, transport: network.transport(ip) })
+    return { caller: at('10.0.0.1'), server: at('10.0.0.2') }
+  },
+}
+
+/** Restarts the member `server` at its address, up to the point where its port accepts links. */
+async function restarting(t: TestContext, setup: Setup): Promise<{ caller: Cluster; start: SlowStart }> {
+  const options = { ...LOAD_TOLERANT, nodeName: 'server', threads: 'none', ...setup.server } as const
+  const caller = await tolerantMember(t, { nodeName: 'caller', ...setup.caller })
+  const old = await tolerantMember(t, options)
+  const bind = addressOf(old)
+  await caller.join([bind])
+  await old.shutdown({ restart: true })
+  const start = new SlowStart(t, { ...options, bind })
+  await start.actorsRun
+  return { caller, start }
+}
+
+for (const [name, setupOf] of Object.entries(SETUPS)) {
+  test(`handles what arrives during create() with ${name}`, async (t) => {
+    const { caller, start } = await restarting(t, setupOf(t))
+    const published = caller.publish('news', LARGE, { name: 'server' })
+    const response = caller.request('server', 'echo', 'early', IN_TIME)
+    await start.received('link-data')
+    const server = await start.finish()
+    const news: string[] = []
+    server.subscribe('news', (message) => void news.push(message.text()))
+    server.subscribe('echo', (message) => message.text())
+    assert.equal((await response).text(), 'early')
+    await published
+    assert.deepEqual(news, [LARGE])
+  })
+}
