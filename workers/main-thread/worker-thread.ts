@@ -2,15 +2,24 @@
  * The main thread's handle of a worker thread. With comlink alone, a call never settles if its
  * thread dies; here all in-flight calls reject.
  */
-import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { type Remote, releaseProxy, wrap } from 'comlink'
 import type { ActorName } from '../../src/errors/errors.ts'
 import { ActorExited } from '../../src/errors/errors.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { Command } from '../../src/mail/commands.ts'
+import type { ToDispatch, ToMainThread, ToRelay } from '../../src/mail/mail.ts'
 import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import type { Placement } from '../runtime/placement.ts'
-import { type CommandMail, crashOf, endpointOf, type ReplyMail, readMail } from '../runtime/ports.ts'
+import {
+  type CommandMail,
+  crashOf,
+  endpointOf,
+  isMail,
+  postLinkMail,
+  type ReplyMail,
+  readMail,
+} from '../runtime/ports.ts'
 
 /** How long a thread has to exit before it is terminated. */
 const CLOSE_TIMEOUT_MS = 1_000
@@ -19,15 +28,21 @@ const CLOSE_TIMEOUT_MS = 1_000
 const PRELOAD_HINT =
   'the thread loads a module of yours, and before it the files of --require and --import, as the main thread does'
 
-/** Both ends of the port for commands. */
+/** Both ends of the port for commands and mail. */
 export function commandPorts(): { port: MessagePort; workerPort: MessagePort } {
   const { port1, port2 } = new MessageChannel()
   return { port: port1, workerPort: port2 }
 }
 
+export interface ThreadEvents {
+  receive(mail: ToMainThread): void
+  /** Called once if the thread exits unexpectedly. */
+  died(error: ActorExited): void
+}
+
 export class Thread {
-  readonly worker: Worker
   readonly api: Remote<Placement>
+  readonly #worker: Worker
   readonly #actor: ActorName
   readonly #commands: MessagePort
   readonly #pending = new Set<(error: ActorExited) => void>()
@@ -43,32 +58,34 @@ export class Thread {
   #isClosing = false
   #death: ActorExited | undefined
 
-  /**
-   * `died` is called once if the thread exits unexpectedly. `preloads`: whether the thread first
-   * loads the files of `--require` and `--import`.
-   */
+  /** `preloads`: whether the thread first loads the files of `--require` and `--import`. */
   constructor(
     actor: ActorName,
     worker: Worker,
     commands: MessagePort,
-    died: (error: ActorExited) => void,
+    { receive, died }: ThreadEvents,
     preloads = false,
   ) {
     this.#actor = actor
     this.#preloads = preloads
-    this.worker = worker
+    this.#worker = worker
     this.#commands = commands
     this.api = wrap<Placement>(endpointOf(commands))
-    readMail<ReplyMail>(commands, ({ commandId: id, reply }) => {
+    const onMail = (mail: ReplyMail | ToMainThread) => {
+      if (mail.type !== 'reply') return receive(mail)
       this.#hasReplied = true
-      this.#asked.get(id)?.resolve(reply)
-      this.#asked.delete(id)
-    })
+      this.#asked.get(mail.commandId)?.resolve(mail.reply)
+      this.#asked.delete(mail.commandId)
+    }
+    readMail(commands, onMail)
     worker.once('error', (error) => this.#die(error, died))
     // The port closes a few iterations after `close()`, or when the thread exits, in either order.
     const closed = new Promise<void>((resolve) => commands.once('close', resolve))
     const exited = new Promise<void>((resolve) => {
       worker.once('exit', () => {
+        // Closing the port would drop the last events and log lines.
+        for (let last = receiveMessageOnPort(commands); last; last = receiveMessageOnPort(commands))
+          if (isMail<ReplyMail | ToMainThread>(last.message)) onMail(last.message)
         if (!this.#isClosing) this.#die(undefined, died)
         commands.close()
         resolve()
@@ -105,6 +122,12 @@ export class Thread {
     })
   }
 
+  /** Sends mail that has no reply. */
+  post(mail: ToDispatch | ToRelay): void {
+    if (mail.type === 'link-write') postLinkMail(this.#commands, mail)
+    else this.#commands.postMessage(mail)
+  }
+
   /** Asks the thread to exit, and terminates it if it does not. Resolves when it has exited. */
   async close(): Promise<void> {
     this.#isClosing = true
@@ -112,7 +135,7 @@ export class Thread {
       await this.#exit
       return
     }
-    const timer = setTimeout(() => this.worker.terminate(), CLOSE_TIMEOUT_MS)
+    const timer = setTimeout(() => this.#worker.terminate(), CLOSE_TIMEOUT_MS)
     await Promise.race([this.api.close(), this.#exit])
     await this.#exit
     clearTimeout(timer)

@@ -158,7 +158,10 @@ test('rejects all calls of a thread that has died with ERR_ACTOR_EXITED', async 
     "const { workerData } = require('node:worker_threads'); workerData.on('message', () => { throw new Error('bug') })"
   const worker = new Worker(code, { eval: true, workerData: workerPort, transferList: [workerPort] })
   const deaths: ActorExited[] = []
-  const thread = new Thread('gossip', worker, port, (error) => deaths.push(error))
+  const thread = new Thread('gossip', worker, port, {
+    receive: () => undefined,
+    died: (error) => deaths.push(error),
+  })
   const event = { type: 'user-event', name: 'a', payload: null, coalesce: false } as const
   const isDeath = (error: unknown) => {
     assert.ok(error instanceof ActorExited)
