@@ -307,6 +307,7 @@ export class LinkProcess {
   /** Messages of `record()` as their text, and `messages-lost` as `lost`. */
   readonly log: string[] = []
   readonly failures: [topic: string, reason: string, error: unknown][] = []
+  readonly stuck: [topic: string, source: string, runningHandlers: number][] = []
   readonly probed: string[] = []
   onLost: (source: string) => unknown = () => this.log.push('lost')
   hasLeft = false
@@ -352,6 +353,7 @@ export class LinkProcess {
       hasSubscribersListener: () => false,
       subscribersChanged: () => undefined,
       handlerFailed: (topic, reason, error) => this.failures.push([topic, reason, error]),
+      topicStuck: (...warning) => this.stuck.push(warning),
     })
   }
 

@@ -5,7 +5,7 @@ import type { IdMap } from '../../util/id-map.ts'
 import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from '../frames/protocol.ts'
-import type { Message, MessageHeaders } from '../types.ts'
+import type { Message, MessageHandler, MessageHeaders } from '../types.ts'
 
 /** The running handlers of a topic, or of all topics of a sender. */
 export class Load {
@@ -13,9 +13,11 @@ export class Load {
   runningBytes = 0
   /** Ticks at its limit in which no handler has started or finished. */
   idleTicks = 0
+  /** The first tick at which calls have waited for it in vain, or 0. */
+  stalledAt = 0
 
   count(change: 1 | -1, bytes: number): void {
-    this.idleTicks = 0
+    this.idleTicks = this.stalledAt = 0
     this.runningHandlers += change
     this.runningBytes += change * bytes
   }
@@ -76,6 +78,29 @@ export interface Caller {
   onSlow(topic: string): void
 }
 
+/** The handler of one subscription. */
+export interface Subscriber {
+  readonly handler: MessageHandler
+  /** The calls whose promises are pending, until it is closed. Made for the first one. */
+  running: IdMap<Call> | undefined
+  isClosed: boolean
+}
+
+/**
+ * Stands for a call whose handlers still run although their subscriptions are closed. It does not refer
+ * to the call, so a promise that can never settle is collected together with the payload.
+ */
+export class DetachedCall {
+  readonly topic: string
+  /** What these handlers count toward the memory of the process. */
+  heldBytes = 0
+  isDone = false
+
+  constructor(topic: string) {
+    this.topic = topic
+  }
+}
+
 /** A message, a request or a gap, from its arrival until its handlers have finished. */
 export class Call {
   readonly frame: Frame
@@ -89,6 +114,7 @@ export class Call {
   /** Its key among the running calls. */
   id = 0
   isDone = false
+  detached: DetachedCall | undefined
   #controller: AbortController | undefined
 
   constructor(frame: Frame, caller: Caller) {

@@ -4,9 +4,13 @@
  * A topic whose handlers are saturated gets a backlog, and its sender is throttled. Backlogs take
  * turns by sender, and then by topic. If the handlers make no progress, the requests in the backlog
  * fail with `full`, so handlers that call each other cannot deadlock.
+ *
+ * When a subscription is closed, its running calls are detached: they leave the limits of their topic
+ * and sender, and count only toward the memory of the process.
  */
 
 import { HandlerCut } from '../../errors/errors.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
 import { Fifo } from '../../util/fifo.ts'
 import { IdMap, nextId } from '../../util/id-map.ts'
 import { isThenable } from '../../util/thenable.ts'
@@ -20,14 +24,22 @@ import {
   MAX_PART_BYTES,
   STALL_TICKS,
 } from '../frames/protocol.ts'
-import type { MessageHandler } from '../types.ts'
-import { Call, type Caller, Lane, type Origin, ReceivedMessage } from './call.ts'
+import {
+  Call,
+  type Caller,
+  DetachedCall,
+  Lane,
+  type Origin,
+  ReceivedMessage,
+  type Subscriber,
+} from './call.ts'
+import { STUCK_TICKS, StuckTopics } from './stuck-topics.ts'
 
 /** Handlers whose promises are pending, and their payloads: for one topic of a sender, and for all its topics. */
 const MAX_RUNNING_HANDLERS = { topic: 1_024, sender: 16_384 } as const
 const MAX_RUNNING_BYTES = { topic: 32 * 2 ** 20, sender: 64 * 2 ** 20 } as const
-/** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
-const STUCK_TICKS = 60
+/** Topics with handlers that can never finish. The oldest is forgotten, and then not reported as cut. */
+const MAX_ABANDONED_TOPICS = 1_024
 /** After handlers have run this long, the event loop gets a turn, and then the backlogs take turns. */
 const TIME_SLICE_MS = 10
 
@@ -35,8 +47,9 @@ const TIME_SLICE_MS = 10
 export interface HandlerTable {
   readonly size: number
   has(topic: string): boolean
-  /** The handlers of a topic, oldest first. Later subscriptions do not change the array. */
-  handlersOf(topic: string): readonly MessageHandler[] | undefined
+  /** The subscribers of a topic, oldest first. Later subscriptions do not change the array. */
+  subscribersOf(topic: string): readonly Subscriber[] | undefined
+  subscribers(): Iterable<Subscriber>
 }
 
 export class Inbox {
@@ -45,7 +58,14 @@ export class Inbox {
   readonly #backlogged = new Map<Lane, Origin>()
   /** The senders whose backlogs may be able to move, in the order of their turns. */
   readonly #ready = new Fifo<Origin>()
-  readonly #running = new IdMap<Call>()
+  /** Each one counts as held memory, which limits their number. */
+  readonly #detached = new Set<DetachedCall>()
+  /** The topics of detached calls that were collected. They remain unfinished work for a drain. */
+  readonly #abandoned = new BoundedSet<string>(MAX_ABANDONED_TOPICS)
+  readonly #stuck: StuckTopics
+  /** Calls with a pending promise, including detached and abandoned ones. */
+  #runningCalls = 0
+  #isCut = false
   #lastId = 0
   /** Undefined until a handler is called in this turn. */
   #sliceEndsAt: number | undefined
@@ -54,15 +74,17 @@ export class Inbox {
   constructor(context: LinkContext, table: HandlerTable) {
     this.#context = context
     this.#table = table
+    this.#stuck = new StuckTopics(context)
   }
 
   /** The calls that are running or in a backlog. */
-  get calls(): Call[] {
-    return [...this.#running.values(), ...[...this.#backlogged.keys()].flatMap(({ backlog }) => [...backlog])]
+  get calls(): { readonly isDone: boolean }[] {
+    const waiting = [...this.#backlogged.keys()].flatMap(({ backlog }) => [...backlog])
+    return [...this.#attachedCalls(), ...this.#detachedCalls(), ...waiting]
   }
 
   get isIdle(): boolean {
-    return this.#running.size === 0 && this.#backlogged.size === 0
+    return this.#runningCalls === 0 && this.#backlogged.size === 0
   }
 
   /** The limit of the process spares a sender that holds little, so that others cannot lock it out. */
@@ -105,21 +127,36 @@ export class Inbox {
   }
 
   /** An aborted request leaves its backlog without waiting for a handler. */
-  onAborted({ caller: { origin }, frame }: Call): void {
-    this.#schedule(origin, origin.lanes.get(frame.topic))
+  onAborted(call: Call): void {
+    const { origin } = call.caller
+    this.#forgetIfUnwanted(call)
+    this.#schedule(origin, origin.lanes.get(call.frame.topic))
+  }
+
+  /** The running calls of a closed subscription continue, but hold up no other. */
+  onUnsubscribed(subscriber: Subscriber): void {
+    for (const call of subscriber.running?.values() ?? []) this.#detach(call, this.#laneOf(call))
+    subscriber.running = undefined
   }
 
   tick(): void {
-    for (const origin of new Set(this.#backlogged.values())) if (isSaturated(origin)) origin.idleTicks += 1
+    this.#stuck.tick()
+    for (const origin of new Set(this.#backlogged.values())) {
+      if (!isSaturated(origin)) continue
+      origin.idleTicks += 1
+      this.#stuck.onSenderStalled(origin)
+    }
     for (const [lane, origin] of this.#backlogged) {
+      const { caller, frame } = lane.backlog.at(lane.backlog.length - 1)
       // Memory may be free again because handlers of other topics have finished.
-      if (this.#isSaturated(origin, lane)) lane.idleTicks += 1
-      else {
-        lane.idleTicks = 0
+      if (this.#isSaturated(origin, lane)) {
+        lane.idleTicks += 1
+        this.#stuck.onTopicStalled(frame.topic, lane, origin)
+      } else {
+        lane.idleTicks = lane.stalledAt = 0
         this.#schedule(origin, lane)
       }
       const idleTicks = Math.max(lane.idleTicks, origin.idleTicks)
-      const { caller, frame } = lane.backlog.at(lane.backlog.length - 1)
       if (idleTicks < STUCK_TICKS) caller.onSlow(frame.topic)
       if (idleTicks >= STALL_TICKS) this.#failRequests(lane)
     }
@@ -127,16 +164,26 @@ export class Inbox {
 
   /** Reports the handlers that are still running, since the member is about to end. */
   cut(): void {
-    for (const call of this.#running.values()) {
-      this.#running.delete(call.id)
-      this.#context.environment.handlerFailed(call.frame.topic, 'cut', new HandlerCut())
-    }
+    if (this.#isCut) return
+    this.#isCut = true
+    const attached = [...this.#attachedCalls()].filter(({ detached }) => detached?.isDone ?? true)
+    for (const { topic } of [...attached.map(({ frame }) => frame), ...this.#detachedCalls()])
+      this.#context.environment.handlerFailed(topic, 'cut', new HandlerCut())
   }
 
   /** Drops the backlogs. */
   close(): void {
     for (const { backlog } of this.#backlogged.keys()) backlog.clear()
     this.#backlogged.clear()
+  }
+
+  #attachedCalls(): Set<Call> {
+    if (this.#runningCalls === 0) return new Set()
+    return new Set([...this.#table.subscribers()].flatMap(({ running }) => running?.values() ?? []))
+  }
+
+  #detachedCalls(): DetachedCall[] {
+    return [...this.#detached, ...Array.from(this.#abandoned, (topic) => new DetachedCall(topic))]
   }
 
   #receiveGap(topic: string, caller: Caller): void {
@@ -217,7 +264,8 @@ export class Inbox {
     this.#dequeued(call)
     if (call.isGap) this.#reportGap(origin)
     else if (!call.isAborted) this.#run(call)
-    this.#forgetIfIdle(call, lane)
+    // A handler that closes a subscription may have caused the lane to be replaced.
+    if (origin.lanes.get(call.frame.topic) === lane) this.#forgetIfIdle(call, lane)
     return true
   }
 
@@ -285,53 +333,98 @@ export class Inbox {
   #run(call: Call): void {
     const { caller, frame } = call
     if (caller.origin.hasGap) this.#reportGap(caller.origin)
-    const handlers = this.#table.handlersOf(frame.topic)
+    const subscribers = this.#table.subscribersOf(frame.topic)
     this.#context.counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
-    if (handlers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
-    const last = call.isRequest ? 0 : handlers.length - 1
+    if (subscribers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
+    const last = call.isRequest ? 0 : subscribers.length - 1
     // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
     for (let i = 0; i <= last; i++)
-      this.#invoke(handlers[i], call, frame.text ?? (i === last ? frame.payload : frame.payload.slice()))
+      this.#invoke(subscribers[i], call, frame.text ?? (i === last ? frame.payload : frame.payload.slice()))
   }
 
-  #invoke(handler: MessageHandler, call: Call, payload: Uint8Array | string): void {
+  #invoke(subscriber: Subscriber, call: Call, payload: Uint8Array | string): void {
+    const { handler } = subscriber
     try {
       const message = new ReceivedMessage(call, payload)
       const value = this.#context.inContext(() => handler(message))
-      if (isThenable(value)) void this.#await(value, call)
+      if (isThenable(value)) void this.#await(value, call, subscriber)
       else if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {
       this.#onThrown(call, error)
     }
   }
 
-  async #await(promise: PromiseLike<unknown>, call: Call): Promise<void> {
+  async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber): Promise<void> {
     const lane = this.#laneOf(call)
-    this.#countRunning(call, lane, 1)
+    this.#countRunning(call, 1)
+    this.#countLoad(call, lane, 1)
+    if (subscriber.isClosed) this.#detach(call, lane)
+    else {
+      subscriber.running ??= new IdMap()
+      subscriber.running.set(call.id, call)
+    }
     try {
       const value = await promise
       if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {
       this.#onThrown(call, error)
     }
-    this.#countRunning(call, lane, -1)
+    this.#countRunning(call, -1)
+    subscriber.running?.delete(call.id)
+    if (subscriber.isClosed && call.detached !== undefined) this.#holdDetached(call.detached, -call.size)
+    else this.#unload(call, lane)
+  }
+
+  #countRunning(call: Call, change: 1 | -1): void {
+    call.running += change
+    if (call.running !== (change > 0 ? 1 : 0)) return
+    this.#runningCalls += change
+    this.#setPending(call, change > 0)
+    if (change > 0) call.id = this.#lastId = nextId(this.#lastId)
+  }
+
+  #countLoad(call: Call, lane: Lane, change: 1 | -1): void {
+    lane.count(change, call.size)
+    call.caller.origin.count(change, call.size)
+    this.#hold(call, change * call.size)
+  }
+
+  /** Takes one handler out of the limits of its topic and sender. */
+  #unload(call: Call, lane: Lane): void {
+    this.#countLoad(call, lane, -1)
     this.#forgetIfIdle(call, lane)
     this.#schedule(call.caller.origin, lane)
   }
 
-  #countRunning(call: Call, lane: Lane, change: 1 | -1): void {
-    lane.count(change, call.size)
-    call.caller.origin.count(change, call.size)
-    this.#hold(call, change * call.size)
-    call.running += change
-    if (call.running === 0) {
-      this.#setPending(call, false)
-      this.#running.delete(call.id)
-    } else if (call.running === 1 && change > 0) {
-      this.#setPending(call, true)
-      call.id = this.#lastId = nextId(this.#lastId)
-      this.#running.set(call.id, call)
+  #detach(call: Call, lane: Lane): void {
+    this.#unload(call, lane)
+    if (call.detached === undefined) {
+      const detached = new DetachedCall(call.frame.topic)
+      call.detached = detached
+      this.#context.environment.whenCollected?.(call, () => this.#abandon(detached))
     }
+    this.#holdDetached(call.detached, call.size)
+    this.#forgetIfUnwanted(call)
+  }
+
+  #holdDetached(detached: DetachedCall, bytes: number): void {
+    this.#context.memory.heldBytes += bytes
+    detached.heldBytes += bytes
+    detached.isDone = detached.heldBytes === 0
+    if (detached.isDone) this.#detached.delete(detached)
+    else this.#detached.add(detached)
+  }
+
+  /** Nothing refers to the call any more, so its memory is free, and its promises can never settle. */
+  #abandon(detached: DetachedCall): void {
+    if (!this.#detached.delete(detached)) return
+    this.#context.memory.heldBytes -= detached.heldBytes
+    this.#abandoned.add(detached.topic)
+  }
+
+  /** The link must not keep a detached request alive after its caller has given up. */
+  #forgetIfUnwanted({ detached, isAborted, caller, frame }: Call): void {
+    if (detached !== undefined && isAborted) caller.requests.delete(frame.number)
   }
 
   #onThrown(call: Call, error: unknown): void {

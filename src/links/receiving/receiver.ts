@@ -35,7 +35,7 @@ export class Receiver implements InboundEvents {
   constructor(context: LinkContext, directPort: DirectPort) {
     this.#directPort = directPort
     this.#context = context
-    this.#subscriptions = new Subscriptions(context)
+    this.#subscriptions = new Subscriptions(context, (subscriber) => this.inbox.onUnsubscribed(subscriber))
     this.inbox = new Inbox(context, this.#subscriptions)
   }
 

@@ -7,6 +7,7 @@ import { BoundedSet } from '../../util/bounded-map.ts'
 import type { LinkContext } from '../context.ts'
 import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
 import type { MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
+import type { Subscriber } from './call.ts'
 import type { InboundLink } from './inbound-link.ts'
 import type { HandlerTable } from './inbox.ts'
 import { TopicAnnouncer } from './topic-announcer.ts'
@@ -14,15 +15,22 @@ import { TopicAnnouncer } from './topic-announcer.ts'
 const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096
 
+/** An object for each subscription, since one function can subscribe twice. */
+interface Entry extends Subscriber {
+  readonly ignoreSignal: (() => void) | undefined
+}
+
 interface Topic {
-  /** An object for each subscription, since one function can subscribe twice. */
-  readonly entries: Set<{ readonly handler: MessageHandler; readonly ignoreSignal: (() => void) | undefined }>
-  /** Made when a message needs it, so that a change does not copy all handlers. */
-  handlers: readonly MessageHandler[] | undefined
+  readonly entries: Set<Entry>
+  /** Made when a message needs it, so that a change does not copy all entries. */
+  subscribers: readonly Subscriber[] | undefined
+  /** Publishers know only topics, so further subscriptions share it. */
+  ready: Promise<void>
 }
 
 export class Subscriptions implements HandlerTable {
   readonly #context: LinkContext
+  readonly #onUnsubscribed: (subscriber: Subscriber) => void
   readonly #topics = new Map<string, Topic>()
   /** The links whose senders skip the messages of topics that they have not been told of. */
   readonly #watchers = new Map<InboundLink, TopicAnnouncer>()
@@ -34,10 +42,18 @@ export class Subscriptions implements HandlerTable {
   #expected = new Set<number>()
   /** Senders that may have missed a subscription. Their next links are told. */
   readonly #overdue = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
+  /**
+   * Links that have let a `ready` time out, and have confirmed nothing since. No further one waits for
+   * them: they are told with each new topic to report what they have skipped.
+   */
+  readonly #silentLinks = new WeakSet<InboundLink>()
+  /** The senders of those links. Their next links start as silent. */
+  readonly #silentSenders = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
   #isEnding = false
 
-  constructor(context: LinkContext) {
+  constructor(context: LinkContext, onUnsubscribed: (subscriber: Subscriber) => void) {
     this.#context = context
+    this.#onUnsubscribed = onUnsubscribed
   }
 
   get size(): number {
@@ -48,10 +64,14 @@ export class Subscriptions implements HandlerTable {
     return this.#topics.has(topic)
   }
 
-  handlersOf(name: string): readonly MessageHandler[] | undefined {
+  subscribersOf(name: string): readonly Subscriber[] | undefined {
     const topic = this.#topics.get(name)
-    if (topic !== undefined) topic.handlers ??= Array.from(topic.entries, ({ handler }) => handler)
-    return topic?.handlers
+    if (topic !== undefined) topic.subscribers ??= [...topic.entries]
+    return topic?.subscribers
+  }
+
+  *subscribers(): Iterable<Subscriber> {
+    for (const { entries } of this.#topics.values()) yield* entries
   }
 
   add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
@@ -61,32 +81,34 @@ export class Subscriptions implements HandlerTable {
     const { signal } = options
     assertSignal('subscribe', signal)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
-    const topic = this.#topics.get(name) ?? { entries: new Set(), handlers: undefined }
-    if (topic.entries.size === 0 && this.#topics.size >= MAX_TOPICS)
-      throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
-    const ready = this.#confirmSoon()
-    const entry = { handler, ignoreSignal: signal && onAbort(signal, () => close()) }
+    const topic = this.#topicFor(name)
+    const ignoreSignal = signal && onAbort(signal, () => close())
+    const entry: Entry = { handler, running: undefined, isClosed: false, ignoreSignal }
     topic.entries.add(entry)
-    topic.handlers = undefined
+    topic.subscribers = undefined
     this.#topics.set(name, topic)
     if (topic.entries.size === 1) this.#announce(name, true)
     const close = (): void => {
       if (!topic.entries.delete(entry)) return
-      entry.ignoreSignal?.()
-      topic.handlers = undefined
+      entry.isClosed = true
+      ignoreSignal?.()
+      topic.subscribers = undefined
+      this.#onUnsubscribed(entry)
       if (topic.entries.size > 0) return
       this.#topics.delete(name)
       this.#announce(name, false)
     }
-    return subscriptionOf(ready, close)
+    return subscriptionOf(topic.ready, close)
   }
 
   /** These senders will dial this new process of a share. `isFirst`: no link has been accepted yet. */
   expect(senders: readonly number[], isFirst: boolean): void {
     // A new process can subscribe before this list arrives. Then `ready` has not waited for them.
     const isLate = this.#topics.size > 0 && isFirst
+    const isAwaited = (sender: number) => !this.#silentSenders.has(sender)
+    for (const sender of senders) if (!isAwaited(sender)) this.#overdue.add(sender)
     if (isLate) for (const sender of senders) this.#overdue.add(sender)
-    else this.#expected = new Set(senders)
+    else this.#expected = new Set(senders.filter(isAwaited))
   }
 
   onWatch(link: InboundLink): void {
@@ -94,6 +116,7 @@ export class Subscriptions implements HandlerTable {
     link.announcer = new TopicAnnouncer(this.#topics, this.#version)
     this.#watchers.set(link, link.announcer)
     this.#expected.delete(link.origin.id)
+    if (this.#silentSenders.has(link.origin.id)) this.#silentLinks.add(link)
     link.isOverdue = this.#overdue.delete(link.origin.id)
     if (link.isOverdue) link.announcer.reportOverdue()
     link.flushSoon()
@@ -102,6 +125,8 @@ export class Subscriptions implements HandlerTable {
   onConfirmed(link: InboundLink, version: number): void {
     if (version > this.#version) return link.onViolation('the peer has confirmed an unknown version')
     link.confirmedVersion = version
+    this.#silentLinks.delete(link)
+    this.#silentSenders.delete(link.origin.id)
     this.#resolveConfirmed()
   }
 
@@ -123,11 +148,23 @@ export class Subscriptions implements HandlerTable {
     for (const resolve of this.#readies.values()) resolve()
   }
 
+  #topicFor(name: string): Topic {
+    const known = this.#topics.get(name)
+    if (known === undefined && this.#topics.size >= MAX_TOPICS)
+      throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
+    if (known === undefined) return { entries: new Set(), subscribers: undefined, ready: this.#confirmSoon() }
+    // Senders may have become expected after the first subscription.
+    if (this.#expected.size > 0) known.ready = this.#confirmSoon()
+    return known
+  }
+
   #announce(topic: string, isSubscribed: boolean): void {
     this.#context.topicsChanged(topic)
     for (const [link, announcer] of this.#watchers) {
       announcer.change(topic, isSubscribed)
       if (isSubscribed && link.confirmedVersion === undefined) link.isOverdue = true
+      // Sent together with the topic, so that the sender reports its gap before the topic's next message.
+      if (isSubscribed && this.#silentLinks.has(link)) announcer.reportOverdue()
       if (announcer.pendingChanges > MAX_PEER_TOPICS) link.close('the peer does not read')
       else link.flushSoon()
     }
@@ -157,8 +194,10 @@ export class Subscriptions implements HandlerTable {
       resolve()
     }
     const expire = (): void => {
+      if (!this.#readies.has(version)) return
       this.#reportOverdue(version)
       finish()
+      this.#resolveConfirmed()
     }
     const cancel = environment.timer(READY_TIMEOUT_MS, () => environment.defer(expire))
     this.#readies.set(version, finish)
@@ -167,11 +206,16 @@ export class Subscriptions implements HandlerTable {
   /** The publishers that have not confirmed may still skip messages of the new topics. They report a gap. */
   #reportOverdue(version: number): void {
     for (const [link, announcer] of this.#watchers) {
-      if (hasConfirmed(link, version)) continue
+      if (!this.#awaits(link, version)) continue
+      this.#silentLinks.add(link)
+      this.#silentSenders.add(link.origin.id)
       announcer.reportOverdue()
       link.flushSoon()
     }
-    for (const sender of this.#expected) this.#overdue.add(sender)
+    for (const sender of this.#expected) {
+      this.#overdue.add(sender)
+      this.#silentSenders.add(sender)
+    }
     this.#expected.clear()
   }
 
@@ -183,8 +227,12 @@ export class Subscriptions implements HandlerTable {
   }
 
   #isConfirmed(version: number): boolean {
-    for (const link of this.#watchers.keys()) if (!hasConfirmed(link, version)) return false
+    for (const link of this.#watchers.keys()) if (this.#awaits(link, version)) return false
     return this.#expected.size === 0
+  }
+
+  #awaits(link: InboundLink, version: number): boolean {
+    return !hasConfirmed(link, version) && !this.#silentLinks.has(link)
   }
 }
 

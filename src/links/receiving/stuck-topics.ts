@@ -1,0 +1,52 @@
+/** Warns of topics whose handlers do not finish: once per topic, until they make progress again. */
+import type { LinkContext } from '../context.ts'
+import type { Lane, Load, Origin } from './call.ts'
+
+/** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
+export const STUCK_TICKS = 60
+/** While so many topics are stuck, further ones cause no warning. */
+const MAX_REPORTED_TOPICS = 100
+
+export class StuckTopics {
+  readonly #context: LinkContext
+  /** The handlers that each warning was about. */
+  readonly #reported = new Map<string, Load>()
+  /** `idleTicks` would not do: it pauses whenever the requests of a backlog have been failed. */
+  #ticks = 0
+
+  constructor(context: LinkContext) {
+    this.#context = context
+  }
+
+  tick(): void {
+    this.#ticks += 1
+    for (const [topic, { stalledAt }] of this.#reported) if (stalledAt === 0) this.#reported.delete(topic)
+  }
+
+  /** Calls wait because a topic of a sender is at its limit. */
+  onTopicStalled(topic: string, lane: Lane, origin: Origin): void {
+    if (this.#isStuck(lane)) this.#report(topic, lane, lane, origin)
+  }
+
+  /** Calls wait because a sender is at its limit. The cause is the topic with the most handlers. */
+  onSenderStalled(origin: Origin): void {
+    if (!this.#isStuck(origin) || [...this.#reported.values()].includes(origin)) return
+    const [topic, lane] = [...origin.lanes].reduce((most, next) =>
+      next[1].runningHandlers > most[1].runningHandlers ? next : most,
+    )
+    this.#report(topic, lane, origin, origin)
+  }
+
+  #isStuck(load: Load): boolean {
+    load.stalledAt ||= this.#ticks
+    return this.#ticks - load.stalledAt >= STUCK_TICKS && this.#reported.size < MAX_REPORTED_TOPICS
+  }
+
+  #report(topic: string, { runningHandlers }: Lane, stuck: Load, { name }: Origin): void {
+    if (this.#reported.has(topic)) return
+    this.#reported.set(topic, stuck)
+    const { environment } = this.#context
+    // A logger is code of the application, and must not change the backlogs in the middle of a tick.
+    environment.defer(() => environment.topicStuck(topic, name, runningHandlers))
+  }
+}
