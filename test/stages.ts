@@ -26,6 +26,7 @@ export const STAGES = {
     'simulator/go-tests/',
     'simulator/membership/healthy-members.test',
     'simulator/protocol.test',
+    'stress/deploy/rules.test',
   ],
   /** Virtual time: bound by CPU, and independent of the load. */
   simulator: ['simulator/', 'fuzz/', 'bench/', 'mutations/'],

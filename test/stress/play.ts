@@ -20,12 +20,15 @@ const PROGRAM = fileURLToPath(new URL('./scenario-process.js', import.meta.url))
  * recoveries may double it.
  */
 const MORE_TIME = 240_000
+const MAX_STEP_MS = 20_000
 const TIME_TO_CLEAR_UP = 5_000
 
 export interface PlayOptions {
   seed: number
   /** How long the faults last, in milliseconds, for scenarios that leave it open. */
   duration: number | undefined
+  /** The number of faults, for scenarios that count them. */
+  steps?: number | undefined
   /** Namespaces with a firewall, or the loopback of this machine. */
   network: 'namespaces' | 'loopback'
   /** A built checkout, for scenarios that run the packed package. Default: the compiled sources. */
@@ -37,7 +40,7 @@ export const networkHere: PlayOptions['network'] = hasFirewalls ? 'namespaces' :
 /** Gives undefined if the scenario needs a firewall and has none. */
 export async function play(
   scenario: Scenario,
-  { seed, duration, network, build }: PlayOptions,
+  { seed, duration, steps, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
   const { name, needsFirewall, machines, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
@@ -56,6 +59,7 @@ export async function play(
         name,
         seed,
         duration: hasFixedDuration ? scenario.duration : (duration ?? scenario.duration),
+        steps,
         folder,
         build,
         hasSerf: serfVersion() !== undefined,
@@ -110,7 +114,7 @@ function playInProcess(order: PlayOrder, namespace: string): Promise<ScenarioRes
         setTimeout(() => child.kill('SIGKILL'), TIME_TO_CLEAR_UP).unref()
         fail('it did not end by itself')
       },
-      2 * order.duration + MORE_TIME,
+      2 * order.duration + (order.steps ?? 0) * MAX_STEP_MS + MORE_TIME,
     )
     let result: ScenarioResult | undefined
     child.once('message', (message: ScenarioResult) => {

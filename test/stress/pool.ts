@@ -55,7 +55,10 @@ export interface PoolSize extends MemberFiles {
 
 export interface StressPoolOptions {
   machines: Machines
+  seed: number
   random: SeededRandom
+  /** The number of faults, for scenarios that count them. */
+  steps?: number | undefined
   /** How long the faults last, in milliseconds. */
   duration: number
   /** The caller deletes it. */
@@ -104,6 +107,14 @@ export class StressPool {
 
   get duration(): number {
     return this.#options.duration
+  }
+
+  get seed(): number {
+    return this.#options.seed
+  }
+
+  get steps(): number | undefined {
+    return this.#options.steps
   }
 
   get build(): string | undefined {

@@ -29,13 +29,14 @@ const NANOSECONDS = 1_000_000n
 const usage = new Usage(`Usage: npm run stress -- [FLAGS]
 
   --list            describes the scenarios, and names those that judge memory in long runs
-  --only NAME,...   plays only these scenarios. All together take about twenty minutes
+  --only NAME,...   plays only these scenarios. All together take about half an hour
   --for DURATION    how long the faults of each scenario last, such as 60s. Partitions have a fixed
                     length. The scenario "everything" judges memory from 40m on
+  --steps N         the number of faults in "messages", and of restarts in "rolling"
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
   --loopback        leaves out the scenarios that need a firewall, as without root
-  --package FOLDER  the checkout whose lib/ the scenario "service" runs (default: this one)
+  --package FOLDER  the checkout whose lib/ "service", "messages" and "rolling" run (default: this one)
 
 The exit status is 1 if a verdict is not met.`)
 
@@ -43,14 +44,16 @@ const flags = usage.flags({
   list: { type: 'boolean', default: false },
   only: { type: 'string' },
   for: { type: 'string' },
+  steps: { type: 'string' },
   seed: { type: 'string' },
   out: { type: 'string', default: join(root, 'stress-report') },
   package: { type: 'string', default: root },
   loopback: { type: 'boolean', default: false },
 })
-const { chosen, duration, fixedSeed } = usage.check(() => ({
+const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
   chosen: flags.only?.split(',').map(scenarioOf) ?? SCENARIOS,
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
+  steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
 }))
 
@@ -66,7 +69,7 @@ async function playAll(scenarios: readonly Scenario[]): Promise<ScenarioResult[]
   const all: ScenarioResult[] = []
   for (const scenario of scenarios) {
     const seed = fixedSeed ?? randomInt(2 ** 31)
-    const played = await play(scenario, { seed, duration, network, build: resolve(flags.package) })
+    const played = await play(scenario, { seed, duration, steps, network, build: resolve(flags.package) })
     if (played === undefined) {
       console.log(`${scenario.name.padEnd(10)} *** NOT PLAYED: no root, \`ip netns\` or \`nft\` here ***`)
       continue

@@ -16,6 +16,7 @@ export interface PlayOrder extends Prepared {
   seed: number
   /** How long the faults last, in milliseconds. */
   duration: number
+  steps: number | undefined
   folder: string
   hasSerf: boolean
   build: string | undefined
@@ -28,6 +29,7 @@ async function play({ name, seed, ...order }: PlayOrder): Promise<ScenarioResult
     console.error(`  ${name}, ${Math.round((performance.now() - startedAt) / 1000)} s: ${line}`)
   const pool = new StressPool({
     ...order,
+    seed,
     log,
     machines: new Machines(order),
     random: new SeededRandom(seed),

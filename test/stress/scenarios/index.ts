@@ -3,6 +3,7 @@ import type { Scenario } from '../pool.ts'
 import { calls } from './busy-application.ts'
 import { churn } from './churn.ts'
 import { deployment } from './deployment.ts'
+import { messages, rolling } from './deploys.ts'
 import { flood, quota } from './event-flood.ts'
 import { everything } from './everything.ts'
 import { freeze } from './frozen-processes.ts'
@@ -41,6 +42,8 @@ export const SCENARIOS: readonly Scenario[] = [
   fuzz,
   calls,
   service,
+  messages,
+  rolling,
   simulated,
   everything,
 ]

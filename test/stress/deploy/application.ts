@@ -1,0 +1,266 @@
+/** One process of a deployment. It uses only the public API, and writes all that it observes to its journal. */
+import { register } from 'node:module'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import type * as Folkmoot from 'folkmoot'
+import { serveCalls } from '../../harness/processes/child-process.ts'
+import type { Replacement } from '../../mutations/hooks.ts'
+import { BACKLOG, ECHO, type Happening, NEWS } from './history.ts'
+import { Journal, now } from './journal.ts'
+
+export interface Build {
+  /** The specifier of the build of Folkmoot to run. */
+  library: string
+  /** A module of the compiled sources with a planted bug. It applies to the main thread. */
+  replacement?: Replacement
+}
+
+export interface StartOrder {
+  /** Its name in the history. */
+  label: string
+  folder: string
+  options: Pick<Folkmoot.ClusterOptions, 'seeds' | 'share' | 'encryptionKeys'>
+  member: string
+  ip: string
+  port: number
+  /** All members, including those that do not run. */
+  members: readonly string[]
+  /** Whether it blocks its event loop during `create()`. */
+  isBusy: boolean
+  /** Whether it also calls the owners of keys with the retry loop of the guide. */
+  callsOwners: boolean
+}
+
+interface Numbered {
+  from: string
+  number: number
+  sentAt: number
+}
+
+const TICK_MS = 30
+/** A timer that is less late than this has not stalled. */
+const MIN_STALL_MS = 10
+/** A busy application blocks each turn of its event loop for this long. */
+const BUSY_TURN_MS = 250
+const KEYS = 64
+/** With 1,024 handlers at a time, this backlog outlasts a leave, and exceeds the window of a link. */
+const SLOW = { messages: 5_000, padding: 'x'.repeat(2_000), handlerMs: 1_200 }
+
+let folkmoot: typeof Folkmoot
+let cluster: Folkmoot.Cluster
+let order: StartOrder
+let journal: Journal
+let traffic: NodeJS.Timeout | undefined
+let lastTick = { at: 0, cpuMs: 0 }
+let view = ''
+let runningHandlers = 0
+let takesCalls = true
+const calls = new Set<Promise<void>>()
+const lastNumbers = new Map<string, number>()
+/** By process: when its latest message was published, and when the latest request that it answered was sent. */
+const latestNews = new Map<string, number>()
+const latestAnswer = new Map<string, number>()
+
+const record = (happening: Happening) => journal.write(order.label, happening)
+
+function numbered(topic: string): Numbered {
+  const number = (lastNumbers.get(topic) ?? 0) + 1
+  lastNumbers.set(topic, number)
+  return { from: order.label, number, sentAt: now() }
+}
+
+function tickNow(): typeof lastTick {
+  const { user, system } = process.cpuUsage()
+  return { at: now(), cpuMs: (user + system) / 1_000 }
+}
+
+/** The CPU time is subtracted, so that Folkmoot gets no discount for keeping the event loop busy. */
+function recordStall(): void {
+  const before = lastTick
+  lastTick = tickNow()
+  const ms = lastTick.at - before.at - Math.max(TICK_MS, lastTick.cpuMs - before.cpuMs)
+  if (ms >= MIN_STALL_MS) record({ type: 'stall', ms })
+}
+
+function block(ms: number): void {
+  recordStall()
+  record({ type: 'pause', how: 'block' })
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+  record({ type: 'resume' })
+  lastTick = tickNow()
+}
+
+function recordView(): void {
+  const alive = cluster.members({ status: 'alive' }).map(({ name }) => name)
+  if (alive.join() !== view) record({ type: 'view', alive })
+  view = alive.join()
+}
+
+async function create(): Promise<void> {
+  const { member, ip, port, options, isBusy } = order
+  const log = (level: 'warn' | 'error') => (text: unknown) =>
+    record({ type: 'log', level, text: String(text) })
+  const logger = { debug() {}, info() {}, warn: log('warn'), error: log('error') }
+  let isCreated = false
+  const work = async () => {
+    for (await nextTurn(); !isCreated; await nextTurn()) block(BUSY_TURN_MS)
+  }
+  record({ type: 'start', member, port, isShared: options.share !== undefined })
+  if (isBusy) void work()
+  cluster = await folkmoot.Cluster.create({ ...options, nodeName: member, bind: `${ip}:${port}`, logger })
+  isCreated = true
+  record({ type: 'created' })
+}
+
+function listen(): void {
+  cluster.on('messages-lost', ({ source }) => record({ type: 'messages-lost', member: source }))
+  cluster.on('resync', ({ members }) => record({ type: 'resync', members }))
+  for (const type of ['member-join', 'member-leave', 'member-failed'] as const) {
+    cluster.on(type, ({ members }) => {
+      for (const { name } of members) record({ type, member: name })
+    })
+  }
+}
+
+function subscribe(): Promise<unknown> {
+  const handle = (message: Folkmoot.Message) => {
+    const { from, number, sentAt } = message.json<Numbered>()
+    record({ type: 'handle', topic: message.topic, from, number })
+    if (message.topic === NEWS) latestNews.set(from, sentAt)
+    return order.label
+  }
+  const handleSlowly = async (message: Folkmoot.Message) => {
+    handle(message)
+    runningHandlers += 1
+    await sleep(SLOW.handlerMs)
+    runningHandlers -= 1
+  }
+  return Promise.all([
+    cluster.subscribe(NEWS, handle).ready,
+    cluster.subscribe(ECHO, handle).ready,
+    cluster.subscribe(BACKLOG, handleSlowly).ready,
+  ])
+}
+
+function publishNews(): void {
+  const payload = numbered(NEWS)
+  record({ type: 'publish', topic: NEWS, number: payload.number })
+  void cluster.publish(NEWS, payload)
+}
+
+async function request(
+  to: Folkmoot.Member | string | undefined,
+  payload: Numbered,
+  key?: string,
+): Promise<void> {
+  const { number, sentAt } = payload
+  recordView()
+  record({ type: 'request', number, member: (typeof to === 'object' ? to.name : to) ?? '' })
+  try {
+    const reply = await cluster.request(to, ECHO, payload, { key })
+    record({ type: 'response', number })
+    latestAnswer.set(reply.text(), sentAt)
+  } catch (error) {
+    const { reason, mayHaveRun } =
+      error instanceof folkmoot.RequestFailed ? error : { reason: String(error), mayHaveRun: true }
+    record({ type: 'rejection', number, reason, mayHaveRun })
+    throw error
+  }
+}
+
+/** The retry loop of the messaging guide. */
+async function callOwner(key: string): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const payload = numbered(ECHO)
+    try {
+      await request(cluster.owner(key), payload, key)
+      return record({ type: 'call', number: payload.number, hasFailed: false })
+    } catch (error) {
+      if (!(error instanceof folkmoot.RequestFailed) || error.mayHaveRun || attempt === 5)
+        return record({ type: 'call', number: payload.number, hasFailed: true })
+      await sleep(100 * attempt)
+    }
+  }
+}
+
+/** Members get requests whatever their status, so the first one arrives as soon as a port opens. */
+function sendTraffic(tick: number): void {
+  const { members, callsOwners } = order
+  const round = Math.floor(tick / members.length)
+  const key = `key ${round % KEYS}`
+  request(members[tick % members.length], numbered(ECHO), round % 2 === 0 ? key : undefined).catch(
+    () => undefined,
+  )
+  if (tick % 2 === 0) publishNews()
+  else if (callsOwners && takesCalls) {
+    const call = callOwner(`key ${(tick >> 1) % KEYS}`).finally(() => calls.delete(call))
+    calls.add(call)
+  }
+}
+
+const controls = {
+  async load({ library, replacement }: Build): Promise<void> {
+    if (replacement) register(new URL('../../mutations/hooks.js', import.meta.url), { data: { replacement } })
+    folkmoot = await import(library)
+  },
+
+  /** Resolves with the `processId`. */
+  async start(given: StartOrder): Promise<number> {
+    order = given
+    journal = new Journal(order.folder, order.label)
+    lastTick = tickNow()
+    setInterval(recordStall, TICK_MS)
+    await create()
+    listen()
+    const subscribed = subscribe()
+    if (order.options.seeds !== undefined) await cluster.waitForJoin()
+    let tick = 0
+    sendTraffic(tick)
+    traffic = setInterval(() => sendTraffic(++tick), TICK_MS)
+    await subscribed
+    record({ type: 'ready' })
+    return cluster.processId
+  },
+
+  /** Those of these processes that have not both published to this one and answered it since that time. */
+  outOfTouch(labels: readonly string[], since: number): string[] {
+    return labels.filter(
+      (label) => Math.min(latestNews.get(label) ?? 0, latestAnswer.get(label) ?? 0) < since,
+    )
+  },
+
+  block,
+
+  publishBacklog(to: string, name: string, processId: number): void {
+    recordView()
+    for (let count = 0; count < SLOW.messages; count++) {
+      const payload = numbered(BACKLOG)
+      record({ type: 'publish', topic: BACKLOG, number: payload.number, to })
+      void cluster.publish(BACKLOG, { ...payload, padding: SLOW.padding }, { name, process: processId })
+    }
+  },
+
+  async announceRestart(): Promise<void> {
+    record({ type: 'stop', how: 'restart' })
+    clearInterval(traffic)
+    await cluster.shutdown({ restart: true })
+  },
+
+  /** Calls stand for the work of a server, which `until` closes. Other traffic goes on to the end. */
+  async drain(): Promise<void> {
+    record({ type: 'stop', how: 'drain' })
+    const until = () => {
+      takesCalls = false
+      return Promise.all(calls)
+    }
+    const { how } = await cluster.drain({ until })
+    clearInterval(traffic)
+    record({ type: 'drained', how, running: runningHandlers })
+    await cluster.shutdown()
+  },
+
+  hasLeft: (name: string): boolean => cluster.members({ name, status: 'left' }).length > 0,
+}
+
+export type Controls = typeof controls
+
+serveCalls(controls)
