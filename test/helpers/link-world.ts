@@ -92,6 +92,8 @@ export class LinkWorld {
   /** The open direct ports. */
   readonly listeners = new Map<number, (end: End) => void>()
   lastPort = 10_000
+  /** How many run between two steps: enough for the promise chains of links and of the tests' handlers. */
+  microtasks = 8
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
   #members: readonly Member[] = []
 
@@ -156,8 +158,7 @@ export class LinkWorld {
   async run(limit: number, isOver = (): boolean => false): Promise<number> {
     const from = this.now
     do {
-      // Long enough for the promise chains of links and of the tests' handlers.
-      for (let i = 0; i < 8; i++) await undefined
+      for (let i = 0; i < this.microtasks; i++) await undefined
     } while (!isOver() && this.schedule.step(from + limit))
     return this.now - from
   }

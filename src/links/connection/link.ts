@@ -43,6 +43,8 @@ export abstract class Link implements FrameSink {
   protected readonly context: LinkContext
   protected readonly window: SendWindow
   protected hasReceivedFrame = false
+  /** Ticks since the last bytes of the stream. */
+  protected silentTicks = 0
   readonly #reader: FrameReader
   #isStarted = false
   /** Bytes have arrived that complete no frame, and the peer has had no sign of them. */
@@ -82,6 +84,8 @@ export abstract class Link implements FrameSink {
 
   protected onCredit(): void {}
 
+  protected onKeepAlive(): void {}
+
   /** Adds the control frames that are made only when they can be sent. */
   protected fillControl(_batch: Batch): void {}
 
@@ -119,9 +123,17 @@ export abstract class Link implements FrameSink {
 
   /** Bytes have arrived on the first connection. */
   read(chunk: Uint8Array): void {
-    if (this.#direct?.isReading) return this.onViolation('the peer writes to a connection that it has left')
-    this.consume(chunk)
-    this.#direct?.catchUp()
+    if (!this.#direct?.isReading) {
+      this.consume(chunk)
+      this.#direct?.catchUp()
+    } else if (chunk.every((byte) => byte === 0)) this.onKeepAlive()
+    else this.onViolation('the peer writes to a connection that it has left')
+  }
+
+  /** Keeps proxies from closing the first connection as idle, once both ends have moved. */
+  protected sendKeepAlive(): void {
+    if (this.isClosed || this.path !== 'direct' || this.#direct?.isLingering) return
+    if (this.supports('keepAlive')) this.wire?.write([new Uint8Array(1)], 1)
   }
 
   /** The first connection has ended. */
@@ -146,6 +158,7 @@ export abstract class Link implements FrameSink {
   consume(chunk: Uint8Array): void {
     if (this.isClosed) return
     this.receivedBytes += chunk.length
+    this.silentTicks = 0
     this.#hasPartialFrame = true
     this.context.counters.add('links.received.bytes', chunk.length)
     if (this.#session === undefined) this.#reader.read(chunk)
@@ -154,6 +167,7 @@ export abstract class Link implements FrameSink {
   }
 
   tick(): void {
+    this.silentTicks += 1
     this.#reader.tick()
     this.#direct?.tick()
   }

@@ -11,6 +11,10 @@ export const FEATURE = {
   completeness: 2,
   /** The dialer takes up an `offer`. */
   direct: 4,
+  /** The dialer understands `LAST_LINK`. */
+  lastLink: 8,
+  /** After a move, zero bytes on the first connection are keep-alives. */
+  keepAlive: 16,
 } as const
 
 export interface Hello {
@@ -22,7 +26,7 @@ export interface Hello {
   readonly windowBytes: number
 }
 
-export const OWN_FEATURES = FEATURE.headers | FEATURE.completeness
+export const OWN_FEATURES = FEATURE.headers | FEATURE.completeness | FEATURE.lastLink | FEATURE.keepAlive
 export const NO_HELLO: Hello = { features: 0, process: 0, joinedForMs: 0, windowBytes: 0 }
 
 const HELLO_BYTES = 16

@@ -60,7 +60,7 @@ export const FRAME = {
   resume: 27,
   /** The handlers of the topic make no progress, so its queued requests should fail. */
   saturated: 28,
-  /** Asks the peer to continue on a new link, and to close this one after the last response. */
+  /** Asks the peer to continue on a new link, and to close this one after the last response. See `LAST_LINK`. */
   retire: 29,
   /** The processes of a shared member. */
   processes: 30,
@@ -116,6 +116,9 @@ export interface Frame {
 
 /** The topic of a response whose handler returned null. Its payload is empty, which callers of 0.4 rely on. */
 export const NULL_RESPONSE = 'null'
+
+/** The `number` of a `retire` frame after which no link is accepted, so the peer first sends all that it has queued. */
+export const LAST_LINK = 1
 
 export const EMPTY = new Uint8Array(0)
 

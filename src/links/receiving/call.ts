@@ -51,8 +51,8 @@ export class Origin extends Load {
   process = 0
   /** It has sent a message, and has not said since that none is missing. */
   owesGoodbye = false
-  /** Its newest link has ended without a goodbye. */
-  doubt: { readonly link: Caller; ticks: number } | undefined
+  /** Its open links. */
+  readonly links = new Set<Caller>()
 
   constructor(name: string, id: number) {
     super()

@@ -6,7 +6,16 @@ import { type Batch, Outbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { allocatorFor } from '../frames/frame-memory.ts'
 import { NO_HELLO } from '../frames/hello.ts'
-import { encodeChecked, FRAME, type Frame, MAX_ERROR_LENGTH, NULL_RESPONSE } from '../frames/protocol.ts'
+import {
+  encodeChecked,
+  FRAME,
+  type Frame,
+  LAST_LINK,
+  MAX_ERROR_LENGTH,
+  MAX_PART_BYTES,
+  NULL_RESPONSE,
+  WINDOW_BYTES,
+} from '../frames/protocol.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { Inbox } from './inbox.ts'
 import { Throttles } from './throttles.ts'
@@ -20,6 +29,12 @@ const LAST_RESPONSES_TICKS = 60
 const BUSY_TICKS = 4
 /** Another process may hold a fixed port for a few seconds. */
 const MAX_LISTEN_ATTEMPTS = 8
+/** A link that is silent for 30 s must answer within 5 minutes. Its sender may only be blocked. */
+const SILENCE_TICKS = { beforeChallenge: 60, toAnswer: 600 } as const
+/** The same after the sender has left, or has dialled again: 1 s and 5 s. */
+const SUSPECT_SILENCE_TICKS = { beforeChallenge: 2, toAnswer: 10 } as const
+/** The answer to a challenge waits behind unread responses, which get the time of 32 kbit/s. */
+const MIN_BYTES_PER_TICK = 2_048
 
 export interface InboundEvents {
   /** Resolves with whether a direct connection was offered. */
@@ -28,6 +43,8 @@ export interface InboundEvents {
   /** The peer asks for the topics of this process. */
   onWatch(link: InboundLink): void
   onConfirmed(link: InboundLink, version: number): void
+  /** The sender has said whether messages are missing. */
+  onAccounted(link: InboundLink): void
   onClosed(link: InboundLink): void
 }
 
@@ -46,6 +63,12 @@ export class InboundLink extends Link implements Caller {
   isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
+  /** The member was listed as left, whatever has become of its name since. */
+  hasSenderLeft = false
+  /** It was closed because its sender did not answer. */
+  isAbandoned = false
+  /** What has arrived on the first connection. */
+  relayedBytes = 0
   /** Its key is gone. It stays open only for the requests that it has brought before. */
   isExpired = false
   #ticksSinceLastResponse = 0
@@ -57,6 +80,15 @@ export class InboundLink extends Link implements Caller {
   #reads = 0
   #readTicks = 0
   #offersLeft = MAX_LISTEN_ATTEMPTS
+  #owesKeepAlive = false
+  /** The value of `sent` after the last response. */
+  #responsesThrough = 0
+  /** It has brought messages, or was still opening at the start of a drain. */
+  #mayBringMessages = false
+  /** Unless bytes arrive, the link counts as abandoned after these ticks. */
+  #challenge: { readonly receivedBytes: number; ticksLeft: number } | undefined
+  /** During a drain: the round trip that shows whether a sender of 0.5 or older has more to send. */
+  #lastRound: { readonly through: number; readonly receivedBytes: number } | 'over' | undefined
 
   /** `serial` is higher for each link that is accepted. */
   constructor(
@@ -80,6 +112,54 @@ export class InboundLink extends Link implements Caller {
   /** Whether it has carried the sender's latest messages. */
   get isNewest(): boolean {
     return this.#serial === this.origin.newestLink
+  }
+
+  get isReplaced(): boolean {
+    return this.#serial < this.origin.newestLink
+  }
+
+  /** Whether the sender has read the `hello`, and so could have said goodbye. */
+  get wasHeard(): boolean {
+    return this.window.confirmed > 0
+  }
+
+  /** Whether closing it now could lose a message or a response. */
+  get isInUse(): boolean {
+    if (this.#mayBringMessages || this.requests.size > 0) return true
+    return this.responses.bytes > 0 || this.window.confirmed < this.#responsesThrough
+  }
+
+  /**
+   * Asks the sender to send all that it has queued, and then to close the link. Call this repeatedly:
+   * an older sender would drop its queue, so it is asked only after a round trip has brought little.
+   */
+  finish(): void {
+    const round = this.#lastRound
+    const awaitsTopics = this.announcer !== undefined && this.confirmedVersion === undefined
+    this.#mayBringMessages ||= !this.wasHeard || awaitsTopics
+    if (round === 'over' || !this.hasReceivedFrame) return
+    if (!this.supports('lastLink')) {
+      if (round !== undefined && this.window.confirmed < round.through) return
+      this.#lastRound = undefined
+      if (!this.#throttles.isEmpty) return
+      if (round === undefined || this.receivedBytes - round.receivedBytes >= MAX_PART_BYTES / 4) {
+        this.#lastRound = { through: this.window.sent + 1, receivedBytes: this.receivedBytes }
+        return this.send(FRAME.sync)
+      }
+    }
+    this.#lastRound = 'over'
+    this.state = 'closing'
+    this.send(FRAME.retire, LAST_LINK)
+  }
+
+  /** Closes the link unless its sender responds soon. */
+  challenge(ticks: number = SUSPECT_SILENCE_TICKS.toAnswer): void {
+    const unread = Math.min(WINDOW_BYTES / 4, this.window.sent - this.window.confirmed)
+    const ticksLeft = ticks + Math.floor(unread / MIN_BYTES_PER_TICK)
+    const { receivedBytes } = this
+    if (this.#challenge?.receivedBytes === receivedBytes && this.#challenge.ticksLeft <= ticksLeft) return
+    this.#challenge = { receivedBytes, ticksLeft }
+    this.send(FRAME.sync)
   }
 
   retire(): void {
@@ -143,6 +223,7 @@ export class InboundLink extends Link implements Caller {
   }
 
   override read(chunk: Uint8Array): void {
+    this.relayedBytes += chunk.length
     super.read(chunk)
     if (this.state === 'open' && ++this.#reads === this.#busyReads) void this.#offerDirectConnection()
   }
@@ -151,11 +232,19 @@ export class InboundLink extends Link implements Caller {
     super.tick()
     if (++this.#readTicks % BUSY_TICKS === 0) this.#reads = 0
     this.showProgress()
+    if (this.#owesKeepAlive) this.sendKeepAlive()
+    this.#owesKeepAlive = false
+    this.#checkSilence()
     if (!this.isExpired || this.requests.size > 0) return
     this.sync()
     // The first tick leaves time for the last credit and failures.
     const isDone = this.#ticksSinceLastResponse > 0 && this.responses.bytes === 0 && this.isDelivered
     if (isDone || ++this.#ticksSinceLastResponse > LAST_RESPONSES_TICKS) this.close('its key was removed')
+  }
+
+  /** The reply also tells gossip that the bytes were read. */
+  protected override onKeepAlive(): void {
+    this.#owesKeepAlive = true
   }
 
   protected onAuthenticated(): void {
@@ -173,14 +262,14 @@ export class InboundLink extends Link implements Caller {
       case FRAME.request:
       case FRAME.gap:
         if (!this.#claimOrigin()) return
-        if (frame.type === FRAME.message) this.origin.owesGoodbye = true
+        if (frame.type === FRAME.message) this.origin.owesGoodbye = this.#mayBringMessages = true
         else if (frame.type === FRAME.gap && frame.topic === '') {
-          this.#onAccounted()
+          this.#events.onAccounted(this)
           this.context.gapReported(this.origin.name)
         }
         return this.#inbox.receive(frame, this)
       case FRAME.complete:
-        if (this.#serial >= this.origin.newestLink && this.#claimOrigin()) this.#onAccounted()
+        if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)
         return
       case FRAME.cancel:
         return this.#cancel(this.requests.get(frame.number), 'the caller has given up')
@@ -199,7 +288,9 @@ export class InboundLink extends Link implements Caller {
   }
 
   protected fill(batch: Batch): void {
+    const { cost } = batch
     this.responses.take(batch, ignore)
+    if (batch.cost > cost) this.#responsesThrough = this.window.sent + batch.cost
   }
 
   protected onProgress(): void {
@@ -216,7 +307,7 @@ export class InboundLink extends Link implements Caller {
 
   /** Returns false if the sender has given up this link, and has reported its last messages as lost. */
   #claimOrigin(): boolean {
-    if (this.#serial < this.origin.newestLink) this.close('the link was replaced')
+    if (this.isReplaced) this.close('the link was replaced')
     else this.origin.newestLink = this.#serial
     return !this.isClosed
   }
@@ -229,10 +320,20 @@ export class InboundLink extends Link implements Caller {
     if (!(await this.#events.onBusy(this))) this.#offersLeft = left - 1
   }
 
-  /** The sender has said whether messages are missing. */
-  #onAccounted(): void {
-    this.origin.owesGoodbye = false
-    this.origin.doubt = undefined
+  /** A firewall or a vanished host can end a connection without a word to this end. */
+  #checkSilence(): void {
+    if (!this.hasReceivedFrame) return
+    const challenge = this.#challenge
+    if (challenge !== undefined && challenge.receivedBytes !== this.receivedBytes) {
+      this.#challenge = undefined
+      // A member can refute a forced leave.
+      this.hasSenderLeft &&= this.context.environment.member(this.origin.name)?.status !== 'alive'
+    } else if (challenge !== undefined && --challenge.ticksLeft <= 0) {
+      this.isAbandoned = true
+      return this.close('the sender has abandoned the link')
+    }
+    const { beforeChallenge, toAnswer } = this.hasSenderLeft ? SUSPECT_SILENCE_TICKS : SILENCE_TICKS
+    if (this.silentTicks > beforeChallenge) this.challenge(toAnswer)
   }
 
   #cancel(call: Call | undefined, reason: string): void {

@@ -53,6 +53,8 @@ export interface HandlerTable {
 }
 
 export class Inbox {
+  /** When a gap was last reported to the application. */
+  lastGapAt = Number.NEGATIVE_INFINITY
   readonly #context: LinkContext
   readonly #table: HandlerTable
   readonly #backlogged = new Map<Lane, Origin>()
@@ -326,6 +328,7 @@ export class Inbox {
   #reportGap(origin: Origin): void {
     origin.hasGap = false
     if (this.#table.size === 0) return
+    this.lastGapAt = this.#context.environment.now()
     this.#context.counters.add('links.messages.gaps')
     this.#context.environment.messagesLost(origin.name)
   }

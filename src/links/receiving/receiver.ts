@@ -8,14 +8,13 @@ import type { LinkContext } from '../context.ts'
 import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type { LinkInfo, MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
 import { Origin } from './call.ts'
+import { Doubts } from './doubts.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox } from './inbox.ts'
 import { Subscriptions } from './subscriptions.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
 const MAX_HANDSHAKES = { member: 256, process: 2_048 } as const
-/** A sender whose link has broken gets this long, 2.5 to 3 s, to say that no message is missing. */
-const DOUBT_TICKS = 6
 
 type Mail<Type> = Extract<FromRelay, { type: Type }>
 
@@ -25,6 +24,7 @@ export class Receiver implements InboundEvents {
   readonly #context: LinkContext
   readonly #subscriptions: Subscriptions
   readonly #directPort: DirectPort
+  readonly #doubts: Doubts
   /** The links that gossip relays, by stream. */
   readonly #relayed = new Map<number, InboundLink>()
   readonly #handshakes = new Set<InboundLink>()
@@ -37,6 +37,9 @@ export class Receiver implements InboundEvents {
     this.#context = context
     this.#subscriptions = new Subscriptions(context, (subscriber) => this.inbox.onUnsubscribed(subscriber))
     this.inbox = new Inbox(context, this.#subscriptions)
+    this.#doubts = new Doubts(context, (link) =>
+      this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link),
+    )
   }
 
   get isActive(): boolean {
@@ -45,6 +48,11 @@ export class Receiver implements InboundEvents {
 
   get relayedLinks(): number {
     return this.#relayed.size
+  }
+
+  /** Whether all that peers have sent or queued is handled, and they have read the responses. */
+  get isFinished(): boolean {
+    return this.inbox.isIdle && ![...this.#relayed.values()].some(({ isInUse }) => isInUse)
   }
 
   isSubscribed(topic: string): boolean {
@@ -82,18 +90,28 @@ export class Receiver implements InboundEvents {
     this.#relayed.clear()
   }
 
-  /** Retires the links of other processes, and closes new ones. */
+  /** Closes new links. */
   stopAccepting(): void {
     this.#isRefusing = true
     this.#subscriptions.stopWaiting()
-    for (const link of this.#relayed.values()) link.retire()
+  }
+
+  /** Call this repeatedly, until the senders have closed their links. */
+  finishLinks(): void {
+    for (const link of this.#relayed.values()) {
+      link.finish()
+      link.sync()
+    }
+  }
+
+  /** No sender can account for its messages on a new link any more. */
+  concludeDoubts(): void {
+    this.#doubts.conclude(() => true)
   }
 
   membersChanged(): void {
     for (const link of this.links) this.#checkSender(link)
-    for (const origin of this.#origins.values())
-      if (origin.doubt && this.#context.environment.member(origin.name)?.status === 'failed')
-        this.#reportDoubt(origin)
+    this.#doubts.conclude(({ name }) => this.#context.environment.member(name)?.status === 'failed')
   }
 
   /** `processId` is the member's new process, if that is known. */
@@ -105,8 +123,7 @@ export class Receiver implements InboundEvents {
       if (processId === undefined) link.ping()
       else link.close('the caller has restarted')
     }
-    if (processId !== undefined)
-      for (const origin of this.#origins.values()) if (isOld(origin)) this.#reportDoubt(origin)
+    if (processId !== undefined) this.#doubts.conclude(isOld)
   }
 
   tick(): void {
@@ -114,11 +131,9 @@ export class Receiver implements InboundEvents {
       if (++link.ticks > HANDSHAKE_TIMEOUT_TICKS) link.close('the handshake timed out')
     for (const link of this.links) link.tick()
     this.inbox.tick()
-    const linked = new Set([...this.links].map(({ origin }) => origin))
-    for (const [key, origin] of this.#origins) {
-      if (origin.doubt !== undefined && ++origin.doubt.ticks >= DOUBT_TICKS) this.#reportDoubt(origin)
-      if (origin.lanes.size === 0 && !linked.has(origin) && !origin.doubt) this.#origins.delete(key)
-    }
+    this.#doubts.tick()
+    for (const [key, origin] of this.#origins)
+      if (origin.lanes.size + origin.links.size === 0 && !this.#doubts.has(origin)) this.#origins.delete(key)
   }
 
   close(): void {
@@ -152,6 +167,14 @@ export class Receiver implements InboundEvents {
 
   onAuthenticated(link: InboundLink): void {
     this.#handshakes.delete(link)
+    if (link.origin.links.size === 1) return
+    // A sender that dials again may have given up its other links.
+    for (const other of this.#relayed.values())
+      if (other.origin === link.origin && other !== link) other.challenge()
+  }
+
+  onAccounted({ origin }: InboundLink): void {
+    this.#doubts.onAccounted(origin)
   }
 
   onBusy(link: InboundLink): Promise<boolean> {
@@ -170,17 +193,8 @@ export class Receiver implements InboundEvents {
     this.links.delete(link)
     this.#handshakes.delete(link)
     this.#subscriptions.onClosed(link)
-    const { origin } = link
-    if (origin.owesGoodbye && link.isNewest && link.supports('completeness'))
-      origin.doubt ??= { link, ticks: 0 }
-  }
-
-  #reportDoubt(origin: Origin): void {
-    const link = origin.doubt?.link
-    if (link === undefined) return
-    origin.doubt = undefined
-    origin.owesGoodbye = false
-    this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link)
+    link.origin.links.delete(link)
+    this.#doubts.onClosed(link)
   }
 
   #expire(link: InboundLink | undefined): void {
@@ -203,7 +217,7 @@ export class Receiver implements InboundEvents {
     this.#relayed.set(stream, link)
     link.wire = {
       write: (pieces, length) => {
-        relay({ type: 'link-write', stream, bytes: Buffer.concat(pieces, length), read: link.receivedBytes })
+        relay({ type: 'link-write', stream, bytes: Buffer.concat(pieces, length), read: link.relayedBytes })
         return true
       },
       destroy: () => {
@@ -235,6 +249,8 @@ export class Receiver implements InboundEvents {
     )
     this.#origins.set(key, origin)
     this.links.add(link)
+    origin.links.add(link)
+    this.#doubts.onAccepted(origin)
     this.#handshakes.add(link)
     this.#checkSender(link)
     this.#context.keepTicking()
@@ -245,6 +261,7 @@ export class Receiver implements InboundEvents {
   #checkSender(link: InboundLink): void {
     const status = this.#context.environment.member(link.origin.name)?.status ?? 'failed'
     if (status === 'alive') link.wasAlive = true
+    else if (status === 'left') link.hasSenderLeft ||= link.wasAlive
     else if (status === 'failed' && link.wasAlive) link.close('the caller has failed')
   }
 }

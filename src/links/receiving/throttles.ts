@@ -17,6 +17,10 @@ export class Throttles {
   readonly #throttles = new Map<string, Throttle>()
   readonly #changed = new Set<Throttle>()
 
+  get isEmpty(): boolean {
+    return this.#throttles.size === 0
+  }
+
   onQueued(topic: string): void {
     const known = this.#throttles.get(topic)
     const throttle = known ?? {

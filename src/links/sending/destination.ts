@@ -36,7 +36,7 @@ export class Destination implements PeerGroup {
     this.isLocal = name === context.environment.nodeName && !context.environment.isShared
     this.#processes = new Processes((receiverId) => {
       const peer = new Peer(context, dialer, this, receiverId)
-      if (this.#hasFreshMessage && this.#processes.staged === undefined) peer.skipped.addUnknown()
+      if (this.#hasFreshMessage && this.#processes.staged === undefined) peer.ledger.skipped.addUnknown()
       return peer
     })
     this.update()
@@ -69,9 +69,8 @@ export class Destination implements PeerGroup {
     const isOver = this.member === undefined && !this.hasFailed
     if (isOver && !this.peers.some((peer) => peer.hasLink)) return true
     // Without a link, a peer could not have told of a subscription to a skipped topic.
-    const isDone = ({ presence, hasGap, skipped, state, outbox, isFlushed }: Peer) =>
-      presence === 'gone' ||
-      (!hasGap && (skipped.isEmpty || state === 'open') && outbox.bytes === 0 && isFlushed)
+    const isDone = ({ isGone, isOpen, ledger }: Peer) =>
+      isGone || (ledger.isConfirmed && !ledger.hasUnsent && (ledger.skipped.isEmpty || isOpen))
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
   }
 
@@ -81,7 +80,7 @@ export class Destination implements PeerGroup {
     this.#hasFreshMessage = true
     if (this.member === undefined && message.isBroadcast) {
       // The member may be alive behind a partition.
-      if (this.hasFailed) this.reportLoss()
+      if (this.hasFailed) for (const { ledger } of this.peers) ledger.miss()
       return
     }
     if (this.member === undefined) this.#hold()
@@ -103,7 +102,8 @@ export class Destination implements PeerGroup {
 
   reportLoss(): void {
     for (const peer of this.peers) {
-      peer.hasGap = true
+      if (this.member === undefined) peer.ledger.miss()
+      else peer.ledger.lose()
       peer.advance()
     }
   }
@@ -127,11 +127,22 @@ export class Destination implements PeerGroup {
     const hasMoved =
       before !== undefined && (before.address !== listed?.address || before.port !== listed.port)
     if (hasFailed || hasMoved) this.#disconnect(hasFailed ? 'the member has failed' : 'the member has moved')
-    for (const peer of this.peers) peer.advance()
+    if (this.member === undefined) this.#processes.distribute()
+    const isSuccessor = this.member !== undefined && before?.status === 'left'
+    for (const peer of this.peers) {
+      if (isSuccessor) peer.retire()
+      // The change may be the start of a drain, after which it is too late.
+      peer.retryNow()
+    }
   }
 
-  isStaging(peer: Peer): boolean {
-    return peer === this.#processes.staged
+  /** Whether a process that runs, or that has failed meanwhile, may lack a message that was open at that time or later. */
+  mayLackSince(time: number): boolean {
+    return this.peers.some((peer) =>
+      peer.mayReceive
+        ? !peer.isSettled || peer.ledger.hasLostSince(time)
+        : this.hasFailed && !peer.isGone && peer.ledger.hasLostSince(time),
+    )
   }
 
   onProcesses(from: Peer, ids: readonly number[]): void {
@@ -140,13 +151,13 @@ export class Destination implements PeerGroup {
   }
 
   onHello(from: Peer, joinedAt: number): void {
-    for (const [topic, at] of this.#missed ?? []) if (at >= joinedAt) from.skipped.add(topic)
+    for (const [topic, at] of this.#missed ?? []) if (at >= joinedAt) from.ledger.skipped.add(topic)
   }
 
   onOutcome(): void {
     this.#processes.onOutcome()
     if (this.member !== undefined) this.#processes.restartIfAllGone()
-    if (this.listedPeers.every(({ state, topics }) => state === 'open' && topics)) this.#missed = undefined
+    if (this.listedPeers.every(({ isOpen, topics }) => isOpen && topics)) this.#missed = undefined
     this.#context.topicsChanged()
   }
 
@@ -173,8 +184,8 @@ export class Destination implements PeerGroup {
     if (this.member !== undefined) this.#processes.restartIfAllGone()
     if (!this.#hasFreshMessage || this.#processes.staged !== undefined) return
     // A reply to the last message has come, and any list of processes before it.
-    const hasReplied = ({ state, isFlushed, skipped }: Peer) =>
-      state === 'open' && isFlushed && skipped.isEmpty
+    const hasReplied = ({ isOpen, link, ledger }: Peer) =>
+      isOpen && link?.isDelivered && !ledger.hasUnsent && ledger.skipped.isEmpty
     const { listed } = this.#processes
     this.#hasFreshMessage = listed.length === 0 || !listed.every(hasReplied)
   }

@@ -1,47 +1,48 @@
 /**
  * A link that this process has dialled. It carries messages and requests, and brings back responses
- * and the topics of the peer.
- *
- *     connecting --topics--> open --retire--> retiring --all was read--> retired --last response--> closed
- *
- * A link that does not need the topics opens with the peer's `hello` already.
+ * and the topics of the peer. Its owner decides when it sends. Once replaced, it only waits for responses.
  */
 import type { RemoteError } from '../../errors/links.ts'
 import { IdMap } from '../../util/id-map.ts'
 import { printable } from '../../util/printable.ts'
 import { readProcesses } from '../../wire/messages/link-opener.ts'
 import { Link } from '../connection/link.ts'
-import type { Batch, Outbox, Outgoing } from '../connection/outbox.ts'
+import type { Batch, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { FEATURE, OWN_FEATURES } from '../frames/hello.ts'
 import {
   FRAME,
+  FRAME_COST_BYTES,
   type Frame,
+  LAST_LINK,
   MAX_ERROR_LENGTH,
   MAX_PEER_TOPICS,
   MAX_TOPICS,
   NULL_RESPONSE,
 } from '../frames/protocol.ts'
+import type { Ledger } from './ledger.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
-import type { SkippedTopics } from './skipped-topics.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
 const MAX_SESSION_BYTES = 2 ** 36
 /** So few topics are always requested, which spares a later `publish()` from sending to a non-subscriber. */
 const MAX_EAGER_TOPICS = 256
+/** Proxies close a connection that carries no data, from about 20 s on. TCP keep-alives do not count there. */
+const KEEP_ALIVE_TICKS = 20
 /** JSON escapes a character in at most six bytes. */
 const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
 
-/** The peer that a link sends for. Only `onOverdue` is called after `onRetired`, and nothing after `onClosed`. */
+/** The peer that a link sends for. A link that is no longer its `link` only calls `onOverdue`. */
 export interface LinkOwner {
-  readonly outbox: Outbox
-  /** Messages were lost, and the receiver has not been told. */
-  hasGap: boolean
-  /** Messages were sent. If the link breaks, the next one must say whether any is missing. */
-  owesGoodbye: boolean
-  readonly skipped: SkippedTopics
+  readonly ledger: Ledger
+  readonly link: OutboundLink | undefined
+  /** Whether its link may take frames from the queue. */
+  readonly isOpen: boolean
+  retire(): void
+  onAskedToRetire(isLast: boolean): void
   /** The receiver has proved that it has the keys. */
   onAuthenticated(link: OutboundLink): void
+  /** The link has the topics, or else the `hello` if it does not need them. */
   onOpen(link: OutboundLink): void
   /** The receiver has sent all its topics. The set follows their changes. */
   onTopics(topics: ReadonlySet<string>): void
@@ -49,14 +50,13 @@ export interface LinkOwner {
   onOverdue(topics: ReadonlySet<string> | undefined): void
   onProcesses(ids: readonly number[]): void
   onOffer(link: OutboundLink, port: number, token: Uint8Array): void
-  /** The next link may start, since the receiver has read everything that this one has sent. */
-  onRetired(): void
+  /** Frames were sent or confirmed. */
+  onProgress(link: OutboundLink): void
   onClosed(reason: string): void
 }
 
 export class OutboundLink extends Link implements Carrier {
-  state: 'connecting' | 'open' | 'retiring' | 'retired' = 'connecting'
-  /** Ticks since the dial, while it is connecting. */
+  /** Ticks since the dial. */
   ticks = 0
   /** Whether the peer has sent all its topics. */
   hasTopics = false
@@ -66,17 +66,12 @@ export class OutboundLink extends Link implements Carrier {
   readonly #topics = new Set<string>()
   #topicsAtHello = 0
   #isWatching = false
-  /** The value of `sent` after the last message or gap. */
-  #messagesThrough = 0
   #batch: Batch | undefined
-  /** The previous link has ended without a goodbye. */
-  #mustAccount: boolean
   #takesOffer: boolean
 
   constructor(context: LinkContext, owner: LinkOwner, takesOffer: boolean) {
     super(context)
     this.#owner = owner
-    this.#mustAccount = owner.owesGoodbye
     this.#takesOffer = takesOffer
     this.sendHello(0, OWN_FEATURES | (takesOffer ? FEATURE.direct : 0))
   }
@@ -85,7 +80,7 @@ export class OutboundLink extends Link implements Carrier {
     return this.hasTopics ? this.#topics.size : this.#topicsAtHello
   }
 
-  /** Asks for the topics of the peer. A link that is still connecting waits for them. */
+  /** Asks for the topics of the peer. A link that is not open yet waits for them. */
   watchTopics(): void {
     if (!this.#isWatching) this.send(FRAME.watch)
     this.#isWatching = true
@@ -93,38 +88,51 @@ export class OutboundLink extends Link implements Carrier {
 
   /** Asks whether subscriptions are on their way. The reply also shows that the connection works. */
   checkTopics(): void {
-    const { skipped } = this.#owner
+    const { skipped } = this.#owner.ledger
     if (!skipped.isEmpty && this.supports('completeness')) this.send(FRAME.watch, skipped.startCheck())
     this.ping()
   }
 
   /** Tells the receiver whether the messages that it has are all. */
-  sayGoodbye(hasGap: boolean): void {
-    if (hasGap || this.#owner.owesGoodbye) this.writeNow(hasGap ? FRAME.gap : FRAME.complete)
-    this.#owner.owesGoodbye = false
+  sayGoodbye(end: Parameters<Ledger['takeGoodbye']>[0]): void {
+    const goodbye = this.#owner.ledger.takeGoodbye(end)
+    if (goodbye !== undefined) this.writeNow(goodbye)
+  }
+
+  /** Returns a function that tells whether the peer has read all that was sent or checked until now. */
+  checkpoint(): () => boolean {
+    const through = this.window.sent + 1
+    this.checkTopics()
+    return () => this.window.confirmed >= through
+  }
+
+  override tick(): void {
+    super.tick()
+    if (++this.ticks % KEEP_ALIVE_TICKS === 0) this.sendKeepAlive()
+    if (this.hasReceivedFrame && this.silentTicks % KEEP_ALIVE_TICKS === 0) this.ping()
   }
 
   onSkipped({ type, number }: Frame): void {
     if (type === FRAME.response) this.requests.get(number)?.failRemotely('full', true)
   }
 
-  /** Moves to a new link without losing anything. */
   retire(): void {
-    if (this.state === 'retired') return
-    if (this.state === 'open' && !this.#owner.skipped.isEmpty) this.checkTopics()
-    this.state = 'retiring'
-    this.sync()
-    this.onProgress()
+    if (this.#isCurrent) this.#owner.retire()
+  }
+
+  /** A link that was replaced ends with its last response. */
+  closeIfDone(): void {
+    if (!this.#isCurrent && this.requests.size === 0) this.close('the link was replaced')
   }
 
   onSettled(id: number, isAbandoned: boolean): void {
     this.requests.delete(id)
     if (isAbandoned) this.send(FRAME.cancel, id)
-    if (this.state === 'retired') this.flushSoon()
+    if (!this.#isCurrent) this.flushSoon()
   }
 
   protected onAuthenticated(): void {
-    if (this.state !== 'retired') this.#owner.onAuthenticated(this)
+    if (this.#isCurrent) this.#owner.onAuthenticated(this)
   }
 
   protected handle({ type, number, topic, payload, text }: Frame): void {
@@ -132,11 +140,11 @@ export class OutboundLink extends Link implements Carrier {
       return this.requests.get(number)?.respond(text ?? payload, topic === NULL_RESPONSE)
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
-    const isCurrent = this.state !== 'retired' && this.hasTopics
+    const hasTopics = this.#isCurrent && this.hasTopics
     if (type === FRAME.overdue)
-      return this.#owner.onOverdue(number === 1 && isCurrent ? this.#topics : undefined)
-    if (this.state === 'retired') return
-    const { outbox } = this.#owner
+      return this.#owner.onOverdue(number === 1 && hasTopics ? this.#topics : undefined)
+    if (!this.#isCurrent) return
+    const { outbox, skipped } = this.#owner.ledger
     switch (type) {
       case FRAME.hello:
         return this.#onHello(number)
@@ -151,7 +159,7 @@ export class OutboundLink extends Link implements Carrier {
       case FRAME.topics:
         return this.#onTopics()
       case FRAME.checked:
-        return this.#owner.skipped.onChecked(number)
+        return skipped.onChecked(number)
       case FRAME.throttle:
         if (!outbox.throttle(topic, number)) return this.onViolation('the peer throttles too many topics')
         return this.flushSoon()
@@ -166,45 +174,40 @@ export class OutboundLink extends Link implements Carrier {
         this.#takesOffer = false
         return
       case FRAME.retire:
-        return this.retire()
+        return this.#owner.onAskedToRetire(number === LAST_LINK)
       case FRAME.processes:
         return this.#owner.onProcesses(readProcesses(payload))
     }
   }
 
   protected fill(batch: Batch): void {
-    if (this.state !== 'open') return
-    if (this.#owner.hasGap) {
-      this.#owner.hasGap = false
-      batch.addControl(FRAME.gap)
-      this.#messagesThrough = this.window.sent + batch.cost
-    } else if (this.#mustAccount) batch.addControl(FRAME.complete)
-    this.#mustAccount = false
+    if (!this.#isCurrent || !this.#owner.isOpen) return
+    const { ledger } = this.#owner
+    const statement = ledger.takeStatement(this.window.sent + batch.cost + FRAME_COST_BYTES)
+    if (statement !== undefined) batch.addControl(statement)
     this.#batch = batch
-    this.#owner.outbox.take(batch, this.#onSent)
+    ledger.outbox.take(batch, this.#onSent)
     this.#batch = undefined
   }
 
   protected override onCredit(): void {
-    if (this.state !== 'retired') this.#owner.outbox.onCredit()
+    if (this.#isCurrent) this.#owner.ledger.onConfirmed(this.window.confirmed)
   }
 
   protected onProgress(): void {
-    if (this.state === 'open' && this.isEncrypted && this.sentBytes + this.receivedBytes > MAX_SESSION_BYTES)
-      return this.retire()
-    if (this.state === 'retiring' && this.isDelivered) {
-      this.state = 'retired'
-      if (!this.#owner.hasGap && this.hasReceivedFrame) this.sayGoodbye(false)
-      this.#owner.onRetired()
-    }
-    if (this.state === 'retired' && this.requests.size === 0) this.close('the link was replaced')
+    if (this.isEncrypted && this.sentBytes + this.receivedBytes > MAX_SESSION_BYTES) this.retire()
+    if (this.#isCurrent) this.#owner.onProgress(this)
+    else this.closeIfDone()
+    this.context.progressed()
   }
 
   protected onClosed(reason: string): void {
     for (const request of this.requests.values()) request.fail('broken', reason)
-    if (this.state === 'retired') return
-    if (this.window.confirmed < this.#messagesThrough) this.#owner.hasGap = true
-    this.#owner.onClosed(reason)
+    if (this.#isCurrent) this.#owner.onClosed(reason)
+  }
+
+  get #isCurrent(): boolean {
+    return this.#owner.link === this
   }
 
   readonly #onSent = (item: Outgoing): void => {
@@ -214,27 +217,20 @@ export class OutboundLink extends Link implements Carrier {
       this.requests.set(item.id, item)
       return
     }
-    this.#messagesThrough = this.window.sent + (this.#batch?.cost ?? 0)
-    this.#owner.owesGoodbye = true
+    this.#owner.ledger.onSent(item, this.window.sent + (this.#batch?.cost ?? 0))
   }
 
   #onHello(topics: number): void {
     this.#topicsAtHello = Math.min(topics, MAX_TOPICS)
-    if (this.state !== 'connecting' || this.#isWatching) return
+    if (this.#isWatching) return
     if (topics <= MAX_EAGER_TOPICS) this.watchTopics()
-    this.#open()
+    this.#owner.onOpen(this)
   }
 
   #onTopics(): void {
-    if (this.hasTopics || this.state === 'retiring') return
+    if (this.hasTopics) return
     this.hasTopics = true
     this.#owner.onTopics(this.#topics)
-    if (this.state === 'connecting') this.#open()
-  }
-
-  #open(): void {
-    this.state = 'open'
-    this.flushSoon()
     this.#owner.onOpen(this)
   }
 

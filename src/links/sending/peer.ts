@@ -1,41 +1,26 @@
 /**
- * Another process, as this one sends to it: its queue, its topics, and the link to it. The opposite
+ * Another process, as this one sends to it: its ledger, its topics, and the link to it. The opposite
  * direction has a separate link, so two processes that dial each other at once do not conflict.
- *
- *     idle --dial--> connecting --> open --retired--> reconnecting --> open
- *                        |   '--told to retry------------^   |
- *                        '--failed--> unreachable <--failed after the grace
- *
- * A broken link leads to `unreachable`, which dials with backoff. A failure of the member leads to `idle`.
+ * `peer-state.ts` has the diagram of its states.
  */
 import type { Member } from '../../mail/member.ts'
-import { backoffDelay } from '../../util/backoff.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
-import { SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
+import { type Greeting, SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import type { Dialer } from '../connection/dialer.ts'
-import { ANY_PROCESS, Outbox, type Outgoing } from '../connection/outbox.ts'
+import { ANY_PROCESS, type Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type { LinkInfo } from '../types.ts'
+import { Ledger } from './ledger.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
+import { afterFailure, attemptsOf, dialling, IDLE, type PeerState, withGrace } from './peer-state.ts'
 import { Request, removeRequests } from './request.ts'
 import { SilenceCheck } from './silence-check.ts'
-import { SkippedTopics } from './skipped-topics.ts'
 
-const MIN_RETRY_MS = 50
-const MAX_GRACE_RETRY_MS = 200
-const MAX_RETRY_MS = 5_000
-/** After a receiver has asked for a new link, failed dials do not fail requests for this long. */
-const RECONNECT_GRACE_MS = 2_000
 /** After a direct connection could not be opened, new links ask for none for 10 minutes. */
 const DIRECT_RETRY_MS = 600_000
 /** A frame for a process that was forgotten costs a new link. */
 const MAX_FORMER_PROCESSES = 16
-
-type PeerState =
-  | { readonly name: 'idle' | 'connecting' | 'open' }
-  | { readonly name: 'reconnecting'; readonly graceEndsAt: number }
-  | { readonly name: 'unreachable'; readonly error: string }
 
 /** The member that a peer belongs to. */
 export interface PeerGroup {
@@ -48,8 +33,6 @@ export interface PeerGroup {
   readonly isHolding: boolean
   /** Whether the topics are needed even while nothing is sent. */
   readonly isWatched: boolean
-  /** Whether the peer only queues frames for the processes of a share. */
-  isStaging(peer: Peer): boolean
   /** `from` has learned which processes the member has. */
   onProcesses(from: Peer, ids: readonly number[]): void
   /** `joinedAt`: the earliest time at which the peer's process can have joined. */
@@ -61,12 +44,7 @@ export interface PeerGroup {
 export class Peer implements LinkOwner {
   /** What an opener asks for: the ID of a process of a share, or else `SOLE_PROCESS`. */
   readonly receiverId: number
-  readonly outbox: Outbox
-  readonly skipped = new SkippedTopics()
-  hasGap = false
-  owesGoodbye = false
-  /** `unlisted`: the shared member lacks this process, which may return. `gone`: it has not returned. */
-  presence: 'listed' | 'unlisted' | 'gone' = 'listed'
+  readonly ledger: Ledger
   /** As the last open link has reported them. */
   topics: ReadonlySet<string> | undefined
   /** The ID of the process that the last open link has reached. 0 for a process of 0.4 without `share`. */
@@ -75,20 +53,15 @@ export class Peer implements LinkOwner {
   readonly #group: PeerGroup
   readonly #dialer: Dialer
   readonly #silence: SilenceCheck
-  #state: PeerState = { name: 'idle' }
-  #link: OutboundLink | undefined
+  #state = IDLE
+  #isListed = true
   /** Links that only wait for responses. */
   #retired: OutboundLink[] = []
   /** Broadcasts go only to subscribers, and requests to a process of a share that subscribes. */
   #needsTopics: boolean
-  /** The processes in a greeting that the handshake has yet to authenticate. */
-  #greeted: readonly number[] = []
   /** IDs that a link has shown not to be the member's process. */
   #formerProcesses: Set<number> | undefined
-  #dialledAt = 0
   #directRetryAt = 0
-  #retryAt = 0
-  #retries = 0
 
   constructor(context: LinkContext, dialer: Dialer, group: PeerGroup, receiverId: number) {
     this.#context = context
@@ -96,7 +69,7 @@ export class Peer implements LinkOwner {
     this.#group = group
     this.receiverId = this.processId = receiverId
     this.#needsTopics = receiverId !== SOLE_PROCESS
-    this.outbox = new Outbox(context.memory)
+    this.ledger = new Ledger(context)
     this.#silence = new SilenceCheck(context, {
       dial: (link) => {
         const { member } = group
@@ -111,172 +84,230 @@ export class Peer implements LinkOwner {
     return this.#state.name
   }
 
+  get link(): OutboundLink | undefined {
+    return this.#state.link
+  }
+
   get hasLink(): boolean {
-    return this.#link !== undefined || this.#retired.some(({ isClosed }) => !isClosed)
+    return this.link !== undefined || this.#retired.some(({ isClosed }) => !isClosed)
   }
 
-  /** Whether frames wait for a receiver that can be reached. */
-  get isSending(): boolean {
-    return this.state !== 'unreachable' && this.outbox.bytes > 0
+  /** Whether the link takes frames from the queue. */
+  get isOpen(): boolean {
+    return this.#state.name === 'open' || this.#state.name === 'finishing'
   }
 
-  /** Whether the receiver has read everything, or cannot be reached. */
-  get isFlushed(): boolean {
-    return this.state === 'unreachable' || (this.outbox.bytes === 0 && this.#link?.isDelivered !== false)
+  get isUnreachable(): boolean {
+    return attemptsOf(this.#state).error !== undefined
   }
 
-  /** Whether messages, or the report of their loss, have yet to be sent. */
-  get hasUnsentMessages(): boolean {
-    return this.hasGap || [...this.outbox].some((item) => !(item instanceof Request))
+  /** False if the shared member has answered that it lacks this process, which may still return. */
+  get isListed(): boolean {
+    return this.#isListed
+  }
+
+  /** Whether the process has left its share, and so takes no new frames. */
+  get isGone(): boolean {
+    if (this.#isListed) return false
+    return this.state === 'gone' || this.state === 'finishing' || this.state === 'retiring'
+  }
+
+  /** Whether the process may still read. One that has left does so until its link ends or falls silent. */
+  get mayReceive(): boolean {
+    if (this.#group.member !== undefined && !this.isGone) return true
+    return this.link === undefined ? this.#group.isHolding : !this.#silence.isSilent
+  }
+
+  /** Whether the receiver has confirmed all messages, and that it has no subscription to those that were skipped. */
+  get isSettled(): boolean {
+    const { ledger } = this
+    // A process of 0.4 answers no check.
+    const isChecked = ledger.skipped.isEmpty || (this.isOpen && !this.link?.supports('completeness'))
+    return isChecked && ledger.isConfirmed
   }
 
   /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
   publish(message: Outgoing, isFiltered = message.isBroadcast): Promise<void> | undefined {
-    const link = this.#link
+    const { link, ledger } = this
     if (isFiltered && !this.#group.isLocal) {
       this.#needsTopics = true
       link?.watchTopics()
     }
-    if (isFiltered && link?.state === 'open' && link.hasTopics && this.#skips(message)) return undefined
+    if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return undefined
     if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return undefined
-    if (this.presence === 'gone') this.hasGap = true
-    else if (this.outbox.hasRoomFor(message.topic)) this.outbox.push(message)
-    else {
-      this.#context.counters.add('links.messages.dropped')
-      if (!this.outbox.pushGap(message)) this.hasGap = true
-    }
+    if (this.isGone) return void ledger.miss()
+    ledger.queue(message)
     this.advance()
-    return this.outbox.room(message.topic)
+    return ledger.outbox.room(message.topic)
   }
 
   request(request: Request): void {
+    const { outbox } = this.ledger
     if (request.process !== ANY_PROCESS && !this.#mayBe(request.process)) return request.fail('not-alive')
-    if (!this.outbox.hasRoomFor(request.topic)) return request.fail('full')
-    request.outbox = this.outbox
-    this.outbox.push(request)
-    this.#retryAt = 0
-    this.advance()
-    if (this.#link?.state === 'connecting') this.#dialer.expedite(this.#link)
+    if (this.isGone) return request.fail('unreachable')
+    if (!outbox.hasRoomFor(request.topic)) return request.fail('full')
+    request.outbox = outbox
+    outbox.push(request)
+    this.retryNow()
+    if (this.#state.name === 'dialling') this.#dialer.expedite(this.#state.link)
   }
 
   /** The application relies on the topics. */
   watchTopics(): void {
-    this.#link?.watchTopics()
+    this.link?.watchTopics()
     this.#silence.onRelied()
     this.advance()
   }
 
   /** Sends what is queued, and dials if that needs a link. */
   advance(): void {
-    if (this.#link !== undefined) {
-      if (this.#link.state === 'open' && (this.outbox.bytes > 0 || this.hasGap)) this.#link.flushSoon()
+    const state = this.#state
+    if (state.link !== undefined) {
+      if (this.isOpen && this.ledger.hasUnsent) state.link.flushSoon()
       return
     }
-    if (this.#group.isStaging(this)) return
+    if (state.name === 'staging') return
     const { member, isHolding } = this.#group
-    if (this.presence === 'gone' || (member === undefined && !isHolding)) return this.#discard()
-    if (member === undefined || !this.#needsLink()) return
-    if (this.#context.environment.now() >= this.#retryAt) this.#dial(member)
-    else this.#context.wakeAt(this.#retryAt)
+    if (state.name === 'gone' || (member === undefined && !isHolding)) {
+      for (const request of this.ledger.discard()) request.fail(member ? 'unreachable' : 'not-alive')
+      return
+    }
+    // A sender to a shared member stays linked to learn of its processes.
+    const needsLink = this.ledger.needsLink || this.#group.isWatched || this.receiverId !== SOLE_PROCESS
+    if (member === undefined || !needsLink) return
+    const isEarly = state.name === 'waiting' && this.#context.environment.now() < state.retryAt
+    if (isEarly) this.#context.wakeAt(state.retryAt)
+    else this.#dial(member)
   }
 
-  sync(): void {
-    this.#link?.sync()
+  retryNow(): void {
+    if (this.#state.name === 'waiting') this.#state.retryAt = 0
+    this.advance()
+  }
+
+  /** Asks the receiver to confirm what the ledger has open. */
+  askToConfirm(): void {
+    const { link } = this
+    if (this.isOpen && link?.supports('completeness') && this.ledger.skipped.isUnchecked) link.checkTopics()
+    else link?.sync()
+  }
+
+  setListed(isListed: boolean): void {
+    this.#isListed = isListed
+    if (isListed && (this.state === 'gone' || this.state === 'staging')) this.#state = IDLE
+  }
+
+  /** The member is shared. This peer only queues its frames, until the topics of its processes are known. */
+  stage(): void {
+    const { link } = this
+    this.#unlink({ name: 'staging' })
+    link?.close('the member is shared')
   }
 
   /** Writes what the window allows, and tells the receiver whether messages remain. */
   sayGoodbye(): void {
-    this.#link?.flush()
-    this.#link?.sayGoodbye(this.hasUnsentMessages)
-  }
-
-  retire(): void {
-    this.#link?.retire()
+    this.link?.flush()
+    this.link?.sayGoodbye('shutdown')
   }
 
   /** Closes all links, and forgets what they have reported. */
   disconnect(reason: string): void {
-    for (const link of [...this.#retired, this.#link]) link?.close(reason)
-    this.#state = { name: 'idle' }
+    for (const link of [...this.#retired, this.link]) link?.close(reason)
+    if (this.state === 'waiting') this.#state = IDLE
     this.topics = undefined
-    this.#retryAt = this.#retries = 0
   }
 
   /** `processId` is the member's new process, if that is known. */
   onRestart(processId: number | undefined): void {
     const isOld = this.receiverId === SOLE_PROCESS && processId !== undefined && this.processId !== processId
-    const link = this.#link
-    // A link that has been connecting for a while has probably reached the old process, or nothing.
-    if (link?.state === 'connecting' && link.ticks > 0) link.retire()
-    else if (isOld && link?.state !== 'connecting') this.disconnect('the member has restarted')
+    const { name, link } = this.#state
+    // A link that has been dialling for a while has probably reached the old process, or nothing.
+    if (name === 'dialling' && link.ticks > 0) this.retire()
+    else if (isOld && name !== 'dialling') this.disconnect('the member has restarted')
     // A restarted host resets a connection as soon as it is used.
     else link?.ping()
     this.retryNow()
   }
 
-  retryNow(): void {
-    this.#retryAt = 0
-    this.advance()
-  }
-
   tick(): void {
-    const link = this.#link
-    this.outbox.tick(link?.rttMs)
+    const { name, link } = this.#state
+    this.ledger.outbox.tick(link?.rttMs)
     link?.tick()
     for (const retired of this.#retired) retired.tick()
     if (this.#retired.length > 0) this.#retired = this.#retired.filter(({ isClosed }) => !isClosed)
-    if (link?.state === 'connecting' && ++link.ticks > HANDSHAKE_TIMEOUT_TICKS)
-      link.close('the handshake timed out')
-    else link?.sync()
-    if (link === undefined || link !== this.#link || link.state === 'connecting') return
+    if (link === undefined || link !== this.link) return
+    if (name === 'dialling' && link.ticks > HANDSHAKE_TIMEOUT_TICKS) link.close('the handshake timed out')
+    else link.sync()
+    if (name === 'dialling') return
     const verdict = this.#silence.tick(link)
     if (verdict === 'dead') link.close('the connection has died')
     else if (verdict === 'unproven') link.checkTopics()
   }
 
   /** Queues the messages of another process of the member, since this one was not known in time. */
-  inherit(from: Peer): void {
-    this.hasGap ||= from.hasGap
-    for (const item of from.outbox)
+  inherit({ ledger }: Peer): void {
+    this.ledger.inheritLoss(ledger)
+    for (const item of ledger.outbox)
       if (!(item instanceof Request) && item.process === ANY_PROCESS) this.publish(item)
   }
 
+  /** Moves to a new link without losing anything. */
+  retire(): void {
+    const state = this.#state
+    if (state.name === 'dialling') this.#onRetired(state.link)
+    else if (state.name === 'open') this.#stopSending(state.link, false)
+  }
+
+  /** `isLast`: the receiver accepts no further link. One of 0.5 does not say so, but has left. */
+  onAskedToRetire(isLast: boolean): void {
+    const state = this.#state
+    if (!isLast && this.#group.member !== undefined) return this.retire()
+    if (state.name === 'dialling') state.isLast = true
+    else if (state.link !== undefined && !(state.name === 'retiring' && state.isLast)) {
+      this.#state = { name: 'finishing', link: state.link }
+      state.link.flushSoon()
+    }
+  }
+
   onAuthenticated({ hello }: OutboundLink): void {
-    this.#group.onProcesses(this, this.#greeted)
-    this.#greeted = []
-    if (hello.process !== ANY_PROCESS) this.#group.onHello(this, this.#dialledAt - hello.joinedForMs)
+    const state = this.#state
+    if (state.name !== 'dialling') return
+    this.#group.onProcesses(this, state.greeted)
+    if (hello.process !== ANY_PROCESS) this.#group.onHello(this, state.startedAt - hello.joinedForMs)
   }
 
   onOpen(link: OutboundLink): void {
-    this.#state = { name: 'open' }
-    this.#retries = 0
+    if (this.#state.name !== 'dialling') return
+    this.#state = { name: this.#state.isLast ? 'finishing' : 'open', link }
+    this.ledger.onLinkOpen()
+    link.flushSoon()
     if (this.receiverId === SOLE_PROCESS) this.#onProcess(link)
     this.#dialer.finished(link)
     this.#group.onOutcome()
   }
 
   onTopics(topics: ReadonlySet<string>): void {
+    const { outbox } = this.ledger
+    const wasGuessed = this.topics === undefined && this.receiverId !== SOLE_PROCESS
     this.topics = topics
     this.onOverdue(topics)
-    this.outbox.remove((item) => item.isBroadcast && this.#skips(item))
-    if (this.#link?.state === 'open') this.#group.onOutcome()
+    outbox.remove((item) => item.isBroadcast && this.#skips(item))
+    // These keys belong to another process. Sending them there now would let later frames overtake them.
+    if (wasGuessed)
+      for (const item of outbox.remove((item) => isKeyed(item) && !topics.has(item.topic)))
+        if (isKeyed(item)) item.fail('unreachable')
+    if (this.isOpen) this.#group.onOutcome()
   }
 
   onOverdue(topics: ReadonlySet<string> | undefined): void {
-    if (topics === undefined ? this.skipped.isEmpty : !this.skipped.includesAny(topics)) return
-    // One report covers all that was skipped until now.
-    this.skipped.clear()
-    this.hasGap = true
+    this.ledger.onOverdue(topics)
     this.advance()
   }
 
   onProcesses(ids: readonly number[]): void {
     this.#group.onProcesses(this, ids)
-    if (this.presence !== 'unlisted') return
-    // The process reports that it has left the member. It still responds to what is sent now.
-    this.presence = 'gone'
-    this.#link?.flush()
-    this.retire()
+    // The process reports that it has left the member. It still handles what was queued for it.
+    if (!this.#isListed) this.onAskedToRetire(true)
   }
 
   onOffer(link: OutboundLink, port: number, token: Uint8Array): void {
@@ -288,36 +319,35 @@ export class Peer implements LinkOwner {
       this.#dialer.directPort.dial(link, member.address, port, token, onFailed).catch(onFailed)
   }
 
-  onRetired(): void {
-    if (this.#link !== undefined) this.#retired.push(this.#link)
-    this.#startGrace()
-    this.#unlink()
-    this.advance()
+  onProgress(link: OutboundLink): void {
+    const state = this.#state
+    if (state.name === 'finishing' && !this.ledger.hasUnsent) this.#stopSending(link, true)
+    else if (state.name === 'retiring' && link.isDelivered) {
+      link.sayGoodbye(state.isLast ? 'last' : 'replaced')
+      this.#onRetired(link)
+    }
   }
 
   onClosed(reason: string): void {
     const { environment, counters } = this.#context
-    const now = environment.now()
-    const isInGrace = this.#state.name === 'reconnecting' && now < this.#state.graceEndsAt
-    this.#unlink()
-    if (this.#group.member === undefined || this.#group.isStaging(this)) {
-      this.#state = { name: 'idle' }
+    if (this.isGone || this.#group.member === undefined) {
+      this.#unlink(this.isGone ? { name: 'gone' } : IDLE)
       return this.advance()
     }
-    this.#retryAt =
-      now + backoffDelay(this.#retries++, MIN_RETRY_MS, isInGrace ? MAX_GRACE_RETRY_MS : MAX_RETRY_MS)
-    this.#context.wakeAt(this.#retryAt)
-    if (isInGrace) return
+    const wasUnreachable = this.isUnreachable
+    const waiting = afterFailure(this.#state, reason, environment.now())
+    this.#unlink(waiting)
+    this.#context.wakeAt(waiting.retryAt)
+    if (!this.isUnreachable) return
     counters.add('links.broken')
-    if (this.state !== 'unreachable') environment.probe(this.#group.name)
-    this.#state = { name: 'unreachable', error: reason }
-    if (this.presence === 'unlisted') this.presence = 'gone'
-    for (const request of removeRequests(this.outbox)) request.fail('unreachable', reason)
+    if (!wasUnreachable) environment.probe(this.#group.name)
+    if (!this.#isListed) this.#state = { name: 'gone' }
+    for (const request of removeRequests(this.ledger.outbox)) request.fail('unreachable', reason)
     this.#group.onOutcome()
   }
 
   describe(): LinkInfo[] {
-    const error = this.#state.name === 'unreachable' ? this.#state.error : undefined
+    const { error } = attemptsOf(this.#state)
     const info = (link: OutboundLink | undefined, state: LinkInfo['state']): LinkInfo => ({
       member: this.#group.name,
       direction: 'outbound',
@@ -326,38 +356,34 @@ export class Peer implements LinkOwner {
       path: link?.path ?? 'relayed',
       encrypted: link?.isEncrypted ?? false,
       topics: link?.topicCount ?? 0,
-      queuedBytes: link === this.#link ? this.outbox.bytes : 0,
+      queuedBytes: link === this.link ? this.ledger.outbox.bytes : 0,
       pending: link?.requests.size ?? 0,
       sentBytes: link?.sentBytes ?? 0,
       receivedBytes: link?.receivedBytes ?? 0,
       error: state === 'retrying' ? error : undefined,
     })
     const infos = this.#retired.filter(({ isClosed }) => !isClosed).map((link) => info(link, 'closing'))
-    const link = this.#link
-    if (error !== undefined && this.presence !== 'gone' && this.#group.member !== undefined)
-      infos.push(info(link, 'retrying'))
-    else if (link?.state === 'connecting' || link?.state === 'open') infos.push(info(link, link.state))
-    else if (link !== undefined) infos.push(info(link, 'closing'))
+    const { name, link } = this.#state
+    if (error !== undefined && this.#group.member !== undefined) infos.push(info(link, 'retrying'))
+    else if (link !== undefined)
+      infos.push(info(link, name === 'dialling' ? 'connecting' : name === 'open' ? name : 'closing'))
     return infos
-  }
-
-  /** A sender to a shared member stays linked to learn of its processes. */
-  #needsLink(): boolean {
-    if (this.outbox.bytes > 0 || this.hasGap || this.owesGoodbye || !this.skipped.isEmpty) return true
-    return this.#group.isWatched || this.receiverId !== SOLE_PROCESS
   }
 
   /** Whether a frame for a process may be queued. Only a new link can show that the member has restarted. */
   #mayBe(processId: number): boolean {
-    if (this.receiverId !== SOLE_PROCESS) return this.presence !== 'gone'
+    if (this.receiverId !== SOLE_PROCESS) return !this.isGone
     if (this.#formerProcesses?.has(processId)) return false
-    if (this.#link?.state === 'open' && processId !== this.processId) this.#link.retire()
+    if (!this.isOpen || processId === this.processId) return true
+    // A last link cannot make way for another one before its queue is sent.
+    if (this.state === 'finishing') return false
+    this.retire()
     return true
   }
 
   #onProcess({ hello: { process: processId }, hasTopics }: OutboundLink): void {
-    const others = this.outbox.remove((item) => item.process !== ANY_PROCESS && item.process !== processId)
-    for (const item of others) {
+    const { outbox } = this.ledger
+    for (const item of outbox.remove((item) => item.process !== ANY_PROCESS && item.process !== processId)) {
       this.#formerProcesses ??= new BoundedSet(MAX_FORMER_PROCESSES)
       this.#formerProcesses.add(item.process)
       if (item instanceof Request) item.fail('not-alive')
@@ -369,7 +395,7 @@ export class Peer implements LinkOwner {
 
   #skips({ topic }: Outgoing): boolean {
     if (this.#group.isLocal || this.topics?.has(topic)) return false
-    this.skipped.add(topic)
+    this.ledger.skipped.add(topic)
     this.#silence.onRelied()
     return true
   }
@@ -378,46 +404,51 @@ export class Peer implements LinkOwner {
     const { hasDirectPort, now } = this.#context.environment
     const takesOffer = hasDirectPort && !this.#group.isLocal && now() >= this.#directRetryAt
     const link = new OutboundLink(this.#context, this, takesOffer)
+    const hasSkipped = !this.ledger.skipped.isEmpty
+    this.#state = dialling(this.#state, link, now())
+    if (this.#needsTopics || this.#group.isWatched || hasSkipped) link.watchTopics()
+    if (hasSkipped) this.#silence.onRelied()
+    const onGreeting = (greeting: Greeting, isEncrypted: boolean) => this.#onGreeting(greeting, isEncrypted)
+    this.#dialer.dial({ link, member, process: this.receiverId, onGreeting })
+  }
+
+  #onGreeting({ isAccepted, processes }: Greeting, isEncrypted: boolean): void {
     const state = this.#state
-    this.#link = link
-    this.#greeted = []
-    this.#dialledAt = now()
-    const isGraceOver = state.name === 'reconnecting' && this.#dialledAt >= state.graceEndsAt
-    if (state.name === 'idle' || (isGraceOver && this.#retries === 0)) this.#state = { name: 'connecting' }
-    if (this.#needsTopics || this.#group.isWatched || !this.skipped.isEmpty) link.watchTopics()
-    if (!this.skipped.isEmpty) this.#silence.onRelied()
-    this.#dialer.dial({
-      link,
-      member,
-      process: this.receiverId,
-      onGreeting: ({ isAccepted, processes }, isEncrypted) => {
-        if (!isAccepted && this.state === 'connecting') this.#startGrace()
-        // No handshake follows a refusal, so its list is only a hint: see `Processes.onListed()`.
-        if (isAccepted && isEncrypted) this.#greeted = processes
-        else this.#group.onProcesses(this, processes)
-      },
-    })
+    if (state.name !== 'dialling') return
+    const { graceEndsAt, error } = state.attempts
+    if (isAccepted) this.ledger.onLinkAccepted()
+    if (!isAccepted && graceEndsAt === undefined && error === undefined)
+      state.attempts = withGrace(state.attempts, this.#context.environment.now())
+    // No handshake follows a refusal, so its list is only a hint: see `Processes.onListed()`.
+    if (isAccepted && isEncrypted) state.greeted = processes
+    else this.#group.onProcesses(this, processes)
   }
 
-  #startGrace(): void {
-    this.#state = { name: 'reconnecting', graceEndsAt: this.#context.environment.now() + RECONNECT_GRACE_MS }
+  #stopSending(link: OutboundLink, isLast: boolean): void {
+    this.#state = { name: 'retiring', link, isLast }
+    if (!this.ledger.skipped.isEmpty) link.checkTopics()
+    link.sync()
+    this.onProgress(link)
   }
 
-  #unlink(): void {
-    if (this.#link !== undefined) this.#dialer.finished(this.#link)
-    this.#link = undefined
+  /** The next link may start, since the receiver has read everything that this one has sent. */
+  #onRetired(link: OutboundLink): void {
+    const attempts = withGrace(attemptsOf(this.#state), this.#context.environment.now())
+    this.#retired.push(link)
+    this.#unlink(this.isGone ? { name: 'gone' } : { name: 'waiting', attempts, retryAt: 0 })
+    link.closeIfDone()
+    this.advance()
+  }
+
+  #unlink(next: PeerState): void {
+    const { link } = this
+    this.#state = next
     this.#silence.reset()
-    this.outbox.rewind()
+    this.ledger.onLinkEnded()
+    if (link !== undefined) this.#dialer.finished(link)
   }
+}
 
-  #discard(): void {
-    if (this.outbox.bytes === 0) return
-    for (const item of this.outbox.remove(() => true)) {
-      if (item instanceof Request) item.fail(this.#group.member === undefined ? 'not-alive' : 'unreachable')
-      else {
-        this.#context.counters.add('links.messages.dropped')
-        this.hasGap = true
-      }
-    }
-  }
+function isKeyed(item: Outgoing): item is Request {
+  return item instanceof Request && item.call.key !== undefined && item.process === ANY_PROCESS
 }

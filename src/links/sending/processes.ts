@@ -20,6 +20,10 @@ export class Processes {
   readonly #newPeer: (receiverId: number) => Peer
   #stagingTicks = 0
   #turn = 0
+  /** The processes in the latest list. */
+  #latestIds: readonly number[] = []
+  /** Processes that have attached since the first contact. They get keys once their topics are known. */
+  readonly #newcomers = new Set<Peer>()
 
   constructor(newPeer: (receiverId: number) => Peer) {
     this.#newPeer = newPeer
@@ -28,7 +32,7 @@ export class Processes {
 
   /** The peers of the processes that run, as far as this one knows. */
   get listed(): Peer[] {
-    return this.peers.filter(({ presence }) => presence === 'listed')
+    return this.peers.filter(({ isListed }) => isListed)
   }
 
   /** Adds the promises of long queues to `waits`. */
@@ -57,15 +61,17 @@ export class Processes {
   /** Lists can be outdated or wrong, so each only adds processes, and only `from` can be found missing. */
   onListed(from: Peer, ids: readonly number[]): void {
     if (ids.length === 0) return
+    this.#latestIds = ids
     if (this.staged !== undefined && ids.includes(SOLE_PROCESS)) {
       // The member is not shared after all, and its queue is still complete.
-      this.staged.presence = 'listed'
+      this.staged.setListed(true)
       this.staged = undefined
     }
     const isMissing = !ids.includes(from.receiverId)
-    if (isMissing) from.presence = 'unlisted'
+    if (isMissing) from.setListed(false)
     if (isMissing && from.receiverId === SOLE_PROCESS) {
       this.staged = from
+      from.stage()
       this.#stagingTicks = 0
     }
     const known = new Map(this.peers.map((peer) => [peer.receiverId, peer]))
@@ -75,28 +81,32 @@ export class Processes {
         peer = this.#add(id)
         if (peer === undefined) continue
         known.set(id, peer)
-        if (this.staged === undefined) peer.inherit(from)
+        if (this.staged === undefined) {
+          this.#newcomers.add(peer)
+          peer.inherit(from)
+        }
       }
-      peer.presence = 'listed'
+      peer.setListed(true)
       peer.advance()
     }
     // A process that has exited or attached again must not wait for the backoff of its peer.
-    for (const peer of this.listed)
-      if (from.state === 'open' || !ids.includes(peer.receiverId)) peer.retryNow()
+    for (const peer of this.listed) if (from.isOpen || !ids.includes(peer.receiverId)) peer.retryNow()
     if (isMissing && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
 
   /** A link has opened or failed. */
   onOutcome(): void {
-    const isKnown = ({ topics, state }: Peer) => topics !== undefined || state === 'unreachable'
+    for (const peer of this.#newcomers)
+      if (peer.topics !== undefined || peer.isGone) this.#newcomers.delete(peer)
+    const isKnown = ({ topics, isUnreachable }: Peer) => topics !== undefined || isUnreachable
     if (this.staged !== undefined && this.listed.every(isKnown)) this.distribute()
   }
 
   /** Without a process to dial, the list would never be corrected. The member is asked as at first. */
   restartIfAllGone(): void {
-    if (this.peers.some(({ presence }) => presence !== 'gone')) return
+    if (this.peers.some(({ isGone }) => !isGone)) return
     const peer = this.#newPeer(SOLE_PROCESS)
-    peer.hasGap = this.peers.some(({ hasGap }) => hasGap)
+    for (const { ledger } of this.peers) peer.ledger.inheritLoss(ledger)
     this.peers.push(peer)
     peer.advance()
   }
@@ -107,8 +117,8 @@ export class Processes {
     if (staged === undefined) return
     this.staged = undefined
     this.peers = this.peers.filter((peer) => peer !== staged)
-    for (const peer of this.peers) peer.hasGap ||= staged.hasGap
-    for (const item of staged.outbox.remove(() => true)) {
+    for (const peer of this.peers) peer.ledger.inheritLoss(staged.ledger)
+    for (const item of staged.ledger.outbox.remove(() => true)) {
       if (item instanceof Request) this.request(item)
       else this.publish(item, [])
     }
@@ -119,7 +129,7 @@ export class Processes {
     if (isOverdue && this.listed.some(({ topics }) => topics !== undefined)) this.distribute()
     for (const peer of this.peers) peer.tick()
     if (this.peers.length <= MAX_GONE_PEERS) return
-    const gone = this.peers.filter((peer) => peer.presence === 'gone' && !peer.hasLink)
+    const gone = this.peers.filter((peer) => peer.isGone && !peer.hasLink)
     if (gone.length > MAX_GONE_PEERS) this.peers = this.peers.filter((peer) => peer !== gone[0])
   }
 
@@ -134,40 +144,48 @@ export class Processes {
   #addressedBy({ process: id }: Outgoing): Peer[] {
     const known =
       this.peers.find(({ receiverId }) => receiverId === id) ??
-      this.peers.find(({ receiverId, presence }) => receiverId === SOLE_PROCESS && presence === 'listed')
+      this.peers.find(({ receiverId, isListed }) => receiverId === SOLE_PROCESS && isListed)
     if (known !== undefined) return [known]
     const peer = this.#add(id)
     if (peer === undefined) return []
-    peer.presence = 'unlisted'
+    peer.setListed(false)
     return [peer]
   }
 
   /** The frames for a process that the share lacks end here, unless the member is no longer shared. */
   #readdress(from: Peer, sole: Peer | undefined): void {
-    for (const item of from.outbox.remove(({ process: id }) => id !== ANY_PROCESS)) {
+    for (const item of from.ledger.outbox.remove(({ process: id }) => id !== ANY_PROCESS)) {
       if (!(item instanceof Request)) sole?.publish(item)
       else if (sole === undefined) item.fail('not-alive')
       else sole.request(item)
     }
   }
 
-  /** One of the most promising processes: by rendezvous hashing of the key, or round-robin. */
+  /** Round-robin among the most promising processes, or rendezvous hashing of the key. */
   #choose(request: Request): Peer {
+    const { key } = request.call
+    const isReachable = (peer: Peer) => !peer.isUnreachable
+    const isSubscribed = (peer: Peer) => subscribes(peer, request)
     const preferences = [
-      (peer: Peer) => peer.presence === 'listed',
+      (peer: Peer) => peer.isListed,
       (peer: Peer) => peer.topics?.has(request.topic) ?? true,
-      (peer: Peer) => peer.state !== 'unreachable',
-      (peer: Peer) => subscribes(peer, request),
+      // A key stays with its process for as long as that runs, also while it is blocked.
+      ...(key === undefined
+        ? [isReachable, isSubscribed]
+        : [
+            (peer: Peer) => isReachable(peer) || this.#latestIds.includes(peer.receiverId),
+            (peer: Peer) => isSubscribed(peer) || !this.#newcomers.has(peer),
+          ]),
     ]
     let candidates = this.peers
     for (const prefers of preferences) if (candidates.some(prefers)) candidates = candidates.filter(prefers)
-    if (request.call.key === undefined) return candidates[this.#turn++ % candidates.length]
-    const key = Buffer.from(request.call.key)
-    const scores = candidates.map(({ receiverId }) => hashOf(receiverId, key, 0, key.length))
+    if (key === undefined) return candidates[this.#turn++ % candidates.length]
+    const bytes = Buffer.from(key)
+    const scores = candidates.map(({ receiverId }) => hashOf(receiverId, bytes, 0, bytes.length))
     return candidates[scores.indexOf(Math.max(...scores))]
   }
 }
 
-function subscribes({ presence, topics }: Peer, { topic }: Outgoing): boolean {
-  return presence === 'listed' && topics?.has(topic) === true
+function subscribes({ isListed, topics }: Peer, { topic }: Outgoing): boolean {
+  return isListed && topics?.has(topic) === true
 }

@@ -36,6 +36,8 @@ export class Sender {
   readonly requests = new IdMap<Request>()
   /** The topics of add-ons that would discard the messages of their own process. */
   readonly remoteTopics = new Set<string>()
+  /** Set by each `publish()`. */
+  hasPublished = false
   readonly #context: LinkContext
   readonly #dialer: Dialer
   readonly #isSubscribed: (topic: string) => boolean
@@ -59,11 +61,9 @@ export class Sender {
     return [...this.#destinations.values()].flatMap(({ peers }) => peers)
   }
 
-  /** Whether a live process lacks messages, or the report of their loss. */
-  get hasUnsentMessages(): boolean {
-    return [...this.#destinations.values()].some(
-      ({ member, listedPeers }) => member !== undefined && listedPeers.some((peer) => peer.hasUnsentMessages),
-    )
+  /** The peers whose receivers can still confirm something, and have not. */
+  get unsettledPeers(): Peer[] {
+    return this.peers.filter((peer) => peer.mayReceive && !peer.isSettled)
   }
 
   get isActive(): boolean {
@@ -90,6 +90,7 @@ export class Sender {
     if (isBroadcast) this.#recent.add(topic, environment.now(), to, details?.selects)
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
+    this.hasPublished = true
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
       if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
         destination.publish(message, waits)
@@ -144,6 +145,11 @@ export class Sender {
     })
   }
 
+  /** Whether a subscriber may lack a message that was open at that time or later. */
+  mayLackSince(time: number): boolean {
+    return [...this.#destinations.values()].some((destination) => destination.mayLackSince(time))
+  }
+
   /** Tells all processes that messages of this member may be missing. */
   reportLoss(members: readonly Member[]): void {
     for (const destination of this.#routeTo(members)) destination.reportLoss()
@@ -196,9 +202,12 @@ export class Sender {
     }
   }
 
-  /** Writes what the windows allow, and closes all links. Pending requests reject with `error`. */
-  close(error: Error): void {
+  abortRequests(error: Error): void {
     for (const request of this.requests.values()) request.abort(error)
+  }
+
+  /** Writes what the windows allow, and closes all links. */
+  close(): void {
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
   }

@@ -61,6 +61,11 @@ export class SilenceCheck {
     this.#dialer = dialer
   }
 
+  /** Whether the link has owed a reply for 3 s. */
+  get isSilent(): boolean {
+    return this.#silentTicks >= SILENT_TICKS
+  }
+
   /** The link's topics were used. That sends nothing, but a dead link would report no new ones. */
   onRelied(): void {
     this.#ticksSinceRelied ??= 0
@@ -80,7 +85,7 @@ export class SilenceCheck {
     this.#receivedBytes = receivedBytes
     const trial = this.#trial
     if (trial === undefined) {
-      if (this.#silentTicks >= SILENT_TICKS) this.#startTrial()
+      if (this.isSilent) this.#startTrial()
       return false
     }
     trial.ticks += 1

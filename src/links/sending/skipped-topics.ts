@@ -13,9 +13,16 @@ export class SkippedTopics {
   /** The number of the first check that was started after each topic's last message. */
   readonly #checkOf = new Map<string | typeof BEFORE_FIRST_LINK, number>()
   #nextCheck = 1
+  #pendingCheck = 0
 
   get isEmpty(): boolean {
     return this.#checkOf.size === 0
+  }
+
+  /** Whether a topic was skipped after the last check was started, or that check was lost with its link. */
+  get isUnchecked(): boolean {
+    for (const check of this.#checkOf.values()) if (check > this.#pendingCheck) return true
+    return false
   }
 
   add(topic: string): void {
@@ -40,7 +47,12 @@ export class SkippedTopics {
 
   /** Returns the number of the check. */
   startCheck(): number {
+    this.#pendingCheck = this.#nextCheck
     return this.#nextCheck++
+  }
+
+  onLinkEnded(): void {
+    this.#pendingCheck = 0
   }
 
   onChecked(check: number): void {

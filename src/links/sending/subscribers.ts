@@ -142,10 +142,11 @@ export class SubscriberLists {
         continue
       }
       let isCurrent = listedPeers.length > 0
-      for (const { topics, processId, state } of listedPeers.sort((a, b) => a.processId - b.processId)) {
-        isCurrent &&= topics !== undefined && state !== 'unreachable'
-        if (topics?.has(topic))
-          (state === 'unreachable' ? others : reachable).push({ name, process: processId })
+      for (const { topics, processId, isUnreachable } of listedPeers.sort(
+        (a, b) => a.processId - b.processId,
+      )) {
+        isCurrent &&= topics !== undefined && !isUnreachable
+        if (topics?.has(topic)) (isUnreachable ? others : reachable).push({ name, process: processId })
       }
       if (!isCurrent) unreachable.push(name)
     }
@@ -158,7 +159,7 @@ export class SubscriberLists {
 function loadingUntil(destinations: readonly Destination[]): number {
   let until = 0
   for (const { listedPeers, watchedSince } of destinations) {
-    const isLoading = listedPeers.some(({ topics, state }) => topics === undefined && state !== 'unreachable')
+    const isLoading = listedPeers.some(({ topics, isUnreachable }) => topics === undefined && !isUnreachable)
     if (isLoading && watchedSince !== undefined) until = Math.max(until, watchedSince + TOPICS_TIMEOUT_MS)
   }
   return until

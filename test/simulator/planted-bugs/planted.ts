@@ -168,8 +168,8 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     trial: 'leaders',
   },
   'a broken link loses messages silently': {
-    source: 'src/links/sending/outbound-link.ts',
-    changes: [['this.window.confirmed < this.#messagesThrough', 'false']],
+    source: 'src/links/sending/ledger.ts',
+    changes: [['this.#messagesThrough > 0', 'false']],
     trial: 'links, breaks',
   },
   'a broken link leaves its requests pending': {
@@ -196,14 +196,14 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a drain does not wait for message handlers': {
     source: 'src/cluster/lifecycle.ts',
-    changes: [['links.handled() : links.finish()', 'Promise.resolve() : Promise.resolve()']],
+    changes: [['links.ending.handled() : links.ending.finishReceiving()', 'Promise.resolve() : Promise.resolve()']],
     trial: 'links, drain',
   },
   'a leave drops queued messages': {
     source: 'src/cluster/lifecycle.ts',
     changes: [
-      ['await links.flush()', 'await undefined'],
-      ['await links.sendQueued()', 'await undefined'],
+      ['await links.ending.flush()', 'await undefined'],
+      ['await links.ending.sendQueued()', 'await undefined'],
     ],
     trial: 'links, leave',
   },

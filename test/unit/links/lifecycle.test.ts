@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { OutboundLink } from '../../../src/links/sending/outbound-link.ts'
+import { Peer } from '../../../src/links/sending/peer.ts'
 import type { Reply } from '../../../src/links/types.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
 import { KEY, NEW_KEY, never, numbers, pair, resultOf, tally, WITH_KEY } from './scene.ts'
@@ -9,12 +9,12 @@ test('flushes until the receivers have read everything, for a second at most', a
   const { world, a, b } = await pair()
   b.record('news')
   for (const text of numbers(2_000)) void a.publish('news', text.padEnd(1_000), 'b')
-  await world.outcome(a.links.flush(), 100)
+  await world.outcome(a.links.ending.flush(), 100)
   assert.equal(b.log.length, 2_000)
   b.block()
   void a.publish('news', 'unread')
   const from = world.now
-  await world.outcome(a.links.flush())
+  await world.outcome(a.links.ending.flush())
   assert.equal(world.now - from, 1_000)
 })
 
@@ -30,8 +30,8 @@ test('finishes under load without a request that may have run and has no respons
   const requests: Promise<Reply>[] = []
   for (let i = 0; i < 300; i++) world.schedule.at(world.now + i, () => requests.push(a.request('b', 'work')))
   await world.run(100)
-  await world.outcome(b.links.handled(), 30)
-  await world.outcome(b.links.finish(), 50)
+  await world.outcome(b.links.ending.handled(), 30)
+  await world.outcome(b.links.ending.finishReceiving(), 50)
   await b.links.close(new Error())
   b.kill()
   await world.run(300)
@@ -158,7 +158,7 @@ test('takes no new work from a link 30 s after the removal of its key, whatever 
   await world.outcome(b.record('news').ready)
   const report = a.request('b', 'report', '', { timeout: 200_000 })
   await world.run(100)
-  t.mock.method(OutboundLink.prototype, 'retire', () => undefined)
+  t.mock.method(Peer.prototype, 'retire', () => undefined)
   b.host.setKeys(NEW_KEY)
   await world.run(29_000)
   assert.equal(await result(a.request('b', 'echo', 'in time')), 'in time')
@@ -339,7 +339,7 @@ test('moves the requests of a process that drains to the others', async () => {
   for (let i = 0; i < 200; i++) world.schedule.at(i, () => requests.push(who()))
   await world.run(50)
   processes[0].leave()
-  await world.outcome(processes[0].links.finish(), 50)
+  await world.outcome(processes[0].links.ending.finishReceiving(), 50)
   processes[0].kill()
   await world.run(200)
   assert.deepEqual(Object.keys(await tally(world, requests)), ['0', '1'])
@@ -392,7 +392,10 @@ test('learns at once that a process which was not attached for long has returned
       type: 'link-share',
       processes: processes.map((one) => (absent.includes(one.id) ? { ...one, slot: undefined } : one)),
     })
-  const states = () => a.links.sender.destination('b').listedPeers.map(({ state }) => state)
+  const states = () =>
+    a.links.sender
+      .destination('b')
+      .listedPeers.map((peer) => (peer.isUnreachable ? 'unreachable' : peer.state))
   share([returning.id, exiting.id])
   await world.run(20_000)
   assert.deepEqual(states(), ['open', 'unreachable', 'unreachable'])

@@ -126,7 +126,7 @@ test('sends all queued messages to a slow subscriber before it has finished', as
   let handled = 0
   await world.outcome(b.subscribe('rows', () => world.sleep(2_000).then(() => handled++)).ready)
   for (let i = 0; i < 8_000; i++) void a.publish('rows', 'x'.repeat(1_000))
-  await world.outcome(a.links.finish())
+  await world.outcome(a.links.ending.finishSending())
   await a.links.close(new Error())
   await world.run(60_000)
   assert.deepEqual([handled, b.log], [8_000, []])
@@ -211,10 +211,21 @@ test('finds messages unsent while a live member cannot be reached', async () => 
   b.host.stop()
   await world.run(100)
   void a.publish('news', 'queued')
-  await world.outcome(a.links.finish())
-  assert.equal(a.links.sender.hasUnsentMessages, true)
+  const { ending } = a.links
+  let isOver = false
+  void ending.finishSending().then(() => (isOver = true))
+  await world.run(20_000)
+  assert.deepEqual(
+    [isOver, ending.waitsOnlyForUnreachable, ending.mayLackSince(world.now)],
+    [false, true, true],
+  )
+  const failedAt = world.now
   world.list('b', 'failed')
-  assert.equal(a.links.sender.hasUnsentMessages, false)
+  await world.run(100)
+  assert.deepEqual(
+    [isOver, ending.mayLackSince(failedAt), ending.mayLackSince(world.now)],
+    [true, true, false],
+  )
 })
 
 test('replaces the link when only the port of a member changes', async () => {

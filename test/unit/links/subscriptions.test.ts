@@ -76,7 +76,7 @@ test('answers the request of a closed subscription, waits for it, and then holds
   const request = a.request('b', 'slow')
   await world.run(100)
   subscription.close()
-  const waits = [b.links.handled(), b.links.finish()]
+  const waits = [b.links.ending.handled(), b.links.ending.finishReceiving()]
   await world.outcome(Promise.race(waits))
   assert.ok(world.now > 3_000)
   await world.outcome(Promise.all(waits))

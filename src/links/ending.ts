@@ -1,0 +1,155 @@
+/**
+ * What `leave()`, `drain()` and `shutdown()` wait for. The ledgers of the peers say what is unconfirmed
+ * or lost, and the receiver what may still arrive.
+ */
+import type { LinkContext } from './context.ts'
+import type { Receiver } from './receiving/receiver.ts'
+import type { Sender } from './sending/sender.ts'
+
+/** How long a leave sends queued messages to receivers that make progress. */
+const SEND_TIMEOUT_MS = 10_000
+/** How long a leave or a shutdown waits for receivers to confirm, and a drain for idle links to close. */
+const FLUSH_TIMEOUT_MS = 1_000
+const POLL_INTERVAL_MS = 5
+const NEVER = Number.POSITIVE_INFINITY
+
+export class Ending {
+  readonly #context: LinkContext
+  readonly #sender: Sender
+  readonly #receiver: Receiver
+  /** The conditions that `#settle()` waits for. */
+  readonly #checks = new Set<() => void>()
+  #isClosed = false
+
+  constructor(context: LinkContext, sender: Sender, receiver: Receiver) {
+    this.#context = context
+    this.#sender = sender
+    this.#receiver = receiver
+  }
+
+  /** Whether all that remains are messages for live members that cannot be reached. */
+  get waitsOnlyForUnreachable(): boolean {
+    const peers = this.#sender.unsettledPeers
+    return peers.length > 0 && peers.every((peer) => peer.isUnreachable) && this.#receiver.isFinished
+  }
+
+  /** Whether a message from or to this process may be missing, of those that were open at that time or later. */
+  mayLackSince(time: number): boolean {
+    return this.#sender.mayLackSince(time) || this.#receiver.inbox.lastGapAt >= time
+  }
+
+  /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */
+  sendQueued(): Promise<void> {
+    const isDone = () =>
+      !this.#sender.peers.some(({ isUnreachable, ledger }) => !isUnreachable && ledger.outbox.isMoving)
+    return this.#until(isDone, SEND_TIMEOUT_MS)
+  }
+
+  /** Resolves when the receivers that can be reached have read all messages, requests and responses, or after a second. */
+  async flush(): Promise<void> {
+    await this.#settle(() => {
+      const inbound = [...this.#receiver.links]
+      const peers = this.#sender.peers.filter((peer) => peer.mayReceive && !peer.isUnreachable)
+      for (const link of inbound) link.sync()
+      for (const peer of peers) peer.askToConfirm()
+      return (
+        inbound.every((link) => link.responses.bytes === 0 && link.isDelivered) &&
+        peers.every(
+          ({ isSettled, ledger, link, state }) =>
+            isSettled && !ledger.hasUnsent && link?.isDelivered !== false && state !== 'dialling',
+        )
+      )
+    })
+  }
+
+  /** Resolves when the handlers are done with all that has arrived until now. */
+  handled(): Promise<void> {
+    const { calls } = this.#receiver.inbox
+    return this.#until(() => {
+      while (calls.at(-1)?.isDone) calls.pop()
+      return calls.length === 0
+    })
+  }
+
+  /**
+   * Stops taking work. Peers are asked to send what they have queued, and to close their links after
+   * the last response. Resolves when all of it is handled and the responses are read, however
+   * slowly: the drain's deadline ends the wait.
+   */
+  async finishReceiving(): Promise<void> {
+    const receiver = this.#receiver
+    const finishLinks = (isDone: () => boolean) => () => {
+      receiver.finishLinks()
+      return isDone()
+    }
+    receiver.stopAccepting()
+    await this.#until(
+      finishLinks(() => receiver.relayedLinks === 0),
+      FLUSH_TIMEOUT_MS,
+    )
+    await this.#until(finishLinks(() => receiver.isFinished))
+    receiver.concludeDoubts()
+  }
+
+  /**
+   * Resolves when the receivers have confirmed what was published until now, however slowly. What is
+   * published meanwhile gets one more second, since the application may never stop.
+   */
+  async finishSending(): Promise<void> {
+    const sender = this.#sender
+    await this.#until(
+      () =>
+        this.#receiver.inbox.isIdle &&
+        !sender.peers.some(
+          ({ mayReceive, ledger }) => mayReceive && (ledger.hasUnsent || ledger.hasUnsentMessages),
+        ),
+    )
+    const awaited = sender.unsettledPeers.map((peer) => ({ peer, isRead: peer.link?.checkpoint() }))
+    await this.#until(() => {
+      for (const { peer } of awaited) peer.askToConfirm()
+      return awaited.every(({ peer, isRead }) => isRead?.() || peer.isSettled || !peer.mayReceive)
+    })
+    await this.settleMessages()
+  }
+
+  /** Resolves when all messages are confirmed, or after a second. */
+  settleMessages(): Promise<void> {
+    return this.#settle(() => {
+      const peers = this.#sender.unsettledPeers
+      for (const peer of peers) peer.askToConfirm()
+      return peers.length === 0
+    })
+  }
+
+  onProgress(): void {
+    if (this.#checks.size > 0) for (const check of this.#checks) check()
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  /** Also checks at each write and confirmation, since a steady publisher can have a message in flight at every poll. */
+  async #settle(isMet: () => boolean): Promise<void> {
+    let hasMet = false
+    let check = (): void => undefined
+    const met = new Promise<void>((resolve) => {
+      check = () => {
+        hasMet ||= isMet()
+        if (hasMet) resolve()
+      }
+    })
+    this.#checks.add(check)
+    await Promise.race([met, this.#until(() => hasMet || isMet(), FLUSH_TIMEOUT_MS)])
+    this.#checks.delete(check)
+    this.#sender.hasPublished = false
+  }
+
+  /** Polling keeps these rare waits out of the path of each message. */
+  async #until(isMet: () => boolean, timeout = NEVER): Promise<void> {
+    const { environment } = this.#context
+    const deadline = environment.now() + timeout
+    while (!this.#isClosed && !isMet() && environment.now() < deadline)
+      await new Promise<void>((resolve) => environment.timer(POLL_INTERVAL_MS, resolve))
+  }
+}

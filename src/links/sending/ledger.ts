@@ -1,0 +1,169 @@
+/**
+ * What has become of the messages for one process. Only this record decides that a message is lost,
+ * and what the receiver is told. Goodbyes, `leave()` and `drain()` ask nothing else.
+ *
+ *     published --> queued --sent--> unconfirmed --credit--> delivered
+ *        |  |         | discarded       | the link breaks
+ *        |  |         v                 v
+ *        |  '-full--> lost <------------'      lost --`gap` is confirmed--> reported
+ *        |             ^ ^
+ *        |--> skipped -' |     a subscription was on its way; else a check forgets the message
+ *        '--> missed ----'     the process was away, and has returned
+ */
+import { Outbox, type Outgoing } from '../connection/outbox.ts'
+import type { LinkContext } from '../context.ts'
+import { FRAME } from '../frames/protocol.ts'
+import { Request } from './request.ts'
+import { SkippedTopics } from './skipped-topics.ts'
+
+const LONG_AGO = Number.NEGATIVE_INFINITY
+
+export type Statement = typeof FRAME.gap | typeof FRAME.complete
+
+export class Ledger {
+  /** Requests wait here too, so that they keep their order among the messages. They report their own failure. */
+  readonly outbox: Outbox
+  readonly skipped = new SkippedTopics()
+  readonly #context: LinkContext
+  /** Positions in the window of the current link, after the last message or report. 0 once confirmed. */
+  #messagesThrough = 0
+  #reportThrough = 0
+  #hasLost = false
+  #hasMissed = false
+  /** The receiver has had messages since the last statement, and doubts a link that ends without one. */
+  #owesGoodbye = false
+  /** The previous link has ended without a goodbye, so the current one starts with a statement. */
+  #owesOpening = false
+  #isOpening = false
+  #lostAt = LONG_AGO
+  #reportedAt = LONG_AGO
+
+  constructor(context: LinkContext) {
+    this.#context = context
+    this.outbox = new Outbox(context.memory)
+  }
+
+  /** Whether frames wait for the current link. */
+  get hasUnsent(): boolean {
+    return this.outbox.bytes > 0 || this.#hasLost
+  }
+
+  /** Whether messages, or the report of their loss, wait for any link. */
+  get hasUnsentMessages(): boolean {
+    if (this.#hasLost || this.#hasMissed) return true
+    for (const item of this.outbox) if (!(item instanceof Request)) return true
+    return false
+  }
+
+  /** Whether the receiver has confirmed every message, or the report of its loss. */
+  get isConfirmed(): boolean {
+    return this.#messagesThrough === 0 && !this.hasUnsentMessages
+  }
+
+  /** Whether there is something to send, to state or to check. */
+  get needsLink(): boolean {
+    return this.hasUnsent || this.#hasMissed || this.#owesGoodbye || this.#isOpening || !this.skipped.isEmpty
+  }
+
+  /** Whether a message was lost at that time or later. Missed messages count once their process is back. */
+  hasLostSince(time: number): boolean {
+    return Math.max(this.#lostAt, this.#reportedAt) >= time
+  }
+
+  /** A full queue loses the message. */
+  queue(message: Outgoing): void {
+    if (this.outbox.hasRoomFor(message.topic)) return this.outbox.push(message)
+    this.#context.counters.add('links.messages.dropped')
+    if (this.outbox.pushGap(message)) this.#lostAt = this.#context.environment.now()
+    else this.lose()
+  }
+
+  /** The process has failed or left, but may return. */
+  miss(): void {
+    this.#hasMissed = true
+  }
+
+  lose(): void {
+    this.#hasLost = true
+    this.#lostAt = this.#context.environment.now()
+  }
+
+  /** No link will carry what is queued. Returns the requests. */
+  discard(): Request[] {
+    if (this.outbox.bytes === 0) return []
+    const items = this.outbox.remove(() => true)
+    const requests = items.filter((item) => item instanceof Request)
+    if (requests.length === items.length) return requests
+    this.#context.counters.add('links.messages.dropped', items.length - requests.length)
+    this.lose()
+    return requests
+  }
+
+  /** This process gets the messages of another one, and so must learn what that one lacks. */
+  inheritLoss(from: Ledger): void {
+    this.#hasLost ||= from.#hasLost
+    this.#hasMissed ||= from.#hasMissed
+    this.#lostAt = Math.max(this.#lostAt, from.#lostAt)
+  }
+
+  /** A subscription became ready before this process knew of it: one of `topics`, or any. */
+  onOverdue(topics: ReadonlySet<string> | undefined): void {
+    if (topics === undefined ? this.skipped.isEmpty : !this.skipped.includesAny(topics)) return
+    // One report covers all that was skipped until now.
+    this.skipped.clear()
+    this.lose()
+  }
+
+  /** The receiver has accepted a link, and doubts it if it ends before it is open. */
+  onLinkAccepted(): void {
+    this.#isOpening = true
+  }
+
+  onLinkOpen(): void {
+    this.#isOpening = false
+    this.#owesOpening = this.#owesGoodbye
+    if (this.#hasMissed) this.lose()
+    this.#hasMissed = false
+  }
+
+  /** The frame that must precede the next messages, if any. It would end at the position `through`. */
+  takeStatement(through: number): Statement | undefined {
+    const statement = this.#hasLost ? FRAME.gap : this.#owesOpening ? FRAME.complete : undefined
+    if (this.#hasLost) this.#messagesThrough = this.#reportThrough = through
+    this.#hasLost = this.#owesOpening = false
+    return statement
+  }
+
+  onSent({ frame }: Outgoing, through: number): void {
+    this.#messagesThrough = through
+    this.#owesGoodbye = true
+    if (frame[0] === FRAME.gap) this.#reportThrough = through
+  }
+
+  onConfirmed(through: number): void {
+    this.outbox.onCredit()
+    if (through >= this.#messagesThrough) this.#messagesThrough = 0
+    if (this.#reportThrough === 0 || through < this.#reportThrough) return
+    this.#reportThrough = 0
+    this.#reportedAt = this.#context.environment.now()
+  }
+
+  /**
+   * The last frame of a link, if it needs one. It covers what is queued only if this process ends.
+   * `replaced`: the next link reports a loss. `last`: the receiver accepts no further link.
+   */
+  takeGoodbye(end: 'replaced' | 'last' | 'shutdown'): Statement | undefined {
+    const hasGap = end === 'shutdown' ? this.hasUnsentMessages : this.#hasLost
+    if (hasGap && end === 'replaced') return undefined
+    const goodbye = hasGap ? FRAME.gap : this.#owesGoodbye ? FRAME.complete : undefined
+    this.#owesGoodbye = false
+    return goodbye
+  }
+
+  onLinkEnded(): void {
+    if (this.#messagesThrough > 0) this.lose()
+    this.#messagesThrough = this.#reportThrough = 0
+    this.skipped.onLinkEnded()
+    this.outbox.rewind()
+  }
+}

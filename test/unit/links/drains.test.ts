@@ -1,0 +1,205 @@
+/** The end of a process: what it waits for, and when it says that something may be missing. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { InboundLink } from '../../../src/links/receiving/inbound-link.ts'
+import { Peer } from '../../../src/links/sending/peer.ts'
+import { type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
+import { numbers, pair, resultOf, WITH_KEY } from './scene.ts'
+
+/** The steps of `drain()` after the leave. */
+async function drain({ links: { ending }, host: { world } }: LinkProcess, deadlineMs = 60_000) {
+  const startedAt = world.now
+  let how = 'deadline'
+  world.microtasks = 32
+  void (async () => {
+    await ending.finishReceiving()
+    await ending.finishSending()
+    how = ending.mayLackSince(startedAt) ? 'undelivered' : 'done'
+  })()
+  await world.run(deadlineMs, () => how !== 'deadline')
+  return how
+}
+
+/** Senders retire at once, and drop their queue, as those of 0.5 do. */
+function imitateOlderSenders(t: TestContext): void {
+  const { supports } = InboundLink.prototype
+  t.mock.method(Peer.prototype, 'onAskedToRetire', Peer.prototype.retire)
+  InboundLink.prototype.supports = function (feature) {
+    return feature !== 'lastLink' && supports.call(this, feature)
+  }
+  t.after(() => Reflect.deleteProperty(InboundLink.prototype, 'supports'))
+}
+
+for (const sender of ['that has seen the leave', 'that has not seen the leave', 'of 0.5']) {
+  test(`handles the whole queue of a publisher ${sender}`, async (t) => {
+    if (sender === 'of 0.5') imitateOlderSenders(t)
+    const { world, a, b } = await pair()
+    let handled = 0
+    await world.outcome(b.subscribe('jobs', () => world.sleep(1_500).then(() => handled++)).ready)
+    for (let i = 0; i < 6_000; i++) void a.publish('jobs', 'x'.repeat(1_000))
+    await world.run(1_000)
+    if (sender !== 'that has not seen the leave') world.list('b', 'left')
+    assert.deepEqual([await drain(b), handled, b.log, world.openConnections], ['done', 6_000, [], []])
+  })
+}
+
+test('handles the whole queue in a process that leaves its share, while the publisher goes on', async () => {
+  const world = new LinkWorld()
+  const [a, leaving] = [world.add('a'), world.add('web', { share: 'web' })]
+  const staying = leaving.host.attach()
+  let handled = 0
+  leaving.subscribe('jobs', () => world.sleep(1_500).then(() => handled++))
+  staying.record('jobs')
+  for (let i = 0; i < 4_000; i++) void a.publish('jobs', 'x'.repeat(1_000))
+  await world.run(1_000)
+  leaving.leave()
+  for (let i = 1; i <= 100; i++) world.schedule.at(world.now + 10 * i, () => a.publish('jobs', 'later'))
+  assert.deepEqual([await drain(leaving), handled, leaving.log], ['done', 4_000, []])
+  assert.equal(staying.log.length, 4_100)
+})
+
+test('handles the messages of a publisher whose link is still opening', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a', WITH_KEY), world.add('b', WITH_KEY)]
+  b.record('news')
+  void a.publish('news', 'first')
+  await world.run(100, () => b.links.describe().length > 0)
+  a.block()
+  world.schedule.at(world.now + 5_000, () => a.unblock())
+  assert.deepEqual([await drain(b), b.log], ['done', ['first']])
+})
+
+test('waits for a blocked publisher, but not for a blocked caller that has its responses', async () => {
+  const { world, a, b } = await pair()
+  await world.run(15_000)
+  a.block()
+  assert.equal(await drain(b, 1_100), 'done')
+  const other = await pair()
+  other.b.record('news')
+  void other.a.publish('news', 'first', 'b')
+  await other.world.run(100)
+  void other.a.publish('news', 'queued', 'b')
+  other.a.block()
+  assert.equal(await drain(other.b, 10_000), 'deadline')
+})
+
+test('says undelivered in a subscriber whose publisher is killed during the drain', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  void a.publish('news', 'first')
+  await world.run(100)
+  void a.publish('news', 'never sent')
+  a.kill()
+  assert.deepEqual([await drain(b), b.log], ['undelivered', ['first', 'lost']])
+})
+
+test('waits until a blocked subscriber has confirmed', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  b.block()
+  void a.publish('news', 'last')
+  world.schedule.at(world.now + 8_000, () => b.unblock())
+  assert.deepEqual([await drain(a), b.log], ['done', ['last']])
+})
+
+test('waits until a subscriber can be reached again', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  b.host.stop()
+  await world.run(100)
+  void a.publish('news', 'last')
+  world.schedule.at(world.now + 4_000, () => b.host.start())
+  assert.deepEqual([await drain(a), b.log], ['done', ['last']])
+})
+
+test('says undelivered if a link loses messages, although the loss is reported in time', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  world.connections[0].isDropped = true
+  void a.publish('news', 'dropped')
+  assert.deepEqual([await drain(a), b.log], ['undelivered', ['lost']])
+})
+
+test('says undelivered if a message was skipped because the connection hid a subscription', async () => {
+  const { world, a, b } = await pair()
+  await world.run(1_000)
+  world.connections[0].other.isDropped = true
+  await world.outcome(b.record('news').ready)
+  void a.publish('news', 'skipped')
+  assert.deepEqual([await drain(a), b.log], ['undelivered', ['lost']])
+})
+
+test('says done after an earlier loss that was reported, and beside a member that failed earlier', async () => {
+  const { world, a, b } = await pair()
+  world.add('c')
+  world.list('c', 'failed')
+  await world.outcome(b.record('news').ready)
+  world.connections[0].isDropped = true
+  void a.publish('news', 'dropped')
+  await world.run(20_000)
+  void a.publish('news', 'last')
+  assert.deepEqual([await drain(a), b.log], ['done', ['lost', 'last']])
+})
+
+for (const [intervalMs, expected] of [
+  [5, 'done'],
+  [1, 'undelivered'],
+] as const) {
+  test(`ends with ${expected} if the application goes on publishing every ${intervalMs} ms`, async () => {
+    const { world, a, b } = await pair()
+    await world.outcome(b.record('news').ready)
+    world.delay = 2
+    const texts = numbers(2_000)
+    for (const [i, text] of texts.entries())
+      world.schedule.at(world.now + i * intervalMs, () => a.publish('news', text))
+    await world.run(101)
+    const how = await drain(a, 1_100)
+    const published = a.stats['links.messages.published']
+    assert.deepEqual([how, b.log.length === published], [expected, expected === 'done'])
+  })
+}
+
+for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': WITH_KEY })) {
+  test(`reports a publisher that has left before its first link opened, ${name}`, async () => {
+    const world = new LinkWorld()
+    const [a, b] = [world.add('a', options), world.add('b', options)]
+    b.record('news')
+    b.block()
+    void a.publish('news', 'never sent')
+    await world.run(1_000)
+    world.list('a', 'left')
+    await a.links.close(new Error())
+    await world.run(1_000)
+    b.unblock()
+    await world.run(5_000)
+    assert.deepEqual(b.log, ['lost'])
+  })
+}
+
+test('reports a process that has left its share before its first link opened', async () => {
+  const world = new LinkWorld()
+  const [leaving, b] = [world.add('web', { share: 'web' }), world.add('b')]
+  leaving.host.attach()
+  b.record('news')
+  b.block()
+  void leaving.publish('news', 'never sent')
+  await world.run(1_000)
+  leaving.leave()
+  await leaving.links.close(new Error())
+  await world.run(1_000)
+  b.unblock()
+  await world.run(10_000)
+  assert.deepEqual(b.log, ['lost'])
+})
+
+test('reports nothing if a caller that stays has given up an unopened link', async () => {
+  const world = new LinkWorld()
+  const [a, b] = [world.add('a'), world.add('b')]
+  b.record('news')
+  b.block()
+  assert.equal(resultOf(await world.outcome(a.request('b', 'news'))), 'timeout')
+  await world.run(60_000)
+  b.unblock()
+  await world.run(10_000)
+  assert.deepEqual(b.log, [])
+})
