@@ -34,7 +34,7 @@ const functions = {
 
   counts: () => counts,
 
-  subscribe: (topic: string) => cluster.subscribe(topic, () => topic).ready,
+  subscribe: (topic: string, response: string = topic) => cluster.subscribe(topic, () => response).ready,
 
   async publishAndCrash(topic: string): Promise<void> {
     await cluster.publish(topic, 'last')
