@@ -1,7 +1,9 @@
 /** Requests and messages that reach a member while its `Cluster.create()` is still running. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Cluster, type ClusterOptions, MemoryNetwork } from 'folkmoot'
+import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
 import { SlowStart } from '../helpers/slow-start.ts'
@@ -46,15 +48,43 @@ async function restarting(t: TestContext, setup: Setup): Promise<{ caller: Clust
 for (const [name, setupOf] of Object.entries(SETUPS)) {
   test(`handles what arrives during create() with ${name}`, async (t) => {
     const { caller, start } = await restarting(t, setupOf(t))
-    const published = caller.publish('news', LARGE, { name: 'server' })
     const response = caller.request('server', 'echo', 'early', IN_TIME)
-    await start.received('link-data')
+    await eventually('the first bytes of the link', () => start.has('link-data'), { every: 5 })
+    const published = caller.publish('news', LARGE, { name: 'server' })
+    // A link writes in the turn after its input.
+    await nextTurn()
     const server = await start.finish()
     const news: string[] = []
     server.subscribe('news', (message) => void news.push(message.text()))
     server.subscribe('echo', (message) => message.text())
     assert.equal((await response).text(), 'early')
     await published
+    await eventually('the message', () => news.length > 0)
     assert.deepEqual(news, [LARGE])
   })
 }
+
+test('handles what arrives during create() in a process that attaches to a share', async (t) => {
+  const options = {
+    ...LOAD_TOLERANT,
+    nodeName: 'server',
+    bind: '127.0.0.1:0',
+    threads: 'one',
+    share: folderOf(t),
+  } as const
+  const caller = await tolerantMember(t, { nodeName: 'caller' })
+  const host = await tolerantMember(t, options)
+  await caller.join([addressOf(host)])
+  host.subscribe('echo', () => 'host')
+  await caller.request('server', 'echo', '', IN_TIME)
+  const start = new SlowStart(t, options)
+  let last = 0
+  await eventually('a link to the new process', async () => {
+    await caller.publish('news', `${++last}`, { name: 'server' })
+    return start.has('link-data')
+  })
+  const attached = await start.finish()
+  const news: string[] = []
+  attached.subscribe('news', (message) => void news.push(message.text()))
+  await eventually('the last message', () => news.includes(`${last}`), { within: IN_TIME.timeout })
+})

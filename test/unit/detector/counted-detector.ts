@@ -52,7 +52,10 @@ createHook({
   },
 }).enable()
 
-body.begin({ name: 'counted', ip: '127.0.0.1', port: bound.port, bindPort: bound.port })
+body.receive({
+  type: 'begin',
+  self: { name: 'counted', ip: '127.0.0.1', port: bound.port, bindPort: bound.port },
+})
 const pack = new ByteBuffer()
 for (const row of [1, 2, 3]) {
   addPeerUpdate(pack, {

@@ -15,7 +15,7 @@ function calls() {
     async () => undefined,
     () => status,
   )
-  client.actors = Object({ ask: () => new Promise((resolve) => replies.push(resolve)) })
+  client.start(Object({ ask: () => new Promise((resolve) => replies.push(resolve)) }))
   const eventCalls = new EventCalls(client, {
     defer: (run) => void timers.push(run),
     sleep: () => new Promise((resolve) => timers.push(resolve)),

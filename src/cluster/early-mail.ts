@@ -1,23 +1,31 @@
 /**
- * The port accepts links before `Cluster.create()` has resolved. Their mail waits here until the
- * process can reply, and the application has had a turn to subscribe.
+ * The actors run, and the port accepts links, before `Cluster.create()` has resolved. Their mail
+ * waits here until the process can reply, and the application has had a turn to listen and to
+ * subscribe. Events wait in `events/event-queue.ts` instead.
  */
 
-import type { FromRelay } from '../mail/mail.ts'
+import type { FromRelay, ToFacade } from '../mail/mail.ts'
 
-export class EarlyLinkMail {
-  readonly #deliver: (mail: FromRelay) => void
+type Report = Extract<ToFacade, { type: 'main-thread' | 'process-crashed' }>
+export type WaitingMail = FromRelay | Report
+
+export class EarlyMail {
+  readonly #deliver: (mail: WaitingMail) => void
   /**
    * Undefined once it is open. The relay bounds it: these bytes count as unread, and the relay
-   * closes a link that exceeds its limits.
+   * closes a link that exceeds its limits. A report needs a stall, or the exit of a process.
    */
-  #held: FromRelay[] | undefined = []
+  #held: WaitingMail[] | undefined = []
 
-  constructor(deliver: (mail: FromRelay) => void) {
+  constructor(deliver: (mail: WaitingMail) => void) {
     this.#deliver = deliver
   }
 
-  receive(mail: FromRelay): void {
+  get isOpen(): boolean {
+    return this.#held === undefined
+  }
+
+  receive(mail: WaitingMail): void {
     const held = this.#held
     // The keys are for outbound links, which do not wait.
     if (held === undefined || mail.type === 'link-keys') this.#deliver(mail)
@@ -41,7 +49,7 @@ export class EarlyLinkMail {
    * The actors have ended with their sockets, and the next ones reuse the numbers of the streams.
    * The senders see their links break, and report what they had sent as lost.
    */
-  discard(): void {
-    if (this.#held !== undefined) this.#held = []
+  discardLinks(): void {
+    this.#held = this.#held?.filter(({ type }) => type === 'main-thread' || type === 'process-crashed')
   }
 }
