@@ -13,5 +13,7 @@ async function installNodes(): Promise<void> {
 }
 
 await Promise.all([installNodes(), hosts(), bundlers().then(consumer)])
-const releases = IS_RELEASE ? (Object.keys(RELEASES) as Release[]) : (['last', 'withLinks'] as const)
+const releases = IS_RELEASE
+  ? (Object.keys(RELEASES) as Release[])
+  : (['last', 'withLinks', 'withHello'] as const)
 for (const release of releases) releasedFolder(release)

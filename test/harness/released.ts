@@ -7,14 +7,21 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path'
 import { cacheDirectory } from './cache.ts'
 
-/** The commits of 0.1.0 to 0.4.0. `last` is the last one without links. */
+/** The commits of 0.1.0 to 0.5.0. `last` is the last one without links. */
 export const RELEASES = {
   first: '4197819',
   second: 'b968f86',
   last: 'ad57405',
   withLinks: 'c0875118',
+  withHello: '061c3965e6c2a9eca3d54a8ca99ddb7535951a96',
 } as const
 export type Release = keyof typeof RELEASES
+
+/** The releases that have links, by version. */
+export const LINKED_RELEASES = [
+  ['0.4.0', 'withLinks'],
+  ['0.5.0', 'withHello'],
+] as const
 const here = import.meta.dirname
 
 export const MISSING_COMMITS: readonly string[] = Object.values(RELEASES).filter(

@@ -1,7 +1,7 @@
 import { MISSING_COMMITS } from '../harness/released.ts'
 import { IS_CI } from './scale.ts'
 
-export { RELEASES, type Release, releasedFolder } from '../harness/released.ts'
+export { LINKED_RELEASES, RELEASES, type Release, releasedFolder } from '../harness/released.ts'
 
 /** For the option `skip` of a test. A shallow clone has no history to build from, which fails in CI. */
 export const withoutReleased: string | false =

@@ -1,4 +1,4 @@
-/** Links between this version and 0.4.0, which sends no `hello` and always lists its topics. */
+/** Links between this version and earlier ones. 0.4.0 sends no `hello`, and always lists its topics. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -7,41 +7,55 @@ import { FLOODED, MessagingProcess } from '../harness/processes/messaging-proces
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
 import { ENCRYPTIONS, PATIENT } from './members.ts'
 
 const MESSAGES = 5_000
 
-for (const [name, options] of Object.entries(ENCRYPTIONS)) {
-  test(`exchanges requests and messages with 0.4.0 ${name}`, { skip: withoutReleased }, async (t) => {
-    const own = await tolerantMember(t, { nodeName: 'new', ...options, tags: FLOODED })
-    const counts = { received: 0, lost: 0 }
-    own.on('messages-lost', () => counts.lost++)
-    // More topics than one window holds, so that their list takes several round trips.
-    for (let i = 0; i < 20_000; i++) own.subscribe(`room ${i}`, () => undefined)
-    own.subscribe('echo', ({ payload }) => payload)
-    const old = new MessagingProcess(pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href)
-    t.after(() => old.kill())
-    await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...options }, addressOf(own))
-    await own.waitFor({}, 2)
+for (const [version, release] of LINKED_RELEASES)
+  for (const [name, options] of Object.entries(ENCRYPTIONS)) {
+    test(`exchanges requests and messages with ${version} ${name}`, { skip: withoutReleased }, async (t) => {
+      const own = await tolerantMember(t, { nodeName: 'new', ...options, tags: FLOODED })
+      const counts = { received: 0, lost: 0 }
+      own.on('messages-lost', () => counts.lost++)
+      // More topics than one window holds, so that their list takes several round trips.
+      for (let i = 0; i < 20_000; i++) own.subscribe(`room ${i}`, () => undefined)
+      own.subscribe('echo', ({ payload }) => payload)
+      const old = new MessagingProcess(pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href)
+      t.after(() => old.kill())
+      await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...options }, addressOf(own))
+      await own.waitFor({}, 2)
 
-    const large = 'x'.repeat(2 ** 20)
-    assert.equal((await own.request('old', 'echo', large, PATIENT)).text(), large)
-    for (let i = 0; i < MESSAGES; i++) await own.publish('flood', 'text')
-    await eventually('0.4.0 has all messages', async () => (await old.call('counts')).received === MESSAGES)
+      const large = 'x'.repeat(2 ** 20)
+      assert.equal((await own.request('old', 'echo', large, PATIENT)).text(), large)
+      for (let i = 0; i < MESSAGES; i++) await own.publish('flood', 'text')
+      await eventually(
+        `${version} has all messages`,
+        async () => (await old.call('counts')).received === MESSAGES,
+      )
 
-    await old.call('connect', 'new')
-    // The async handler makes a backlog, so that the old publisher is throttled.
-    await own.subscribe('flood', () => new Promise(setImmediate).then(() => counts.received++)).ready
-    await old.call('connect', 'new')
-    await old.call('flood', 100, MESSAGES)
-    await eventually('this version has all messages', () => counts.received === MESSAGES)
-    assert.deepEqual([counts.lost, (await old.call('counts')).lost], [0, 0])
-    for (let i = 0; i < 200; i++) await Promise.all([own.request('old', 'echo'), old.call('connect', 'new')])
-    assert.deepEqual(
-      own.links().map(({ path }) => path),
-      ['relayed', 'relayed'],
-    )
-    assert.equal((await own.stats()).links['links.violations'] ?? 0, 0)
-  })
-}
+      await old.call('connect', 'new')
+      // The async handler makes a backlog, so that the old publisher is throttled.
+      await own.subscribe('flood', () => new Promise(setImmediate).then(() => counts.received++)).ready
+      await old.call('connect', 'new')
+      await old.call('flood', 100, MESSAGES)
+      await eventually('this version has all messages', () => counts.received === MESSAGES)
+      assert.deepEqual([counts.lost, (await old.call('counts')).lost], [0, 0])
+      const exchange = () => Promise.all([own.request('old', 'echo'), old.call('connect', 'new')])
+      for (let i = 0; i < 200; i++) await exchange()
+      // 0.4.0 has no direct connections.
+      const path = version === '0.4.0' ? 'relayed' : 'direct'
+      const arePathsRight = async () => {
+        await exchange()
+        return (
+          own
+            .links()
+            .map((link) => link.path)
+            .join() === `${path},${path}`
+        )
+      }
+      await eventually(`both links are ${path}`, arePathsRight, { every: 0 })
+      await exchange()
+      assert.equal((await own.stats()).links['links.violations'] ?? 0, 0)
+    })
+  }

@@ -1,4 +1,4 @@
-/** An upgrade from 0.4.0 and a rollback, with real processes, keys and `share`, under traffic. */
+/** An upgrade from a release and a rollback, with real processes, keys and `share`, under traffic. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { DEFAULT_LIBRARY } from '../harness/processes/member-host.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
 import { ENCRYPTIONS } from './members.ts'
 import { Recording } from './recording.ts'
 import type { EventLog } from './recording-program.ts'
@@ -24,58 +24,59 @@ function* eventViolations(receiver: string, logs: ReadonlyMap<string, EventLog>)
   if (missing > log.reported) yield `${receiver} missed ${missing} events, and ${log.reported} were reported`
 }
 
-test('an upgrade and a rollback lose nothing silently, and repeat nothing', {
-  skip: withoutReleased,
-}, async (t) => {
-  const previous = pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
-  const recording = new Recording(t)
-  const logs = new Map<string, EventLog>()
-  const common = {
-    ...LOAD_TOLERANT,
-    ...ENCRYPTIONS['with keys'],
-    bind: '127.0.0.1:0',
-    threads: 'one',
-  } as const
-  const share = folderOf(t, 'share-')
-  const start = async (id: string, seed: string | undefined, library: string) => {
-    const member = id.startsWith('single') ? { nodeName: 'single' } : { nodeName: 'shared', share }
-    const address = await recording.start(id, { ...common, ...member, seeds: seed ? [seed] : [] }, library)
-    await recording.callsOf(id).call('sendEvents')
-    return address
-  }
-  const end = async (id: string) => {
-    logs.set(id, await recording.callsOf(id).call('drain'))
-    await recording.kill(id)
-  }
-  const allExchange = async () => {
-    await recording.allExchange()
-    for (const { calls } of recording.running.values()) {
-      const senders = [...recording.running.keys()]
-      await eventually('events of all processes', async () => {
-        const { received } = await calls.call('eventLog')
-        return senders.every((sender) => sender in received)
-      })
+for (const [version, release] of LINKED_RELEASES)
+  test(`an upgrade from ${version} and a rollback lose nothing silently, and repeat nothing`, {
+    skip: withoutReleased,
+  }, async (t) => {
+    const previous = pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
+    const recording = new Recording(t)
+    const logs = new Map<string, EventLog>()
+    const common = {
+      ...LOAD_TOLERANT,
+      ...ENCRYPTIONS['with keys'],
+      bind: '127.0.0.1:0',
+      threads: 'one',
+    } as const
+    const share = folderOf(t, 'share-')
+    const start = async (id: string, seed: string | undefined, library: string) => {
+      const member = id.startsWith('single') ? { nodeName: 'single' } : { nodeName: 'shared', share }
+      const address = await recording.start(id, { ...common, ...member, seeds: seed ? [seed] : [] }, library)
+      await recording.callsOf(id).call('sendEvents')
+      return address
     }
-  }
-
-  let single = await start('single 0', undefined, previous)
-  const shared = await start('first 0', single, previous)
-  await start('second 0', single, previous)
-  await allExchange()
-  for (const [before, library] of [DEFAULT_LIBRARY, previous].entries()) {
-    for (const name of ['first', 'second']) {
-      await start(`${name} ${before + 1}`, single, library)
-      await end(`${name} ${before}`)
+    const end = async (id: string) => {
+      logs.set(id, await recording.callsOf(id).call('drain'))
+      await recording.kill(id)
     }
-    await allExchange()
-    await end(`single ${before}`)
-    single = await start(`single ${before + 1}`, shared, library)
-    await allExchange()
-  }
+    const allExchange = async () => {
+      await recording.allExchange()
+      for (const { calls } of recording.running.values()) {
+        const senders = [...recording.running.keys()]
+        await eventually('events of all processes', async () => {
+          const { received } = await calls.call('eventLog')
+          return senders.every((sender) => sender in received)
+        })
+      }
+    }
 
-  await recording.assertSafety()
-  assert.deepEqual(recording.history().all('member-failed'), [])
-  const found = () => [...logs.keys()].flatMap((receiver) => [...eventViolations(receiver, logs)])
-  for (const [id, { calls }] of recording.running) logs.set(id, await calls.call('eventLog'))
-  assert.deepEqual(found(), [])
-})
+    let single = await start('single 0', undefined, previous)
+    const shared = await start('first 0', single, previous)
+    await start('second 0', single, previous)
+    await allExchange()
+    for (const [before, library] of [DEFAULT_LIBRARY, previous].entries()) {
+      for (const name of ['first', 'second']) {
+        await start(`${name} ${before + 1}`, single, library)
+        await end(`${name} ${before}`)
+      }
+      await allExchange()
+      await end(`single ${before}`)
+      single = await start(`single ${before + 1}`, shared, library)
+      await allExchange()
+    }
+
+    await recording.assertSafety()
+    assert.deepEqual(recording.history().all('member-failed'), [])
+    const found = () => [...logs.keys()].flatMap((receiver) => [...eventViolations(receiver, logs)])
+    for (const [id, { calls }] of recording.running) logs.set(id, await calls.call('eventLog'))
+    assert.deepEqual(found(), [])
+  })

@@ -7,7 +7,7 @@ import { eventually } from '../helpers/eventually.ts'
 import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../helpers/judged-processes.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
 
 /** More than a push/pull carries. */
 const BUSY_EVENTS = 600
@@ -76,33 +76,34 @@ test('repairs events through a Serf agent, which accepts the added fields', {
   )
 })
 
-test('repairs events in both directions between 0.4.0 and this version', {
-  skip: withoutNamespaces || withoutReleased,
-}, async (t) => {
-  const library = pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
-  const network = new VirtualNetwork(t)
-  const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
-  const cluster = new JudgedProcesses(t)
-  const first = await cluster.start(optionsAt('first', newMachines[0]))
-  const old = await cluster.start({ ...optionsAt('old', oldMachine, newMachines[0]), library })
-  await cluster.converge()
-  await old.call('send', 'earlier', 2)
-  // This member gets its first state from the older one.
-  const second = await cluster.start(optionsAt('second', newMachines[1], oldMachine))
-  await cluster.converge()
-  const members = [first, old, second]
-  for (const member of members) await member.call('send', 'hello', 1)
-  await cluster.judge()
+for (const [version, release] of LINKED_RELEASES)
+  test(`repairs events in both directions between ${version} and this version`, {
+    skip: withoutNamespaces || withoutReleased,
+  }, async (t) => {
+    const library = pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
+    const network = new VirtualNetwork(t)
+    const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
+    const cluster = new JudgedProcesses(t)
+    const first = await cluster.start(optionsAt('first', newMachines[0]))
+    const old = await cluster.start({ ...optionsAt('old', oldMachine, newMachines[0]), library })
+    await cluster.converge()
+    await old.call('send', 'earlier', 2)
+    // This member gets its first state from the older one.
+    const second = await cluster.start(optionsAt('second', newMachines[1], oldMachine))
+    await cluster.converge()
+    const members = [first, old, second]
+    for (const member of members) await member.call('send', 'hello', 1)
+    await cluster.judge()
 
-  network.drop(...newMachines.flatMap((machine) => between(oldMachine, machine)))
-  await Promise.all([first, old].map((member) => member.call('send', 'busy', BUSY_EVENTS)))
-  await Promise.all(members.map(gossipEnded))
-  network.drop()
-  for (const member of members) await member.call('send', 'last', 1)
-  await cluster.judge()
-  for (const member of members) assert.equal(cluster.delivered(member, 'busy'), 2 * BUSY_EVENTS)
-  assert.equal(cluster.delivered(second, 'earlier'), 0)
-})
+    network.drop(...newMachines.flatMap((machine) => between(oldMachine, machine)))
+    await Promise.all([first, old].map((member) => member.call('send', 'busy', BUSY_EVENTS)))
+    await Promise.all(members.map(gossipEnded))
+    network.drop()
+    for (const member of members) await member.call('send', 'last', 1)
+    await cluster.judge()
+    for (const member of members) assert.equal(cluster.delivered(member, 'busy'), 2 * BUSY_EVENTS)
+    assert.equal(cluster.delivered(second, 'earlier'), 0)
+  })
 
 test('exchanges events with 0.3.0, and neither side delivers old ones', {
   skip: withoutReleased,

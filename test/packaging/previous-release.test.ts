@@ -1,4 +1,4 @@
-/** What 0.4.0 exports, documents and stores still exists. The lists are read from that release. */
+/** What 0.4.0 and 0.5.0 export, document and store still exists. The lists are read from each release. */
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,10 +8,8 @@ import { Cluster, type ClusterOptions } from 'folkmoot'
 import { rowsOf } from '../docs/pages.ts'
 import { checkout } from '../helpers/checkout.ts'
 import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
 
-const released = (...path: string[]) => join(releasedFolder('withLinks'), ...path)
-const load = (file: string) => import(pathToFileURL(released(file)).href)
 const textOf = (file: string) => readFileSync(file, 'utf8')
 
 function assertKept(what: string, before: string[], now: string[]): void {
@@ -73,35 +71,41 @@ async function assertReadsFiles(
   assert.deepEqual((await reader.keys.list()).keys, { [KEYS[0]]: 2, [KEYS[1]]: 2 })
 }
 
-describe('compared with 0.4.0', { skip: withoutReleased }, () => {
-  test('every entry point keeps its exports and types', () => {
-    const pathsOf = (file: string): Record<string, string[]> => JSON.parse(textOf(file)).compilerOptions.paths
-    const now = pathsOf(join(checkout, 'tsconfig.json'))
-    for (const [entry, [source]] of Object.entries(pathsOf(released('entry-points.json'))))
-      assertKept(entry, exportsOf(released(source)), exportsOf(join(checkout, now[entry][0])))
-  })
+for (const [version, release] of LINKED_RELEASES)
+  describe(`compared with ${version}`, { skip: withoutReleased }, () => {
+    const released = (...path: string[]) => join(releasedFolder(release), ...path)
+    const load = (file: string) => import(pathToFileURL(released(file)).href)
 
-  test('a cluster keeps its methods and properties', async () => {
-    const { prototype } = (await load('lib/index.js')).Cluster
-    assertKept(
-      'Cluster',
-      Object.getOwnPropertyNames(prototype),
-      Object.getOwnPropertyNames(Cluster.prototype),
-    )
-  })
-
-  // `docs/tables.test.ts` compares these pages with the source.
-  for (const page of ['cluster', 'options', 'errors', 'metrics'])
-    test(`every name in the reference page "${page}" is kept`, () => {
-      const path = join('docs', 'reference', `${page}.md`)
-      assertKept(page, namesIn(released(path)), namesIn(join(checkout, path)))
+    test('every entry point keeps its exports and types', () => {
+      const pathsOf = (file: string): Record<string, string[]> =>
+        JSON.parse(textOf(file)).compilerOptions.paths
+      const now = pathsOf(join(checkout, 'tsconfig.json'))
+      const before = pathsOf(released(version === '0.4.0' ? 'entry-points.json' : 'tsconfig.json'))
+      for (const [entry, [source]] of Object.entries(before))
+        assertKept(entry, exportsOf(released(source)), exportsOf(join(checkout, now[entry][0])))
     })
 
-  test('a member starts from the snapshot, tags and keyring of that release', async (t) => {
-    await assertReadsFiles(t, (await load('lib/index.js')).Cluster, Cluster)
-  })
+    test('a cluster keeps its methods and properties', async () => {
+      const { prototype } = (await load('lib/index.js')).Cluster
+      assertKept(
+        'Cluster',
+        Object.getOwnPropertyNames(prototype),
+        Object.getOwnPropertyNames(Cluster.prototype),
+      )
+    })
 
-  test('that release starts from the files of a member after a rollback', async (t) => {
-    await assertReadsFiles(t, Cluster, (await load('lib/index.js')).Cluster)
+    // `docs/tables.test.ts` compares these pages with the source.
+    for (const page of ['cluster', 'options', 'errors', 'metrics'])
+      test(`every name in the reference page "${page}" is kept`, () => {
+        const path = join('docs', 'reference', `${page}.md`)
+        assertKept(page, namesIn(released(path)), namesIn(join(checkout, path)))
+      })
+
+    test('a member starts from the snapshot, tags and keyring of that release', async (t) => {
+      await assertReadsFiles(t, (await load('lib/index.js')).Cluster, Cluster)
+    })
+
+    test('that release starts from the files of a member after a rollback', async (t) => {
+      await assertReadsFiles(t, Cluster, (await load('lib/index.js')).Cluster)
+    })
   })
-})

@@ -1,6 +1,6 @@
 /**
- * The programs in the README of the first release, read from the history of the repository. They
- * still run with their expected output.
+ * The programs in the READMEs of the first release and of 0.5.0, read from the history of the
+ * repository. They still run with their expected output.
  */
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
@@ -28,10 +28,13 @@ const PRINTED: [word: string, output: RegExp][] = [
   ["query('uptime'", /s\n.*s\nanswered \[\]/],
 ]
 
-const readme = withoutReleased
-  ? ''
-  : execFileSync('git', ['show', `${RELEASES.first}:README.md`], { cwd: root, encoding: 'utf8' })
-const [first, ...programs] = [...readme.matchAll(/```js run\n(.*?)```/gs)].map(([, program]) => program)
+function programsOf(commit: string, block: RegExp): string[] {
+  if (withoutReleased) return []
+  const readme = execFileSync('git', ['show', `${commit}:README.md`], { cwd: root, encoding: 'utf8' })
+  return [...readme.matchAll(block)].map(([, program]) => program)
+}
+
+const [first, ...programs] = programsOf(RELEASES.first, /```js run\n(.*?)```/gs)
 
 /** Runs a program with the compiled sources. A signal ends it once it has printed `until`. */
 async function outputOf(program: string, args: string[] = [], until?: RegExp): Promise<string> {
@@ -65,4 +68,9 @@ describe('programs of the first release', { concurrency: 2, skip: withoutRelease
       assert.ok(program !== undefined && others.length === 0, 'one program has this word')
       assert.match(await outputOf(program), printed)
     })
+})
+
+test('runs the program of 0.5.0 until a signal', { skip: withoutReleased }, async () => {
+  const [program] = programsOf(RELEASES.withHello, /```js\n(.*?)```/gs)
+  assert.match(await outputOf(program, ['one'], /joined one/), /^one is listening on 127\.0\.0\.1:\d+/)
 })

@@ -8,43 +8,47 @@ import { freshIp } from '../helpers/networks/addresses.ts'
 import { lightMember, listed, REPEATING } from '../helpers/processes/pool.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 import { SharingProcess } from '../helpers/processes/sharing-process.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
 
 const OPTIONS = { ...LOAD_TOLERANT, ...REPEATING, threads: 'none', restartGrace: 30_000 } as const
 
-test('reports an upgrade and a restart with unchanged tags, beside an agent and a member of 0.4', {
-  skip: withoutSerf || withoutReleased,
-}, async (t) => {
-  const released = { entry: join(releasedFolder('withLinks'), 'lib', 'index.js') }
-  const agent = await SerfAgent.start(t, { name: 'agent' })
-  const common = { ...OPTIONS, seeds: [agent.address] }
-  const web = { ...common, nodeName: 'web', bind: `${freshIp()}:7946` }
-  const [old, first, ...later] = await Promise.all([
-    SharingProcess.start(t, { ...common, nodeName: 'old', bind: `${freshIp()}:0` }, released),
-    SharingProcess.start(t, web, released),
-    SharingProcess.fork(t),
-    SharingProcess.fork(t),
-  ])
-  await agent.sees('web', 'alive')
-  const observer = await lightMember(t, { ...common, nodeName: 'observer' })
-  await listed(observer, 'web', 'alive')
-  await eventually('the old member lists all', async () => (await old.call('members')).length === 4)
-  const events: string[] = []
-  observer.on('member-restart', ({ name }) => events.push(`restart ${name}`))
-  observer.on('resync', ({ members }) => members?.includes('web') && events.push('resync'))
+for (const [version, release] of LINKED_RELEASES)
+  test(`reports an upgrade and a restart with unchanged tags, beside an agent and a member of ${version}`, {
+    skip: withoutSerf || withoutReleased,
+  }, async (t) => {
+    const released = { entry: join(releasedFolder(release), 'lib', 'index.js') }
+    const agent = await SerfAgent.start(t, { name: 'agent' })
+    const common = { ...OPTIONS, seeds: [agent.address] }
+    const web = { ...common, nodeName: 'web', bind: `${freshIp()}:7946` }
+    const [old, first, ...later] = await Promise.all([
+      SharingProcess.start(t, { ...common, nodeName: 'old', bind: `${freshIp()}:0` }, released),
+      SharingProcess.start(t, web, released),
+      SharingProcess.fork(t),
+      SharingProcess.fork(t),
+    ])
+    await agent.sees('web', 'alive')
+    const observer = await lightMember(t, { ...common, nodeName: 'observer' })
+    await listed(observer, 'web', 'alive')
+    await eventually('the old member lists all', async () => (await old.call('members')).length === 4)
+    const events: string[] = []
+    observer.on('member-restart', ({ name }) => events.push(`restart ${name}`))
+    observer.on('resync', ({ members }) => members?.includes('web') && events.push('resync'))
 
-  let running = first
-  for (const next of later) {
-    events.length = 0
-    await running.kill()
-    await next.call('start', web)
-    running = next
-    await eventually('the report', () => events.includes('resync'))
-    // Once the old member has the new incarnation, gossip has had its time to repeat it.
-    const { incarnation } = observer.member('web') ?? assert.fail()
-    await eventually('the incarnation', async () => (await old.call('incarnationOf', 'web')) === incarnation)
-    assert.deepEqual(events, ['restart web', 'resync'])
-  }
-  await agent.sees('web', 'alive')
-  assert.deepEqual([await agent.failures(), agent.conflicts], [[], []])
-})
+    let running = first
+    for (const next of later) {
+      events.length = 0
+      await running.kill()
+      await next.call('start', web)
+      running = next
+      await eventually('the report', () => events.includes('resync'))
+      // Once the old member has the new incarnation, gossip has had its time to repeat it.
+      const { incarnation } = observer.member('web') ?? assert.fail()
+      await eventually(
+        'the incarnation',
+        async () => (await old.call('incarnationOf', 'web')) === incarnation,
+      )
+      assert.deepEqual(events, ['restart web', 'resync'])
+    }
+    await agent.sees('web', 'alive')
+    assert.deepEqual([await agent.failures(), agent.conflicts], [[], []])
+  })

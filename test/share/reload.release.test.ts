@@ -7,6 +7,7 @@ import { eventually } from '../helpers/eventually.ts'
 import { startGroup } from '../helpers/graceful-end.ts'
 import { folderOf } from '../helpers/local.ts'
 import { installBuild } from '../helpers/processes/sharing-process.ts'
+import { releasedFolder, withoutReleased } from '../helpers/released.ts'
 import { assertReloads, PROGRAMS, SERVICE, withoutHosts as skip, withoutPm2, withPm2 } from './reloads.ts'
 
 const PROCESSES = 4
@@ -50,6 +51,11 @@ for (const mode of ['fork', 'cluster'] as const)
   test(`PM2 reloads in ${mode} mode`, { skip: withoutPm2 }, async (t) => {
     await assertReloads(t, { processes: PROCESSES }, await withPm2(t, mode, PROCESSES))
   })
+
+test('PM2 reloads from 0.5.0', { skip: withoutPm2 || withoutReleased }, async (t) => {
+  const from = join(releasedFolder('withHello'), 'lib', 'index.js')
+  await assertReloads(t, { processes: PROCESSES, from }, await withPm2(t, 'cluster', PROCESSES))
+})
 
 test('PM2 reloads to a build with another share protocol', { skip: withoutPm2 }, async (t) => {
   const { entry: to } = installBuild(folderOf(t), 'version', 'protocol')

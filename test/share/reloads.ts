@@ -48,8 +48,10 @@ type Start = (host: string[], args: string[]) => Promise<() => Promise<unknown>>
 
 interface Reload {
   processes: number
-  /** The entry module of 0.3.0, if the old processes run that release. */
+  /** The entry module of the old processes, if they run a release. */
   from?: string
+  /** False for 0.3.0, whose last process does not know that others wait, and leaves. */
+  isSeamless?: boolean
   /** The entry module of the new processes. */
   to?: string
 }
@@ -57,7 +59,7 @@ interface Reload {
 /** No request fails, no event is lost silently, and there is only ever one member. */
 export async function assertReloads(
   t: TestContext,
-  { processes, from, to }: Reload,
+  { processes, from, to, isSeamless = true }: Reload,
   start: Start,
 ): Promise<void> {
   const network = new VirtualNetwork(t)
@@ -114,8 +116,6 @@ export async function assertReloads(
   assert.deepEqual([...new Set(lost)], [], `${lost.length} of ${sent} requests have failed`)
   await listsExactly(agent, ...all)
   assert.doesNotMatch(`${events} ${agent.output}`, /conflict/i)
-  // The last process of 0.3.0 does not know that others wait, so it leaves.
-  const isSeamless = from === undefined
 
   let records: EventRecord[] = []
   let violations: string[] = []
@@ -127,7 +127,7 @@ export async function assertReloads(
       for (const record of records) rule.add(record)
       violations = rule.violations().map(({ kind, message }) => `${kind}: ${message}`)
       // 0.3.0 loses events when the member moves between two of its processes.
-      if (from !== undefined) violations = violations.filter((text) => !/(: | of )old-\d+[: ]/.test(text))
+      if (!isSeamless) violations = violations.filter((text) => !/(: | of )old-\d+[: ]/.test(text))
       return violations.length === 0
     },
     { every: 500 },

@@ -72,6 +72,18 @@ test('all add-ons work with a Cluster of another copy', async (t) => {
   await assertHasDashboard(t, cluster)
 })
 
+test('add-ons work with a Cluster of 0.5.0', { skip: withoutReleased }, async (t) => {
+  const cluster = await memberOf(t, join(releasedFolder('withHello'), 'lib', 'index.js'))
+  await typed(cluster, { events: { load: z.number() } }).userEvent('load', 5)
+  await createAdapter(cluster)
+  const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
+  t.after(() => client.shutdown())
+  await client.setTags({ role: 'web' })
+  assert.equal(cluster.localMember().tags.role, 'web')
+  await assertHasMetrics(t, cluster)
+  await assertHasDashboard(t, cluster)
+})
+
 test('add-ons work with an older Cluster, or reject it at once', { skip: withoutReleased }, async (t) => {
   const cluster = await memberOf(t, join(releasedFolder('last'), 'lib', 'index.js'))
   const refusal = { code: 'ERR_INVALID_ARGUMENT', message: /must be newer than 0\.4$/ }
