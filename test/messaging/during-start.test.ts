@@ -32,22 +32,22 @@ const SETUPS: Record<string, (t: TestContext) => Setup> = {
   },
 }
 
-/** Restarts the member `server` at its address, up to the point where its port accepts links. */
-async function restarting(t: TestContext, setup: Setup): Promise<{ caller: Cluster; start: SlowStart }> {
-  const options = { ...LOAD_TOLERANT, nodeName: 'server', threads: 'none', ...setup.server } as const
+/**
+ * Starts the member `server` up to the point where the caller lists it. A restart has the same
+ * window, but its `member-restart` can replace the caller's link, and so hide one that is stuck.
+ */
+async function starting(t: TestContext, setup: Setup): Promise<{ caller: Cluster; start: SlowStart }> {
   const caller = await tolerantMember(t, { nodeName: 'caller', ...setup.caller })
-  const old = await tolerantMember(t, options)
-  const bind = addressOf(old)
-  await caller.join([bind])
-  await old.shutdown({ restart: true })
-  const start = new SlowStart(t, { ...options, bind })
+  const options = { ...LOAD_TOLERANT, nodeName: 'server', bind: '127.0.0.1:0', threads: 'none' } as const
+  const start = new SlowStart(t, { ...options, seeds: [addressOf(caller)], ...setup.server })
   await start.actorsRun
+  await caller.waitFor({ name: 'server' }, 1)
   return { caller, start }
 }
 
 for (const [name, setupOf] of Object.entries(SETUPS)) {
   test(`handles what arrives during create() with ${name}`, async (t) => {
-    const { caller, start } = await restarting(t, setupOf(t))
+    const { caller, start } = await starting(t, setupOf(t))
     const response = caller.request('server', 'echo', 'early', IN_TIME)
     await eventually('the first bytes of the link', () => start.has('link-data'), { every: 5 })
     const published = caller.publish('news', LARGE, { name: 'server' })
