@@ -9,7 +9,8 @@
  *     `cluster.probe()`         `alive`                        counts as evidence
  *
  * A dead message needs no check if the member has left, if two members saw its process exit, or if
- * its suspicion is nearly over here too.
+ * its suspicion is nearly over here too. For a recent successor only the last holds, since the
+ * others may be true of its predecessor.
  *
  * In a large cluster, only the accusers and watchers of a suspect run the final check in time. The
  * other members wait for their dead message or a refutation, and check only if neither arrives.
@@ -149,7 +150,10 @@ export class Suspects implements TimedPart {
     if (!members.isCurrent(row, instance)) return
     const suspect = this.#open(row)
     if (result === 'alive') this.#onAck(suspect)
-    else {
+    else if (checked.incarnation < suspect.incarnation && this.#membership.successors.has(row)) {
+      // The predecessor has failed this check. A new one may have been skipped while it ran.
+      if (suspect.exit !== undefined || suspect.report !== undefined) this.#sendCheck(row)
+    } else {
       this.#applyReport(suspect)
       // A final check is not evidence of an exit, or all members would keep checking.
       const isEvidence = suspect.exit !== undefined || suspect.finalCheck === undefined
@@ -217,7 +221,7 @@ export class Suspects implements TimedPart {
   /** A waiting dead message counts before a leave intent, since Serf reports the failure first. */
   onLeaveIntent(bytes: Uint8Array, nameStart: number, nameEnd: number): void {
     const suspect = this.#find(this.#context.members.find(bytes, nameStart, nameEnd))
-    if (suspect !== undefined) this.#applyReport(suspect)
+    if (suspect !== undefined && !this.#membership.successors.has(suspect.row)) this.#applyReport(suspect)
   }
 
   /** The command `probe`. Calls for one member share a check. */
@@ -263,8 +267,6 @@ export class Suspects implements TimedPart {
       suspect.exit = undefined
       suspect.finalCheck = undefined
     }
-    // A member that moves to a new address can be alive again at the same incarnation.
-    if (!this.#membership.suspicions.isRunning(row)) suspect.finalCheck = undefined
     return suspect
   }
 
@@ -383,10 +385,12 @@ export class Suspects implements TimedPart {
     // An unknown name has row -1, which has no state.
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
-    if (members.status[row] === STATUS.leaving || members.hasName(row, bytes, fromStart, fromEnd))
-      return false
-    // The process that has exited may have been another one of this name.
-    if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
+    if (members.hasName(row, bytes, fromStart, fromEnd)) return false
+    if (!this.#membership.successors.has(row)) {
+      if (members.status[row] === STATUS.leaving) return false
+      // The process that has exited may have been another one of this name.
+      if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
+    }
     const finalCheck = this.#find(row)?.finalCheck
     return finalCheck === undefined || finalCheck.state === 'answered'
   }

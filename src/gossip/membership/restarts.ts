@@ -20,6 +20,7 @@ import type { GossipContext } from '../context.ts'
 import { isActive } from '../table/protocol-rules.ts'
 import type { Corrections } from './corrections.ts'
 import { RestartHints } from './restart-hints.ts'
+import type { Successors } from './successors.ts'
 
 /** Intents that wait for their alive message. Beyond this the oldest is dropped, and push/pulls repair it. */
 const MAX_EARLY_INTENTS = 1_024
@@ -29,13 +30,15 @@ const MAX_NAME_BYTES = 1_024
 export class Restarts {
   readonly #context: GossipContext
   readonly #corrections: Corrections
+  readonly #successors: Successors
   readonly #hints: RestartHints
   /** By name. */
   readonly #early = new BoundedMap<string, JoiningProcess & { receivedAt: number }>(MAX_EARLY_INTENTS)
 
-  constructor(context: GossipContext, corrections: Corrections) {
+  constructor(context: GossipContext, corrections: Corrections, successors: Successors) {
     this.#context = context
     this.#corrections = corrections
+    this.#successors = successors
     this.#hints = new RestartHints(context)
   }
 
@@ -51,9 +54,6 @@ export class Restarts {
   }
 
   onAccepted(row: number, claim: Claim): void {
-    const { marks } = this.#context.members
-    // At a new address, a member can continue with a lower incarnation.
-    if (claim.incarnation < marks.listedAt(row)) marks.list(row, claim.incarnation)
     this.#apply(row, markAt(claim.bytes, claim.markAt))
     this.#applyEarlyIntent(row)
     this.#infer(row)
@@ -128,6 +128,7 @@ export class Restarts {
     const incarnation = members.incarnation.get(row)
     if (mark === undefined) members.marks.list(row, incarnation)
     else members.marks.set(row, mark, 0)
+    this.#successors.add(row)
     const previous = this.#hints.take(row)
     outbox.restart({
       type: 'member-restart',

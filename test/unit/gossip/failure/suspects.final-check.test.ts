@@ -101,10 +101,10 @@ test('ignores the ack of a member that has refuted, and checks it again at its n
   assert.equal(checksOf(lone), 1)
 })
 
-test('drops the final check if the suspicion ends at the same incarnation', () => {
+test('drops the final check if the name moves to another address', () => {
   const lone = beforeFinalCheck()
   lone.advance(1)
-  lone.receive(alive({ incarnation: 5, name: 'peer', address: [127, 0, 0, 9], port: 7_009 }))
+  lone.receive(alive({ incarnation: 6, name: 'peer', address: [127, 0, 0, 9], port: 7_009 }))
   lone.answerPings(7_009)
   assert.equal(lone.stats().suspicions, 0)
   lone.advance(5_000)

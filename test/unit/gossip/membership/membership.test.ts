@@ -105,12 +105,8 @@ test('frees the name of a member that declares itself dead', () => {
   const lone = withPeer()
   lone.receive(dead('peer', 5, 'peer'))
   assert.deepEqual(lone.newEvents(), ['leave peer left'])
-  lone.receive(alive({ incarnation: 1, name: 'peer', port: 7000 }))
-  assert.deepEqual(
-    lone.newEvents(),
-    ['join peer alive'],
-    'a left name is free at once, at another address with any incarnation',
-  )
+  lone.receive(alive({ incarnation: 6, name: 'peer', port: 7000 }))
+  assert.deepEqual(lone.newEvents(), ['join peer alive'], 'a left name is free at once at another address')
 })
 
 test('treats an IPv4 address in 4 and in 16 bytes as equal', () => {

@@ -78,7 +78,10 @@ test('equals the model after any messages in any order', () => {
       let model: Model = { state: 'unknown', incarnation: 0 }
       for (const claim of [first, ...claims]) {
         lone.receive(message(claim))
+        const before = model.state
         model = after(model, claim)
+        // A member that has returned gets some time to refute a leave.
+        if (model.state === 'left' && before !== 'left') lone.advance(500)
         assert.deepEqual(stateIn(lone), model)
       }
     }),
