@@ -58,7 +58,6 @@ const RARE = [
   'folkmoot.refuted',
   'deaths.disproved',
   'folkmoot.left-by-rumour',
-  'folkmoot.leaving.asked',
   'folkmoot.gossip.paused',
   'detector.paused',
   'memberlist.degraded.timeout',
