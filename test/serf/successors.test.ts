@@ -9,7 +9,6 @@ import {
   addressOf,
   joinAgents,
   lightMember,
-  listed,
   REPEATING,
   twoAgents,
   WITH_SERF,
@@ -87,11 +86,12 @@ describe('a successor at a new address', WITH_SERF, () => {
     await old.kill()
     await next.join([addressOf(observer)])
     await isListedAt(observer, next.address)
+    await eventually('the report', () => events.length > 2)
     await gossipEnded([observer])
     assert.deepEqual(events, ['join', 'leave', 'join'])
 
     await next.leave()
-    await listed(observer, 'web', 'left')
+    await eventually('its own leave', () => events.length > 3)
     assert.deepEqual(events, ['join', 'leave', 'join', 'leave'])
   })
 })

@@ -26,6 +26,8 @@ test('a successor on a new port does not inherit the leave of its predecessor', 
     await old.shutdown()
     const next = await start(name)
     await eventually('all list the successor', () => isListedAt(next.localMember().port))
+    // An event is emitted after the list shows its change.
+    await eventually('all have reported it', () => seen.every((events) => events.at(-1) === 'join'))
     await gossipEnded([...observers, next])
     // A member that the dead message has missed reports a restart instead.
     for (const events of seen) assert.match(events.join(), /^join(,leave,join)?$/)
