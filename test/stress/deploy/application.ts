@@ -1,4 +1,5 @@
 /** One process of a deployment. It uses only the public API, and writes all that it observes to its journal. */
+import { existsSync } from 'node:fs'
 import { register } from 'node:module'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type * as Folkmoot from 'folkmoot'
@@ -26,6 +27,8 @@ export interface StartOrder {
   members: readonly string[]
   /** Whether it blocks its event loop during `create()`. */
   isBusy: boolean
+  /** Otherwise it publishes to each member by name. Its links then load no topics, and open in another way. */
+  broadcasts: boolean
   /** Whether it also calls the owners of keys with the retry loop of the guide. */
   callsOwners: boolean
 }
@@ -68,6 +71,8 @@ function numbered(topic: string): Numbered {
   return { from: order.label, number, sentAt: now() }
 }
 
+const headersOf = ({ number }: Numbered) => ({ number: String(number) })
+
 function tickNow(): typeof lastTick {
   const { user, system } = process.cpuUsage()
   return { at: now(), cpuMs: (user + system) / 1_000 }
@@ -81,10 +86,13 @@ function recordStall(): void {
   if (ms >= MIN_STALL_MS) record({ type: 'stall', ms })
 }
 
-function block(ms: number): void {
+/** Blocks the event loop for `ms`, and again until the file `release` exists. */
+function block(ms: number, release?: string): void {
   recordStall()
   record({ type: 'pause', how: 'block' })
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+  const cell = new Int32Array(new SharedArrayBuffer(4))
+  do Atomics.wait(cell, 0, 0, ms)
+  while (release !== undefined && !existsSync(release))
   record({ type: 'resume' })
   lastTick = tickNow()
 }
@@ -125,6 +133,8 @@ function subscribe(): Promise<unknown> {
   const handle = (message: Folkmoot.Message) => {
     const { from, number, sentAt } = message.json<Numbered>()
     record({ type: 'handle', topic: message.topic, from, number })
+    if (message.headers.number !== String(number))
+      record({ type: 'damaged', topic: message.topic, from, number })
     if (message.topic === NEWS) latestNews.set(from, sentAt)
     return order.label
   }
@@ -144,7 +154,8 @@ function subscribe(): Promise<unknown> {
 function publishNews(): void {
   const payload = numbered(NEWS)
   record({ type: 'publish', topic: NEWS, number: payload.number })
-  void cluster.publish(NEWS, payload)
+  for (const name of order.broadcasts ? [undefined] : order.members)
+    void cluster.publish(NEWS, payload, { name, headers: headersOf(payload) })
 }
 
 async function request(
@@ -156,7 +167,7 @@ async function request(
   recordView()
   record({ type: 'request', number, member: (typeof to === 'object' ? to.name : to) ?? '' })
   try {
-    const reply = await cluster.request(to, ECHO, payload, { key })
+    const reply = await cluster.request(to, ECHO, payload, { key, headers: headersOf(payload) })
     record({ type: 'response', number })
     latestAnswer.set(reply.text(), sentAt)
   } catch (error) {
@@ -235,7 +246,8 @@ const controls = {
     for (let count = 0; count < SLOW.messages; count++) {
       const payload = numbered(BACKLOG)
       record({ type: 'publish', topic: BACKLOG, number: payload.number, to })
-      void cluster.publish(BACKLOG, { ...payload, padding: SLOW.padding }, { name, process: processId })
+      const options = { name, process: processId, headers: headersOf(payload) }
+      void cluster.publish(BACKLOG, { ...payload, padding: SLOW.padding }, options)
     }
   },
 

@@ -1,5 +1,7 @@
 /** The processes of a run: it starts, stops and pauses them, and records what they cannot record themselves. */
 import { type ChildProcess, fork } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Calls, freeze, kill, killAtExit } from '../../harness/processes/child-process.ts'
 import { eventually } from '../../helpers/eventually.ts'
@@ -9,6 +11,8 @@ import { Journal, now } from './journal.ts'
 
 const PROGRAM = new URL('./application.js', import.meta.url)
 const SHARED_MEMBER = 'shared'
+const PUBLISH_BY_NAME = ['web-2', 'web-3']
+const RELEASE_POLL_MS = 20
 const KEY = Buffer.alloc(32, 'deployment').toString('base64')
 
 export interface DeploymentOptions {
@@ -96,6 +100,13 @@ export class Deployment {
     child.kill('SIGCONT')
   }
 
+  /** Blocks the event loop of a process while `during` runs. */
+  async blocked({ instance }: Slot, during: () => Promise<unknown>): Promise<void> {
+    const release = join(this.#options.folder, `release-${now()}`)
+    const work = during().finally(() => writeFileSync(release, ''))
+    await Promise.all([instance.calls.call('block', RELEASE_POLL_MS, release), work])
+  }
+
   /** Waits until each process has a new message and a new response from each process. */
   async inTouch(within: number): Promise<void> {
     const since = now()
@@ -153,7 +164,8 @@ export class Deployment {
     }
     this.#children.set(loaded.child, label)
     const place = { label, folder, member, ip: this.#ip, port, members: this.#members }
-    const processId = await loaded.calls.call('start', { ...place, options, isBusy, callsOwners })
+    const broadcasts = !PUBLISH_BY_NAME.includes(member)
+    const processId = await loaded.calls.call('start', { ...place, options, isBusy, broadcasts, callsOwners })
     return { ...loaded, label, processId }
   }
 }

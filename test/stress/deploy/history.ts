@@ -29,6 +29,8 @@ export type Happening =
   /** The retry loop has ended with this request. */
   | { type: 'call'; number: number; hasFailed: boolean }
   | { type: 'handle'; topic: string; from: string; number: number }
+  /** It came with other headers than were sent. */
+  | { type: 'damaged'; topic: string; from: string; number: number }
   | { type: 'messages-lost'; member: string }
   /** Without `members`, it concerns all. */
   | { type: 'resync'; members?: readonly string[] | undefined }

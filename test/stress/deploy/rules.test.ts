@@ -81,6 +81,11 @@ describe('duplicates and order', () => {
     { isShared: true },
   )
   check('finds swapped messages', ['no disorder'], [publish(0, 1), delivered(1, 2), handle(5, 1)])
+  check(
+    'finds lost headers',
+    ['no lost header'],
+    [entry(0, 'b1', { type: 'damaged', topic: NEWS, from: 'a1', number: 1 })],
+  )
   check('accepts any order across topics', [], [handle(0, 2, 'b1', ECHO), delivered(1, 1)])
 })
 

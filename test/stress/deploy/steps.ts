@@ -1,4 +1,5 @@
 /** What can happen to a process under traffic. Each step ends with a running process in each slot. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../../../src/util/random.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import type { Deployment, Slot } from './deployment.ts'
@@ -15,9 +16,7 @@ export interface Stage {
 const MAX_FREEZE_MS = 7_000
 const MAX_BLOCK_MS = 3_000
 /** It outlasts a leave and the short waits after it, but not the deadline of a drain. */
-const BLOCK_DURING_DRAIN_MS = 6_000
-
-const block = ({ instance }: Slot, ms: number) => instance.calls.call('block', ms)
+const PAUSE_DURING_DRAIN_MS = 6_000
 
 function replace({ deployment, victim, random }: Stage, hasNewPort = random.below(2) === 0): Promise<void> {
   return deployment.replace(victim, { isBusy: random.below(3) > 0, hasNewPort })
@@ -49,7 +48,7 @@ export const STEPS = {
 
   freeze: ({ deployment, victim, random }) => deployment.freeze(victim, random.next() * MAX_FREEZE_MS),
 
-  block: ({ victim, random }) => block(victim, random.next() * MAX_BLOCK_MS),
+  block: ({ victim, random }) => victim.instance.calls.call('block', random.next() * MAX_BLOCK_MS),
 
   /** The news of the leave still circulates when the successor joins. */
   async 'kill during a leave'(stage) {
@@ -73,8 +72,20 @@ export const STEPS = {
   async 'short life beside a blocked subscriber'(stage) {
     const { deployment, victim, other } = stage
     await deployment.stop(victim, 'drain')
-    const blocked = block(other, BLOCK_DURING_DRAIN_MS)
-    await Promise.all([blocked, deployment.replace(victim, {}).then(() => deployment.stop(victim, 'drain'))])
+    let drained: Promise<void> | undefined
+    await deployment.blocked(other, async () => {
+      await deployment.replace(victim, {})
+      drained = deployment.stop(victim, 'drain')
+      await Promise.race([drained, sleep(PAUSE_DURING_DRAIN_MS)])
+    })
+    await drained
+    await replace(stage)
+  },
+
+  async 'drain beside a frozen subscriber'(stage) {
+    const { deployment, victim, other, random } = stage
+    const frozen = deployment.freeze(other, random.next() * PAUSE_DURING_DRAIN_MS)
+    await Promise.all([frozen, deployment.stop(victim, 'drain')])
     await replace(stage)
   },
 } satisfies Record<string, (stage: Stage) => Promise<unknown>>

@@ -1,8 +1,8 @@
 /** The rules of a deployment, as a pure function of its history. */
 import type { History } from '../history.ts'
 import type { Finding } from './finding.ts'
+import { noDamage, noDisorder, noDuplicate } from './handlers.ts'
 import { drainDelivers, drainHandles, noSilentGap } from './losses.ts'
-import { noDisorder, noDuplicate } from './order.ts'
 import { allDrainsDone, noFailedCall, progress } from './progress.ts'
 import { noFalseDeparture, noFalseLoss, noFalseNotRun } from './reports.ts'
 import { Timeline } from './timeline.ts'
@@ -10,6 +10,7 @@ import { Timeline } from './timeline.ts'
 const ALWAYS = {
   'no duplicate': noDuplicate,
   'no disorder': noDisorder,
+  'no lost header': noDamage,
   'no silent gap': noSilentGap,
   'no false messages-lost': noFalseLoss,
   'no false mayHaveRun': noFalseNotRun,

@@ -1,4 +1,4 @@
-/** Handlers run at most once, and in the order of each sending process and topic. */
+/** Handlers run at most once, in the order of each sending process and topic, and with the headers that were sent. */
 import { ECHO } from '../history.ts'
 import { Finding } from './finding.ts'
 import type { Timeline } from './timeline.ts'
@@ -33,6 +33,19 @@ export function noDisorder({ lives }: Timeline): Finding {
       )
       latest.set(stream, number)
     }
+  }
+  return finding
+}
+
+export function noDamage({ lives }: Timeline): Finding {
+  const finding = new Finding()
+  for (const life of lives) {
+    finding.observed += life.all('handle').length
+    for (const { topic, from, number, at } of life.all('damaged'))
+      finding.violations.push({
+        at,
+        text: `${life.label} got ${topic} ${number} of ${from} with other headers`,
+      })
   }
   return finding
 }
