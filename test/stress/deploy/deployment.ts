@@ -87,7 +87,8 @@ export class Deployment {
 
   /** The process exits as soon as its `shutdown()` has resolved. */
   async stop({ instance }: Slot, how: 'drain' | 'announceRestart'): Promise<void> {
-    await this.#spare
+    // The successor must be back within the grace of the announcement.
+    if (how === 'announceRestart') await this.#spare
     await instance.calls.call(how)
     await this.#end(instance.child)
   }

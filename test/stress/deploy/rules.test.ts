@@ -267,5 +267,12 @@ describe('rolling deploys', () => {
     [request(0), stall(0, 4_500, 'b1'), rejection(5_000, 'timeout'), failedCall(5_000)],
     rolling,
   )
+  check('finds undelivered', ['every drain is done'], [drain(0, 'b1', 'undelivered')], rolling)
+  check(
+    'accepts undelivered for lack of CPU time',
+    [],
+    [drain(0, 'b1', 'undelivered'), stall(1_000, 500, 'a1')],
+    rolling,
+  )
   check('finds a drain that is not done', ['every drain is done'], [drain(0, 'b1', 'deadline')], rolling)
 })

@@ -99,12 +99,11 @@ function faultOfReport(delivery: Delivery, timeline: Timeline): string | undefin
   return clock.exceeds(message.at, silentUntil, REPORT_DUE_MS) ? 'without a resync in time' : undefined
 }
 
-/** Whether a running process lacks a message that will not come, and has no report of that yet. */
+/** Whether a running process lacks a message of one that has stopped, and has no report of that yet. */
 export function awaitsReport(timeline: Timeline): boolean {
   for (const delivery of deliveries(timeline)) {
-    const { publisher, subscriber, message, isHandled, nextAt } = delivery
-    if (isHandled || subscriber.stoppedAt !== NEVER) continue
-    if (nextAt === NEVER && publisher.stoppedAt === NEVER) continue
+    const { publisher, subscriber, message, isHandled } = delivery
+    if (isHandled || subscriber.stoppedAt !== NEVER || publisher.stoppedAt === NEVER) continue
     if (!isOwed(delivery) || resyncAt(delivery) !== NEVER) continue
     const clock = timeline.clock(publisher.member, subscriber.member)
     if (!clock.exceeds(message.at, timeline.endsAt, REPORT_DUE_MS)) return true

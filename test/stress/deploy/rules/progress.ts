@@ -7,6 +7,8 @@ import type { Life, Span, Timeline } from './timeline.ts'
 export const RECOVERY_MS = 2_000
 /** After that, a request that waits longer counts as unanswered. */
 export const ANSWER_MS = 1_000
+/** A process publishes to the end of its drain. With such stalls before that end, a message can still be in flight. */
+const STARVED_DRAIN = { withinMs: 2_000, stalledMs: 200 }
 
 type Outcome = EntryOf<'response' | 'rejection'>
 
@@ -81,10 +83,15 @@ export function noFailedCall(timeline: Timeline): Finding {
   return finding
 }
 
-export function allDrainsDone({ lives }: Timeline): Finding {
+export function allDrainsDone(timeline: Timeline): Finding {
   const finding = new Finding()
-  for (const life of lives)
-    for (const { how, at } of life.all('drained'))
-      finding.observe(how === 'done', at, () => `the drain of ${life.label} returned ${how}`)
+  const clock = timeline.clock(...new Set(timeline.lives.map(({ member }) => member)))
+  const { withinMs, stalledMs } = STARVED_DRAIN
+  for (const life of timeline.lives) {
+    for (const { how, at } of life.all('drained')) {
+      const wasStarved = how === 'undelivered' && !clock.exceeds(at - withinMs, at, withinMs - stalledMs)
+      finding.observe(how === 'done' || wasStarved, at, () => `the drain of ${life.label} returned ${how}`)
+    }
+  }
   return finding
 }
