@@ -67,7 +67,7 @@ export class Destination implements PeerGroup {
   get isDisposable(): boolean {
     if (this.isHolding || this.#processes.staged !== undefined) return false
     const isOver = this.member === undefined && !this.hasFailed
-    if (isOver && !this.peers.some((peer) => peer.hasLink)) return true
+    if (isOver) return this.#idleTicks > IDLE_TICKS || !this.peers.some((peer) => peer.hasLink)
     // Without a link, a peer could not have told of a subscription to a skipped topic.
     const isDone = ({ isGone, isOpen, ledger }: Peer) =>
       isGone || (ledger.isConfirmed && !ledger.hasUnsent && (ledger.skipped.isEmpty || isOpen))

@@ -2,15 +2,16 @@
  * The state of a `Peer`. Each state owns its link and its deadline.
  *
  *     idle ---> dialling ---> open ---last link---> finishing
- *      ^         ^   |         | |                     |  the queue is empty
- *      |         |   v  broken | '----retire----> retiring
- *      |        waiting <------'                       |  all was read
- *      |           | ^---------------------------------|
- *      |           '--not in its share--> gone <-------'
- *      '--------------listed again--------'
+ *                ^   |         | |                     |  the queue is empty
+ *                |   v  broken | '----retire-----> retiring
+ *               waiting <------'                       |  all was read
+ *                | ^ ^---------------------------------|
+ *                | '--the member changes-- finished <--|  it was the last link
+ *                '--not in its share--> gone <---------'  the process has left its share
  *
- * A failure or a move of the member leads to `idle`, and so does the end of a link after its leave.
- * The first peer of a member that turns out to be shared goes from `dialling` to `staging`.
+ * A failure or a move of the member leads to `idle`, and so do the end of a link after its leave, and
+ * the return of a process that is `gone`. The first peer of a member that turns out to be shared goes
+ * from `dialling` to `staging`.
  */
 import { backoffDelay } from '../../util/backoff.ts'
 import type { OutboundLink } from './outbound-link.ts'
@@ -30,8 +31,8 @@ export interface Attempts {
 }
 
 export type PeerState =
-  /** No link is needed, or the member is not alive. */
-  | { readonly name: 'idle' | 'staging' | 'gone'; readonly link?: undefined }
+  /** `idle`: no link is needed, or the member is not alive. `finished`: it has left, whatever the list says. */
+  | { readonly name: 'idle' | 'staging' | 'finished' | 'gone'; readonly link?: undefined }
   | { readonly name: 'waiting'; readonly link?: undefined; readonly attempts: Attempts; retryAt: number }
   | {
       readonly name: 'dialling'
@@ -64,6 +65,11 @@ export function dialling(from: PeerState, link: OutboundLink, now: number): Peer
 
 export function withGrace({ failures }: Attempts, now: number): Attempts {
   return { failures, graceEndsAt: now + RECONNECT_GRACE_MS }
+}
+
+/** The state after a link was retired. The next one is dialled at once. */
+export function afterRetirement(from: PeerState, now: number): PeerState {
+  return { name: 'waiting', attempts: withGrace(attemptsOf(from), now), retryAt: 0 }
 }
 
 /** The state after a link has broken, or could not be opened. */

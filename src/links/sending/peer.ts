@@ -13,7 +13,15 @@ import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type { LinkInfo } from '../types.ts'
 import { Ledger } from './ledger.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
-import { afterFailure, attemptsOf, dialling, IDLE, type PeerState, withGrace } from './peer-state.ts'
+import {
+  afterFailure,
+  afterRetirement,
+  attemptsOf,
+  dialling,
+  IDLE,
+  type PeerState,
+  withGrace,
+} from './peer-state.ts'
 import { Request, removeRequests } from './request.ts'
 import { SilenceCheck } from './silence-check.ts'
 
@@ -114,6 +122,7 @@ export class Peer implements LinkOwner {
 
   /** Whether the process may still read. One that has left does so until its link ends or falls silent. */
   get mayReceive(): boolean {
+    if (this.state === 'finished') return false
     if (this.#group.member !== undefined && !this.isGone) return true
     return this.link === undefined ? this.#group.isHolding : !this.#silence.isSilent
   }
@@ -135,7 +144,7 @@ export class Peer implements LinkOwner {
     }
     if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return undefined
     if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return undefined
-    if (this.isGone) return void ledger.miss()
+    if (this.isGone || this.state === 'finished') return void ledger.miss()
     ledger.queue(message)
     this.advance()
     return ledger.outbox.room(message.topic)
@@ -168,7 +177,7 @@ export class Peer implements LinkOwner {
     }
     if (state.name === 'staging') return
     const { member, isHolding } = this.#group
-    if (state.name === 'gone' || (member === undefined && !isHolding)) {
+    if (state.name === 'gone' || state.name === 'finished' || (member === undefined && !isHolding)) {
       for (const request of this.ledger.discard()) request.fail(member ? 'unreachable' : 'not-alive')
       return
     }
@@ -181,7 +190,9 @@ export class Peer implements LinkOwner {
   }
 
   retryNow(): void {
-    if (this.#state.name === 'waiting') this.#state.retryAt = 0
+    const state = this.#state
+    if (state.name === 'waiting') state.retryAt = 0
+    if (state.name === 'finished') this.#state = afterRetirement(state, this.#context.environment.now())
     this.advance()
   }
 
@@ -433,9 +444,11 @@ export class Peer implements LinkOwner {
 
   /** The next link may start, since the receiver has read everything that this one has sent. */
   #onRetired(link: OutboundLink): void {
-    const attempts = withGrace(attemptsOf(this.#state), this.#context.environment.now())
+    const state = this.#state
     this.#retired.push(link)
-    this.#unlink(this.isGone ? { name: 'gone' } : { name: 'waiting', attempts, retryAt: 0 })
+    if (this.isGone) this.#unlink({ name: 'gone' })
+    else if (state.name === 'retiring' && state.isLast) this.#unlink({ name: 'finished' })
+    else this.#unlink(afterRetirement(state, this.#context.environment.now()))
     link.closeIfDone()
     this.advance()
   }

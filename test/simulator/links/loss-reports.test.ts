@@ -80,3 +80,25 @@ for (const how of ['undelivered', 'done'])
     assert.equal(drained.how, how)
     assert.equal(log.includes('last words'), how === 'done')
   })
+
+test('says done in two members that drain while they publish to each other', async (t) => {
+  for (const offsetMs of [0, 500, 1_000, 1_500, 2_000, 2_500]) {
+    await t.test(`${offsetMs} ms apart`, async (t) => {
+      const sim = await simulate({ nodes: 2 })
+      t.after(() => sim.end())
+      const clusters = sim.nodes.map(({ cluster }) => cluster)
+      const lost: string[] = []
+      for (const cluster of clusters) {
+        cluster.subscribe('news', () => undefined)
+        cluster.on('messages-lost', ({ source }) => lost.push(source))
+        setInterval(() => cluster.publish('news').catch(() => undefined), 20)
+      }
+      await sim.advance('3s')
+      const end = (index: number) => clusters[index].drain().finally(() => clusters[index].shutdown())
+      const first = end(0)
+      await sim.advance(offsetMs)
+      const results = await sim.settled(Promise.all([first, end(1)]))
+      assert.deepEqual([results.map(({ how }) => how), lost], [['done', 'done'], []])
+    })
+  }
+})
