@@ -7,6 +7,7 @@
  *
  * Everything else continues meanwhile. Serf does not send the intent directly.
  */
+import { STATUS } from '../../mail/event-records.ts'
 import type { GossipContext } from '../context.ts'
 import type { Joins } from '../join/join.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
@@ -31,7 +32,9 @@ export class GracefulLeave {
   #awaited = Number.POSITIVE_INFINITY
   #isIntentSent = false
   /** The deadline of the current step. */
-  wakeAt = Number.POSITIVE_INFINITY
+  #endsAt = Number.POSITIVE_INFINITY
+  /** When a step that waits for a broadcast next checks that a receiver remains. */
+  #checkAt = Number.POSITIVE_INFINITY
 
   constructor(
     context: GossipContext,
@@ -45,6 +48,10 @@ export class GracefulLeave {
     this.#statuses = statuses
     this.#joins = joins
     this.#clockReport = clockReport
+  }
+
+  get wakeAt(): number {
+    return Math.min(this.#endsAt, this.#checkAt)
   }
 
   /** The command `leave`. A second one completes together with the first. */
@@ -86,17 +93,19 @@ export class GracefulLeave {
 
   wake(): void {
     const { clock, settings } = this.#context
+    if (clock.now >= this.#checkAt) this.#checkPeers()
     // Each step follows even if the previous step's broadcast timed out.
-    while (clock.now >= this.wakeAt) {
+    while (clock.now >= this.#endsAt) {
       if (this.#step === 'intent') {
         this.#enter('death')
         this.#membership.leave(() => this.#finish('death'))
       } else if (this.#step === 'death') {
         this.#step = 'delay'
-        this.wakeAt = this.#hasPeers ? clock.now + settings.leavePropagateDelay : clock.now
+        this.#checkAt = Number.POSITIVE_INFINITY
+        this.#endsAt = this.#hasPeers ? clock.now + settings.leavePropagateDelay : clock.now
       } else {
         this.#step = 'done'
-        this.wakeAt = Number.POSITIVE_INFINITY
+        this.#endsAt = Number.POSITIVE_INFINITY
         this.#answer()
       }
     }
@@ -105,11 +114,22 @@ export class GracefulLeave {
   #enter(step: LeaveStep): void {
     const { clock, settings } = this.#context
     this.#step = step
-    this.wakeAt = this.#hasPeers ? clock.now + settings.broadcastTimeout : clock.now
+    this.#endsAt = this.#hasPeers ? clock.now + settings.broadcastTimeout : clock.now
+    this.#checkAt = clock.now + settings.probeInterval
+  }
+
+  /** When all others have left or failed meanwhile, a broadcast could only time out. */
+  #checkPeers(): void {
+    const { clock, settings, members, self } = this.#context
+    const { othersAlive, leaving } = this.#statuses.counts()
+    this.#checkAt = clock.now + settings.probeInterval
+    if (othersAlive + leaving > Number(members.status[self.row] === STATUS.leaving)) return
+    this.#hasPeers = false
+    this.#endsAt = clock.now
   }
 
   #finish(step: LeaveStep): void {
-    if (this.#step === step) this.wakeAt = Number.NEGATIVE_INFINITY
+    if (this.#step === step) this.#endsAt = Number.NEGATIVE_INFINITY
   }
 
   #answer(): void {

@@ -342,3 +342,11 @@ test('treats prunes beyond 256 at once and 16 a second as plain leaves', () => {
   lone.receive(...names.slice(260).map((name, i) => prune(name, 1_000 + i)))
   assert.equal(reaped(lone.newEvents()), 16)
 })
+
+test('ends its own leave early when the only peer has left meanwhile', () => {
+  const lone = withPeer()
+  const id = lone.command({ type: 'leave' })
+  lone.receive(leaveIntent('peer', 5), dead('peer', 1, 'peer'))
+  lone.advance(1_000)
+  assert.deepEqual(answer(lone, id), { told: 0 })
+})
