@@ -46,7 +46,8 @@ export class Doubts {
     const { origin } = link
     const isUnfinished = origin.owesGoodbye && link.isNewest && link.supports('completeness')
     // The first messages of a sender that has left can have ended on a dead connection.
-    if (isUnfinished || (link.isAbandoned && link.hasSenderLeft && !link.isReplaced)) this.#raise(link, false)
+    if (isUnfinished || (link.abandonCheck.isAbandoned && link.hasSenderLeft && !link.isReplaced))
+      this.#raise(link, false)
     if (link.wasHeard) this.#heard.add(origin)
     // A sender cannot say goodbye on a link that has not opened.
     if (origin.links.size === 0 && !this.#heard.delete(origin)) this.#raise(link, true)

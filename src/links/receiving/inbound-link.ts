@@ -14,8 +14,8 @@ import {
   MAX_ERROR_LENGTH,
   MAX_PART_BYTES,
   NULL_RESPONSE,
-  WINDOW_BYTES,
 } from '../frames/protocol.ts'
+import { AbandonCheck } from './abandon-check.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { Inbox } from './inbox.ts'
 import { Throttles } from './throttles.ts'
@@ -29,12 +29,6 @@ const LAST_RESPONSES_TICKS = 60
 const BUSY_TICKS = 4
 /** Another process may hold a fixed port for a few seconds. */
 const MAX_LISTEN_ATTEMPTS = 8
-/** A link that is silent for 30 s must answer within 5 minutes. Its sender may only be blocked. */
-const SILENCE_TICKS = { beforeChallenge: 60, toAnswer: 600 } as const
-/** The same after the sender has left, or has dialled again: 1 s and 5 s. */
-const SUSPECT_SILENCE_TICKS = { beforeChallenge: 2, toAnswer: 10 } as const
-/** The answer to a challenge waits behind unread responses, which get the time of 32 kbit/s. */
-const MIN_BYTES_PER_TICK = 2_048
 
 export interface InboundEvents {
   /** Resolves with whether a direct connection was offered. */
@@ -63,10 +57,12 @@ export class InboundLink extends Link implements Caller {
   isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
-  /** The member was listed as left, whatever has become of its name since. */
+  /** The member was listed as left, and the link has been silent since its name came back. */
   hasSenderLeft = false
-  /** It was closed because its sender did not answer. */
-  isAbandoned = false
+  readonly abandonCheck = new AbandonCheck({
+    unreadBytes: () => this.window.sent - this.window.confirmed,
+    challenge: () => this.send(FRAME.sync),
+  })
   /** What has arrived on the first connection. */
   relayedBytes = 0
   /** Its key is gone. It stays open only for the requests that it has brought before. */
@@ -85,8 +81,6 @@ export class InboundLink extends Link implements Caller {
   #responsesThrough = 0
   /** It has brought messages, or was still opening at the start of a drain. */
   #mayBringMessages = false
-  /** Unless bytes arrive, the link counts as abandoned after these ticks. */
-  #challenge: { readonly receivedBytes: number; ticksLeft: number } | undefined
   /** During a drain: the round trip that shows whether a sender of 0.5 or older has more to send. */
   #lastRound: { readonly through: number; readonly receivedBytes: number } | 'over' | undefined
 
@@ -150,16 +144,6 @@ export class InboundLink extends Link implements Caller {
     this.#lastRound = 'over'
     this.state = 'closing'
     this.send(FRAME.retire, LAST_LINK)
-  }
-
-  /** Closes the link unless its sender responds soon. */
-  challenge(ticks: number = SUSPECT_SILENCE_TICKS.toAnswer): void {
-    const unread = Math.min(WINDOW_BYTES / 4, this.window.sent - this.window.confirmed)
-    const ticksLeft = ticks + Math.floor(unread / MIN_BYTES_PER_TICK)
-    const { receivedBytes } = this
-    if (this.#challenge?.receivedBytes === receivedBytes && this.#challenge.ticksLeft <= ticksLeft) return
-    this.#challenge = { receivedBytes, ticksLeft }
-    this.send(FRAME.sync)
   }
 
   retire(): void {
@@ -228,13 +212,21 @@ export class InboundLink extends Link implements Caller {
     if (this.state === 'open' && ++this.#reads === this.#busyReads) void this.#offerDirectConnection()
   }
 
+  override consume(chunk: Uint8Array): void {
+    // The sender is a successor, or has refuted a forced leave.
+    this.hasSenderLeft &&= this.context.environment.member(this.origin.name)?.status !== 'alive'
+    this.abandonCheck.onBytes()
+    super.consume(chunk)
+  }
+
   override tick(): void {
     super.tick()
     if (++this.#readTicks % BUSY_TICKS === 0) this.#reads = 0
     this.showProgress()
     if (this.#owesKeepAlive) this.sendKeepAlive()
     this.#owesKeepAlive = false
-    this.#checkSilence()
+    if (this.hasReceivedFrame) this.abandonCheck.tick(this.silentTicks, this.hasSenderLeft)
+    if (this.abandonCheck.isAbandoned) return this.close('the sender has abandoned the link')
     if (!this.isExpired || this.requests.size > 0) return
     this.sync()
     // The first tick leaves time for the last credit and failures.
@@ -318,22 +310,6 @@ export class InboundLink extends Link implements Caller {
       return
     this.#offersLeft = 0
     if (!(await this.#events.onBusy(this))) this.#offersLeft = left - 1
-  }
-
-  /** A firewall or a vanished host can end a connection without a word to this end. */
-  #checkSilence(): void {
-    if (!this.hasReceivedFrame) return
-    const challenge = this.#challenge
-    if (challenge !== undefined && challenge.receivedBytes !== this.receivedBytes) {
-      this.#challenge = undefined
-      // A member can refute a forced leave.
-      this.hasSenderLeft &&= this.context.environment.member(this.origin.name)?.status !== 'alive'
-    } else if (challenge !== undefined && --challenge.ticksLeft <= 0) {
-      this.isAbandoned = true
-      return this.close('the sender has abandoned the link')
-    }
-    const { beforeChallenge, toAnswer } = this.hasSenderLeft ? SUSPECT_SILENCE_TICKS : SILENCE_TICKS
-    if (this.silentTicks > beforeChallenge) this.challenge(toAnswer)
   }
 
   #cancel(call: Call | undefined, reason: string): void {

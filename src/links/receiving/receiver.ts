@@ -170,7 +170,7 @@ export class Receiver implements InboundEvents {
     if (link.origin.links.size === 1) return
     // A sender that dials again may have given up its other links.
     for (const other of this.#relayed.values())
-      if (other.origin === link.origin && other !== link) other.challenge()
+      if (other.origin === link.origin && other !== link) other.abandonCheck.onRedialled()
   }
 
   onAccounted({ origin }: InboundLink): void {
@@ -261,7 +261,7 @@ export class Receiver implements InboundEvents {
   #checkSender(link: InboundLink): void {
     const status = this.#context.environment.member(link.origin.name)?.status ?? 'failed'
     if (status === 'alive') link.wasAlive = true
-    else if (status === 'left') link.hasSenderLeft ||= link.wasAlive
+    else if (status === 'left') link.hasSenderLeft = true
     else if (status === 'failed' && link.wasAlive) link.close('the caller has failed')
   }
 }

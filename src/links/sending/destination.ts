@@ -130,6 +130,7 @@ export class Destination implements PeerGroup {
     if (this.member === undefined) this.#processes.distribute()
     const isSuccessor = this.member !== undefined && before?.status === 'left'
     for (const peer of this.peers) {
+      if (hasFailed && before?.status === 'alive') peer.ledger.onFailed()
       if (isSuccessor) peer.retire()
       // The change may be the start of a drain, after which it is too late.
       peer.retryNow()

@@ -83,6 +83,11 @@ export class Ledger {
     this.#hasMissed = true
   }
 
+  /** What the process has not been told stays open until it is declared failed. */
+  onFailed(): void {
+    if (this.#hasLost) this.lose()
+  }
+
   lose(): void {
     this.#hasLost = true
     this.#lostAt = this.#context.environment.now()

@@ -129,6 +129,18 @@ test('says undelivered if a message was skipped because the connection hid a sub
   assert.deepEqual([await drain(a), b.log], ['undelivered', ['lost']])
 })
 
+test('says undelivered if a subscriber that was killed with unread messages is still listed at the call', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  b.block()
+  void a.publish('news', 'unread')
+  await world.run(100)
+  b.kill()
+  await world.run(100)
+  world.schedule.at(world.now + 500, () => world.list('b', 'failed'))
+  assert.equal(await drain(a), 'undelivered')
+})
+
 test('says done after an earlier loss that was reported, and beside a member that failed earlier', async () => {
   const { world, a, b } = await pair()
   world.add('c')

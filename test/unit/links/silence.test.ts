@@ -65,6 +65,7 @@ test('closes the link of a sender that has left and vanished, although its name 
   void a.publish('news', 'first')
   await world.run(100)
   world.list('a', 'left')
+  await world.run(1_500)
   forget(world.connections[0])
   a.kill()
   world.add('a')
