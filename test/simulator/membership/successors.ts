@@ -188,6 +188,8 @@ class History {
     await sim
       .until(() => isJoined() && this.#observers.every(isListed), '5s')
       .catch((error) => this.#report(`not listed: ${error.code}`))
+    // Events about the predecessor are emitted after the list shows their changes.
+    await sim.advance(1)
     const type = this.#pick(['leave', 'failed'] as const)
     const endedAt = sim.now
     for (const departures of this.#departures.values()) departures.length = 0
