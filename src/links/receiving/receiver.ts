@@ -46,6 +46,10 @@ export class Receiver implements InboundEvents {
     return this.#origins.size > 0
   }
 
+  get hasSubscriptions(): boolean {
+    return this.#subscriptions.size > 0
+  }
+
   get relayedLinks(): number {
     return this.#relayed.size
   }

@@ -146,8 +146,8 @@ export class Destination implements PeerGroup {
     )
   }
 
-  onProcesses(from: Peer, ids: readonly number[]): void {
-    this.#processes.onListed(from, ids)
+  onProcesses(from: Peer, ids: readonly number[], isRefused = false): void {
+    this.#processes.onListed(from, ids, isRefused)
     this.#context.topicsChanged()
   }
 

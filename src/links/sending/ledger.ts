@@ -9,6 +9,9 @@
  *        |             ^ ^
  *        |--> skipped -' |     a subscription was on its way; else a check forgets the message
  *        '--> missed ----'     the process was away, and has returned
+ *
+ * A new process also gets a `gap` for messages from before it was listed. That is no loss for a drain,
+ * since they were never meant for it.
  */
 import { Outbox, type Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
@@ -28,8 +31,12 @@ export class Ledger {
   /** Positions in the window of the current link, after the last message or report. 0 once confirmed. */
   #messagesThrough = 0
   #reportThrough = 0
+  /** A `gap` frame is due, and whether it reports a loss. */
+  #hasGap = false
   #hasLost = false
   #hasMissed = false
+  /** Whether a message was skipped while the process was listed. */
+  #hasSkipped = false
   /** The receiver has had messages since the last statement, and doubts a link that ends without one. */
   #owesGoodbye = false
   /** The previous link has ended without a goodbye, so the current one starts with a statement. */
@@ -45,12 +52,12 @@ export class Ledger {
 
   /** Whether frames wait for the current link. */
   get hasUnsent(): boolean {
-    return this.outbox.bytes > 0 || this.#hasLost
+    return this.outbox.bytes > 0 || this.#hasGap
   }
 
   /** Whether messages, or the report of their loss, wait for any link. */
   get hasUnsentMessages(): boolean {
-    if (this.#hasLost || this.#hasMissed) return true
+    if (this.#hasGap || this.#hasMissed) return true
     for (const item of this.outbox) if (!(item instanceof Request)) return true
     return false
   }
@@ -78,6 +85,12 @@ export class Ledger {
     else this.lose()
   }
 
+  /** The process does not subscribe to the topic, as far as this one knows. */
+  skip(topic: string): void {
+    this.skipped.add(topic)
+    this.#hasSkipped = true
+  }
+
   /** The process has failed or left, but may return. */
   miss(): void {
     this.#hasMissed = true
@@ -89,25 +102,26 @@ export class Ledger {
   }
 
   lose(): void {
-    this.#hasLost = true
+    this.#hasGap = this.#hasLost = true
     this.#lostAt = this.#context.environment.now()
   }
 
   /** No link will carry what is queued. Returns the requests. */
-  discard(): Request[] {
+  discard(hasFailed: boolean): Request[] {
     if (this.outbox.bytes === 0) return []
     const items = this.outbox.remove(() => true)
     const requests = items.filter((item) => item instanceof Request)
     if (requests.length === items.length) return requests
     this.#context.counters.add('links.messages.dropped', items.length - requests.length)
-    this.lose()
+    if (hasFailed) this.lose()
+    else this.miss()
     return requests
   }
 
   /** This process gets the messages of another one, and so must learn what that one lacks. */
   inheritLoss(from: Ledger): void {
     this.#hasLost ||= from.#hasLost
-    this.#hasMissed ||= from.#hasMissed
+    this.#hasGap ||= from.#hasGap || from.#hasMissed
     this.#lostAt = Math.max(this.#lostAt, from.#lostAt)
   }
 
@@ -116,7 +130,9 @@ export class Ledger {
     if (topics === undefined ? this.skipped.isEmpty : !this.skipped.includesAny(topics)) return
     // One report covers all that was skipped until now.
     this.skipped.clear()
-    this.lose()
+    this.#hasGap = true
+    if (this.#hasSkipped) this.lose()
+    this.#hasSkipped = false
   }
 
   /** The receiver has accepted a link, and doubts it if it ends before it is open. */
@@ -124,18 +140,22 @@ export class Ledger {
     this.#isOpening = true
   }
 
-  onLinkOpen(): void {
+  /** `isSuccessor`: it has reached another process than the last link. */
+  onLinkOpen(isSuccessor: boolean): void {
     this.#isOpening = false
     this.#owesOpening = this.#owesGoodbye
-    if (this.#hasMissed) this.lose()
+    this.#hasGap ||= this.#hasMissed
+    if (isSuccessor) this.#hasSkipped = false
+    else if (this.#hasMissed) this.lose()
     this.#hasMissed = false
   }
 
   /** The frame that must precede the next messages, if any. It would end at the position `through`. */
   takeStatement(through: number): Statement | undefined {
-    const statement = this.#hasLost ? FRAME.gap : this.#owesOpening ? FRAME.complete : undefined
-    if (this.#hasLost) this.#messagesThrough = this.#reportThrough = through
-    this.#hasLost = this.#owesOpening = false
+    const statement = this.#hasGap ? FRAME.gap : this.#owesOpening ? FRAME.complete : undefined
+    if (this.#hasGap) this.#messagesThrough = through
+    if (this.#hasLost) this.#reportThrough = through
+    this.#hasGap = this.#hasLost = this.#owesOpening = false
     return statement
   }
 
@@ -158,7 +178,7 @@ export class Ledger {
    * `replaced`: the next link reports a loss. `last`: the receiver accepts no further link.
    */
   takeGoodbye(end: 'replaced' | 'last' | 'shutdown'): Statement | undefined {
-    const hasGap = end === 'shutdown' ? this.hasUnsentMessages : this.#hasLost
+    const hasGap = end === 'shutdown' ? this.hasUnsentMessages : this.#hasGap
     if (hasGap && end === 'replaced') return undefined
     const goodbye = hasGap ? FRAME.gap : this.#owesGoodbye ? FRAME.complete : undefined
     this.#owesGoodbye = false

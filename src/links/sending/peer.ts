@@ -37,12 +37,13 @@ export interface PeerGroup {
   readonly member: Member | undefined
   /** Whether it is this process. Its messages need no filter, since its topics are never outdated. */
   readonly isLocal: boolean
+  readonly hasFailed: boolean
   /** Whether frames may wait for a member that is not alive. */
   readonly isHolding: boolean
   /** Whether the topics are needed even while nothing is sent. */
   readonly isWatched: boolean
-  /** `from` has learned which processes the member has. */
-  onProcesses(from: Peer, ids: readonly number[]): void
+  /** `from` has learned which processes the member has. `isRefused`: it gets no link. */
+  onProcesses(from: Peer, ids: readonly number[], isRefused?: boolean): void
   /** `joinedAt`: the earliest time at which the peer's process can have joined. */
   onHello(from: Peer, joinedAt: number): void
   /** A link of a peer has opened, failed, or brought its topics. */
@@ -176,9 +177,9 @@ export class Peer implements LinkOwner {
       return
     }
     if (state.name === 'staging') return
-    const { member, isHolding } = this.#group
+    const { member, isHolding, hasFailed } = this.#group
     if (state.name === 'gone' || state.name === 'finished' || (member === undefined && !isHolding)) {
-      for (const request of this.ledger.discard()) request.fail(member ? 'unreachable' : 'not-alive')
+      for (const request of this.ledger.discard(hasFailed)) request.fail(member ? 'unreachable' : 'not-alive')
       return
     }
     // A sender to a shared member stays linked to learn of its processes.
@@ -290,7 +291,7 @@ export class Peer implements LinkOwner {
   onOpen(link: OutboundLink): void {
     if (this.#state.name !== 'dialling') return
     this.#state = { name: this.#state.isLast ? 'finishing' : 'open', link }
-    this.ledger.onLinkOpen()
+    this.ledger.onLinkOpen(this.processId !== SOLE_PROCESS && this.processId !== link.hello.process)
     link.flushSoon()
     if (this.receiverId === SOLE_PROCESS) this.#onProcess(link)
     this.#dialer.finished(link)
@@ -406,7 +407,7 @@ export class Peer implements LinkOwner {
 
   #skips({ topic }: Outgoing): boolean {
     if (this.#group.isLocal || this.topics?.has(topic)) return false
-    this.ledger.skipped.add(topic)
+    this.ledger.skip(topic)
     this.#silence.onRelied()
     return true
   }
@@ -432,7 +433,7 @@ export class Peer implements LinkOwner {
       state.attempts = withGrace(state.attempts, this.#context.environment.now())
     // No handshake follows a refusal, so its list is only a hint: see `Processes.onListed()`.
     if (isAccepted && isEncrypted) state.greeted = processes
-    else this.#group.onProcesses(this, processes)
+    else this.#group.onProcesses(this, processes, !isAccepted)
   }
 
   #stopSending(link: OutboundLink, isLast: boolean): void {

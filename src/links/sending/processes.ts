@@ -59,7 +59,7 @@ export class Processes {
   }
 
   /** Lists can be outdated or wrong, so each only adds processes, and only `from` can be found missing. */
-  onListed(from: Peer, ids: readonly number[]): void {
+  onListed(from: Peer, ids: readonly number[], isRefused: boolean): void {
     if (ids.length === 0) return
     this.#latestIds = ids
     if (this.staged !== undefined && ids.includes(SOLE_PROCESS)) {
@@ -91,7 +91,7 @@ export class Processes {
     }
     // A process that has exited or attached again must not wait for the backoff of its peer.
     for (const peer of this.listed) if (from.isOpen || !ids.includes(peer.receiverId)) peer.retryNow()
-    if (isMissing && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
+    if (isMissing && isRefused && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
 
   /** A link has opened or failed. */
@@ -155,9 +155,11 @@ export class Processes {
   /** The frames for a process that the share lacks end here, unless the member is no longer shared. */
   #readdress(from: Peer, sole: Peer | undefined): void {
     for (const item of from.ledger.outbox.remove(({ process: id }) => id !== ANY_PROCESS)) {
-      if (!(item instanceof Request)) sole?.publish(item)
-      else if (sole === undefined) item.fail('not-alive')
-      else sole.request(item)
+      if (item instanceof Request) {
+        if (sole === undefined) item.fail('not-alive')
+        else sole.request(item)
+      } else if (sole === undefined) from.ledger.miss()
+      else sole.publish(item)
     }
   }
 

@@ -196,7 +196,10 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a drain does not wait for message handlers': {
     source: 'src/cluster/lifecycle.ts',
-    changes: [['links.ending.handled() : links.ending.finishReceiving()', 'Promise.resolve() : Promise.resolve()']],
+    changes: [
+      ['links.ending.handled() : links.ending.finishReceiving()', 'Promise.resolve() : Promise.resolve()'],
+      ['links.ending.finishSending()', 'undefined'],
+    ],
     trial: 'links, drain',
   },
   'a leave drops queued messages': {

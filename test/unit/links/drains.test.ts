@@ -58,6 +58,19 @@ test('handles the whole queue in a process that leaves its share, while the publ
   assert.equal(staying.log.length, 4_100)
 })
 
+test('handles the queued messages that are addressed to a process that leaves its share', async () => {
+  const world = new LinkWorld()
+  const [a, leaving] = [world.add('a'), world.add('web', { share: 'web' })]
+  leaving.host.attach()
+  let handled = 0
+  leaving.subscribe('jobs', () => world.sleep(1_500).then(() => handled++))
+  for (let i = 0; i < 4_000; i++)
+    void a.links.sender.publish('jobs', 'x'.repeat(1_000), 'web', { process: leaving.id })
+  await world.run(1_000)
+  leaving.leave()
+  assert.deepEqual([await drain(leaving), handled], ['done', 4_000])
+})
+
 test('handles the messages of a publisher whose link is still opening', async () => {
   const world = new LinkWorld()
   const [a, b] = [world.add('a', WITH_KEY), world.add('b', WITH_KEY)]
@@ -140,6 +153,23 @@ test('says undelivered if a subscriber that was killed with unread messages is s
   world.schedule.at(world.now + 500, () => world.list('b', 'failed'))
   assert.equal(await drain(a), 'undelivered')
 })
+
+for (const [returning, expected] of [
+  ['the same process', 'undelivered'],
+  ['a successor', 'done'],
+]) {
+  test(`says ${expected} if a failed member returns as ${returning} just before the call`, async () => {
+    const { world, a, b } = await pair()
+    await world.outcome(b.record('news').ready)
+    world.list('b', 'failed')
+    void a.publish('news', 'missed')
+    await world.run(1_000)
+    const next = returning === 'a successor' ? world.addUnlisted('b') : b
+    next.record('other')
+    world.list('b', 'alive')
+    assert.deepEqual([await drain(a), next.log], [expected, ['lost']])
+  })
+}
 
 test('says done after an earlier loss that was reported, and beside a member that failed earlier', async () => {
   const { world, a, b } = await pair()
