@@ -19,6 +19,7 @@ export class Ending {
   readonly #receiver: Receiver
   /** The conditions that `#settle()` waits for. */
   readonly #checks = new Set<() => void>()
+  #willCheck = false
   #isClosed = false
 
   constructor(context: LinkContext, sender: Sender, receiver: Receiver) {
@@ -121,8 +122,14 @@ export class Ending {
     })
   }
 
+  /** A check visits every peer, so the links of one turn share it. */
   onProgress(): void {
-    if (this.#checks.size > 0) for (const check of this.#checks) check()
+    if (this.#checks.size === 0 || this.#willCheck) return
+    this.#willCheck = true
+    this.#context.environment.defer(() => {
+      this.#willCheck = false
+      for (const check of this.#checks) check()
+    })
   }
 
   close(): void {

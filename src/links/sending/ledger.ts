@@ -3,7 +3,7 @@
  * and what the receiver is told. Goodbyes, `leave()` and `drain()` ask nothing else.
  *
  *     published --> queued --sent--> unconfirmed --credit--> delivered
- *        |  |         | discarded       | the link breaks
+ *        |  |         | a failure       | the link breaks
  *        |  |         v                 v
  *        |  '-full--> lost <------------'      lost --`gap` is confirmed--> reported
  *        |             ^ ^
@@ -41,6 +41,7 @@ export class Ledger {
   #owesGoodbye = false
   /** The previous link has ended without a goodbye, so the current one starts with a statement. */
   #owesOpening = false
+  /** The receiver has accepted a link that has not opened. */
   #isOpening = false
   #lostAt = LONG_AGO
   #reportedAt = LONG_AGO
