@@ -49,8 +49,10 @@ const BY_CHANCE =
 
 /** The console output: the lines of the agent itself, and its own lines in the log. */
 function ownLines({ output }: SerfAgent, directory: string): string[] {
+  // A Serf agent can exit between the text of a line and its end.
   return masked(output, directory)
     .split('\n')
+    .slice(0, -1)
     .filter((line) => !/^ {4}TIME/.test(line) || / agent(\.\w+)?: /.test(line))
     .filter((line) => !BY_CHANCE.test(line))
 }
