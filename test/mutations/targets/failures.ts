@@ -7,9 +7,12 @@ const TESTS = 'test/unit/gossip/failure'
 export const TARGETS: readonly Target[] = [
   {
     source: `${SOURCE}/suspects.ts`,
-    tests: ['exits', 'final-check', 'dead-messages', 'probe'].map(
-      (name) => `${TESTS}/suspects.${name}.test.ts`,
-    ),
+    tests: [
+      ...['exits', 'final-check', 'dead-messages', 'probe'].map(
+        (name) => `${TESTS}/suspects.${name}.test.ts`,
+      ),
+      'test/unit/gossip/membership/successors.test.ts',
+    ],
     accepted: {
       'wake: suspect.wakeAt <= now -> true': 'at an outdated deadline, no part of the record is due',
       '#onDeadline: this.#find(suspect.row) === undefined -> false':

@@ -615,3 +615,36 @@ test('does not count members that are still being checked towatched a mass failu
   refuseFor(lone, 3_500, [ROW])
   assert.ok(!hasFailed(lone))
 })
+
+/** A check that began at an earlier incarnation fails. Returns the checks that follow at once. */
+function failOldCheck(lone: LoneGossip): number {
+  lone.toDetector.length = 0
+  const failed = {
+    row: ROW,
+    instance: 1,
+    incarnation: 5,
+    result: 'refused',
+    took: 200,
+    isWatched: true,
+  } as const
+  lone.gossip.receive({ type: 'checked', ...failed }, lone.now)
+  return lone.toDetector.filter((mail) => mail.type === 'check' && mail.row === ROW).length
+}
+
+test('repeats a check that a predecessor has failed only if its successor is in doubt', () => {
+  const lone = cluster()
+  lone.receive(dead('peer', 5, 'peer'), alive({ incarnation: 6, name: 'peer', address: [10, 0, 0, 1] }))
+  assert.equal(failOldCheck(lone), 0)
+  hold(lone)
+  end(lone)
+  assert.equal(failOldCheck(lone), 1)
+})
+
+test('counts a failed check from before a refutation of the same process', () => {
+  const lone = cluster()
+  lone.confirmsDeaths = false
+  lone.receive(alive({ incarnation: 6, name: 'peer', address: [10, 0, 0, 1] }), dead('peer', 6, 'a'))
+  assert.notEqual(lone.gossip.context.members.state[ROW], NODE_STATE.dead)
+  failOldCheck(lone)
+  assert.equal(lone.gossip.context.members.state[ROW], NODE_STATE.dead)
+})
