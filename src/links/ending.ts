@@ -113,12 +113,12 @@ export class Ending {
     await this.settleMessages()
   }
 
-  /** Resolves when all messages are confirmed, or after a second. */
+  /** Resolves when all messages are confirmed, and the goodbyes after them, or after a second. */
   settleMessages(): Promise<void> {
     return this.#settle(() => {
-      const peers = this.#sender.unsettledPeers
+      const peers = this.#sender.peers.filter((peer) => peer.mayReceive)
       for (const peer of peers) peer.askToConfirm()
-      return peers.length === 0
+      return peers.every(({ isSettled, link }) => isSettled && link?.isGoodbyeRead !== false)
     })
   }
 

@@ -68,6 +68,11 @@ export class Ledger {
     return this.#messagesThrough === 0 && !this.hasUnsentMessages
   }
 
+  /** Whether the receiver would doubt the end of the link now, although it has been sent all messages. */
+  get needsOnlyGoodbye(): boolean {
+    return this.#owesGoodbye && !this.hasUnsentMessages
+  }
+
   /** Whether there is something to send, to state or to check. */
   get needsLink(): boolean {
     return this.hasUnsent || this.#hasMissed || this.#owesGoodbye || this.#isOpening || !this.skipped.isEmpty

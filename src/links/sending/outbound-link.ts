@@ -66,6 +66,7 @@ export class OutboundLink extends Link implements Carrier {
   readonly #topics = new Set<string>()
   #topicsAtHello = 0
   #isWatching = false
+  #goodbyeThrough = 0
   #batch: Batch | undefined
   #takesOffer: boolean
 
@@ -97,6 +98,17 @@ export class OutboundLink extends Link implements Carrier {
   sayGoodbye(end: Parameters<Ledger['takeGoodbye']>[0]): void {
     const goodbye = this.#owner.ledger.takeGoodbye(end)
     if (goodbye !== undefined) this.writeNow(goodbye)
+  }
+
+  /** Says goodbye while the link stays open, since a reset at its end can discard its last bytes. */
+  sayGoodbyeEarly(): void {
+    this.sayGoodbye('last')
+    this.#goodbyeThrough = this.window.sent
+    this.send(FRAME.sync)
+  }
+
+  get isGoodbyeRead(): boolean {
+    return this.window.confirmed >= this.#goodbyeThrough
   }
 
   /** Returns a function that tells whether the peer has read all that was sent or checked until now. */

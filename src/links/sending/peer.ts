@@ -197,9 +197,10 @@ export class Peer implements LinkOwner {
     this.advance()
   }
 
-  /** Asks the receiver to confirm what the ledger has open. */
+  /** This process is about to end. Asks the receiver to confirm what the ledger has open. */
   askToConfirm(): void {
     const { link } = this
+    if (this.isOpen && this.ledger.needsOnlyGoodbye) link?.sayGoodbyeEarly()
     if (this.isOpen && link?.supports('completeness') && this.ledger.skipped.isUnchecked) link.checkTopics()
     else link?.sync()
   }

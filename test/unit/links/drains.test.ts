@@ -115,6 +115,18 @@ test('waits until a blocked subscriber has confirmed', async () => {
   assert.deepEqual([await drain(a), b.log], ['done', ['last']])
 })
 
+test('causes no report after done, even if a reset discards the last bytes of the link', async () => {
+  const { world, a, b } = await pair()
+  await world.outcome(b.record('news').ready)
+  void a.publish('news', 'last')
+  await world.run(2_000)
+  assert.equal(await drain(a), 'done')
+  world.connections[0].other.reset()
+  await a.links.close(new Error())
+  await world.run(10_000)
+  assert.deepEqual(b.log, ['last'])
+})
+
 test('waits until a subscriber can be reached again', async () => {
   const { world, a, b } = await pair()
   await world.outcome(b.record('news').ready)
