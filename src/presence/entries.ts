@@ -1,5 +1,5 @@
 /** The visible entries of all processes by key, and the changes that were not reported yet. */
-import { MAX_TIME_US } from './protocol.ts'
+import { MAX_TIME_US, type Stamp } from './protocol.ts'
 import type { PresenceEntry as Entry } from './types.ts'
 
 interface Change {
@@ -23,16 +23,20 @@ export class Entries {
   size = 0
   /** A key with one entry, as in a registry of devices, has no group. */
   readonly #byKey = new Map<string, Entry | Group>()
+  /** The places of the entries that sort later than their `since`. With right clocks, there are few. */
+  readonly #orders = new Map<Entry, number>()
   readonly #isWatched: () => boolean
   #changes = new Map<string, Change>()
   #newestUs = 0
+  #ownSinceUs = 0
 
   constructor(isWatched: () => boolean) {
     this.#isWatched = isWatched
   }
 
+  /** It iterates over a copy, since an update moves its key to the end of the Map. */
   keys(): IterableIterator<string> {
-    return this.#byKey.keys()
+    return this.#remaining([...this.#byKey.keys()])
   }
 
   count(key: string): number {
@@ -42,22 +46,30 @@ export class Entries {
 
   get(key: string): Entry[] {
     const found = this.#byKey.get(key)
-    if (found instanceof Group) return [...found].sort(oldestFirst)
+    if (found instanceof Group) return [...found].sort(this.#oldestFirst)
     return found === undefined ? [] : [found]
   }
 
-  /** A time after those of all entries so far, whatever the clock says. */
-  nextTimeUs(): number {
-    return Math.min(MAX_TIME_US, Math.max(Date.now() * 1_000, this.#newestUs + 1))
+  /** For a new entry of this process, which sorts after all entries so far, whatever the clocks say. */
+  nextStamp(): Stamp {
+    const sinceUs = Math.min(MAX_TIME_US, Math.max(Date.now() * 1_000, this.#ownSinceUs + 1))
+    this.#ownSinceUs = sinceUs
+    return { sinceUs, orderUs: Math.min(MAX_TIME_US, Math.max(sinceUs, this.#newestUs + 1)) }
   }
 
-  add(owner: Pick<Entry, 'name' | 'process'>, key: string, value: unknown, timeUs: number): Entry {
+  hasStamp(entry: Entry, { sinceUs, orderUs }: Stamp): boolean {
+    return entry.since === sinceUs / 1_000 && this.#orderOf(entry) === orderUs / 1_000
+  }
+
+  add(owner: Pick<Entry, 'name' | 'process'>, key: string, value: unknown, stamp: Stamp): Entry {
     const found = this.#byKey.get(key)
     const { name, process } = owner
-    const entry = Object.freeze({ key: found?.key ?? key, value, name, process, since: timeUs / 1_000 })
+    const { sinceUs, orderUs } = stamp
+    const entry = Object.freeze({ key: found?.key ?? key, value, name, process, since: sinceUs / 1_000 })
+    if (orderUs !== sinceUs) this.#orders.set(entry, orderUs / 1_000)
     if (found instanceof Group) found.add(entry)
     else this.#byKey.set(key, found === undefined ? entry : new Group(found).add(entry))
-    this.#newestUs = Math.max(this.#newestUs, timeUs)
+    this.#newestUs = Math.max(this.#newestUs, orderUs)
     this.size += 1
     this.#changeOf(key)?.added.push(entry)
     return entry
@@ -68,6 +80,7 @@ export class Entries {
     const found = this.#byKey.get(entry.key)
     if (found instanceof Group && found.size > 1) found.delete(entry)
     else this.#byKey.delete(entry.key)
+    this.#orders.delete(entry)
     this.size -= 1
     this.#changeOf(entry.key)?.removed.push(entry)
   }
@@ -81,8 +94,22 @@ export class Entries {
 
   clear(): void {
     this.#byKey.clear()
+    this.#orders.clear()
     this.size = 0
   }
+
+  *#remaining(keys: readonly string[]): IterableIterator<string> {
+    for (const key of keys) if (this.#byKey.has(key)) yield key
+  }
+
+  #orderOf(entry: Entry): number {
+    return this.#orders.get(entry) ?? entry.since
+  }
+
+  readonly #oldestFirst = (a: Entry, b: Entry): number =>
+    this.#orderOf(a) - this.#orderOf(b) ||
+    a.process - b.process ||
+    Number(a.name > b.name) - Number(a.name < b.name)
 
   #changeOf(key: string): Change | undefined {
     if (!this.#isWatched()) return undefined
@@ -90,8 +117,4 @@ export class Entries {
     this.#changes.set(key, change)
     return change
   }
-}
-
-function oldestFirst(a: Entry, b: Entry): number {
-  return a.since - b.since || a.process - b.process || Number(a.name > b.name) - Number(a.name < b.name)
 }

@@ -14,12 +14,13 @@ import { accept, jsonOf } from './values.ts'
 const PAUSE_MS = { min: 20, perReader: 2 } as const
 /** Further readers are refused, and report this member as `unreachable`. */
 const MAX_READERS = 1_024
-/** A reader that has not polled for a minute is forgotten, and loads all entries if it returns. */
+/** A reader that has been silent for a minute is forgotten, and loads all entries if it returns. */
 const MAX_SILENT_TICKS = 12
 
 export class Owner implements OwnSlots {
   readonly texts: (string | undefined)[] = []
-  readonly timesUs: number[] = []
+  readonly sincesUs: number[] = []
+  readonly ordersUs: number[] = []
   readonly sizes: number[] = []
   readonly #rows: (PresenceEntry | undefined)[] = []
   readonly #free: number[] = []
@@ -44,7 +45,9 @@ export class Owner implements OwnSlots {
     if (this.size >= MAX_ENTRIES) throw new PresenceFull('add', MAX_ENTRIES, 'entries')
     const encoded = this.#encode('add', key, value, 0)
     const slot = this.#free.pop() ?? this.texts.length
-    this.timesUs[slot] = this.#context.entries.nextTimeUs()
+    const { sinceUs, orderUs } = this.#context.entries.nextStamp()
+    this.sincesUs[slot] = sinceUs
+    this.ordersUs[slot] = orderUs
     this.#write(slot, encoded)
     return new Handle(this, slot)
   }
@@ -64,7 +67,7 @@ export class Owner implements OwnSlots {
 
   /** Returns the pages that the reader lacks. */
   poll(reader: Subscriber, { session: id, received, slots }: Poll): string {
-    let session = this.#sessions.get(idOf(reader))
+    let session = this.sessionOf(reader)
     if (session === undefined && this.#sessions.size >= MAX_READERS)
       throw new PresenceFull('presence', MAX_READERS, 'readers')
     if (session?.id === id) session.acknowledge(received)
@@ -74,6 +77,10 @@ export class Owner implements OwnSlots {
     }
     if (session.needsPage) this.#nextPage(session)
     return session.unacknowledged()
+  }
+
+  sessionOf(reader: Subscriber): Session | undefined {
+    return this.#sessions.get(idOf(reader))
   }
 
   forget(reader: Subscriber): void {
@@ -87,7 +94,8 @@ export class Owner implements OwnSlots {
 
   close(): void {
     this.#sessions.clear()
-    for (const column of [this.texts, this.timesUs, this.sizes, this.#rows, this.#free]) column.length = 0
+    for (const column of [this.texts, this.sincesUs, this.ordersUs, this.sizes, this.#rows, this.#free])
+      column.length = 0
   }
 
   /** This process reads the same parsed copy as all others. */
@@ -106,8 +114,9 @@ export class Owner implements OwnSlots {
 
   #write(slot: number, encoded: Encoded | undefined): void {
     const { entries } = this.#context
+    const stamp = { sinceUs: this.sincesUs[slot], orderUs: this.ordersUs[slot] }
     entries.remove(this.#rows[slot])
-    this.#rows[slot] = encoded && entries.add(this.#self, encoded.key, encoded.value, this.timesUs[slot])
+    this.#rows[slot] = encoded && entries.add(this.#self, encoded.key, encoded.value, stamp)
     this.texts[slot] = encoded?.text
     this.#bytes += (encoded?.bytes ?? 0) - (this.sizes[slot] ?? 0)
     this.sizes[slot] = encoded?.bytes ?? 0

@@ -27,13 +27,18 @@ export class Peers {
     return this.#replicas.size
   }
 
+  get replicas(): Iterable<Replica> {
+    return this.#replicas.values()
+  }
+
   get unreachable(): string[] {
     return [...new Set([...this.#unknown, ...this.#outdated().map(({ owner }) => owner.name)])].sort()
   }
 
   /** Resolves when the entries of all processes have arrived, or no page has for a while. */
-  async load(): Promise<void> {
-    await this.#update()
+  async load(announced: Promise<void>): Promise<void> {
+    // A process that opens the name next must find this one.
+    await Promise.all([this.#update(), announced])
     let timer: NodeJS.Timeout | undefined
     await new Promise<void>((resolve) => {
       timer = setTimeout(resolve, LOAD_TIMEOUT_MS)
@@ -82,18 +87,12 @@ export class Peers {
       return void this.#context.dropped('malformed')
     }
     // The sender has reopened the presence or had dropped this process, so its session here is gone.
-    if (poll.session === 0 && replica?.hasSession) replica.poll()
+    if (poll.session === 0 && replica?.session) replica.poll()
     return this.#owner.poll(sender, poll)
   }
 
   onMessagesLost(source: string): void {
     for (const replica of this.#replicas.values()) if (replica.owner.name === source) replica.poll()
-  }
-
-  tick(): void {
-    for (const replica of this.#replicas.values()) replica.tick()
-    // Changes are reported only for a limited number of topics.
-    this.refresh()
   }
 
   close(): void {

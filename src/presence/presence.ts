@@ -10,7 +10,6 @@ import type { PresenceContext } from './context.ts'
 import { Entries } from './entries.ts'
 import { Owner } from './owner.ts'
 import { Peers } from './peers.ts'
-import { TICK_MS } from './protocol.ts'
 import { register } from './registry.ts'
 import type { InvalidEntry, Presence, PresenceEntry, PresenceEvents, PresenceHandle } from './types.ts'
 
@@ -20,6 +19,7 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
   readonly #owner: Owner
   readonly #peers: Peers
   readonly #cleanups: (() => void)[]
+  readonly #announced: Promise<void>
   /** The events of a listener's own changes wait here, so that all listeners get one order. */
   readonly #emits: (() => void)[] = []
   #lastTurn = Promise.resolve()
@@ -52,13 +52,10 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
         [`presence.peers{${label}}`]: this.#peers.size,
         [`presence.unreachable{${label}}`]: this.unreachable.length,
       })
-    this.#cleanups = [
-      register(cluster, topic, this.#peers),
-      cluster.subscribe(topic, (message) => this.#peers.receive(message)).close,
-      cluster[INTERNALS].addMetrics(report),
-    ]
-    const timer = setInterval(() => this.#tick(), TICK_MS).unref()
-    this.#cleanups.push(() => clearInterval(timer))
+    const parts = { owner: this.#owner, peers: this.#peers, close: () => this.close() }
+    const { ready, unregister } = register(cluster, topic, parts)
+    this.#announced = ready
+    this.#cleanups = [unregister, cluster[INTERNALS].addMetrics(report)]
   }
 
   get size(): number {
@@ -69,8 +66,12 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
     return this.#peers.unreachable
   }
 
+  /** Resolves at once when the presence is closed. */
   load(): Promise<void> {
-    return this.#peers.load()
+    return new Promise((resolve, reject) => {
+      this.#cleanups.push(resolve)
+      this.#peers.load(this.#announced).then(resolve, reject)
+    })
   }
 
   add(key: string, value: unknown): PresenceHandle {
@@ -101,12 +102,6 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
 
   [Symbol.dispose](): void {
     this.close()
-  }
-
-  #tick(): void {
-    if (this.#context.cluster.state === 'shutdown') return this.close()
-    this.#owner.tick()
-    this.#peers.tick()
   }
 
   #emit(invalid: readonly InvalidEntry[]): void {

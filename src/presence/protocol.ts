@@ -2,12 +2,19 @@
  * What the processes of a presence send to each other, on one topic. The owner of an entry keeps it in
  * a numbered slot, and a page has the current content of some slots, a line of JSON for each:
  *
- *     [session, number, flags]      the header
- *     [slot, time, key, value]      `time` is relative to the previous entry of the page
- *     slot                          an empty slot
+ *     [session, number, flags, leads]   the header
+ *     [slot, order, key, value]         `order` is relative to the previous entry of the page
+ *     slot                              an empty slot
+ *
+ * `leads` has a number for each line: how far `order` is ahead of the owner's clock. It is omitted if
+ * all are 0. Folkmoot 0.5 ignores it, and would refuse a longer line for the largest entries.
  *
  * A reader polls with a request, which acknowledges its pages and returns those that it lacks. Between
  * polls, the owner publishes new pages to the reader. Their numbers give both paths one order.
+ *
+ * A heartbeat replaces the polls of all presences that two processes share. It is a request with a digest
+ * of the reader's sessions. The response lists the sessions that need a poll, or is `null` if the owner
+ * has other sessions.
  */
 
 export const MAX_ENTRY_BYTES = 16 * 1024
@@ -19,11 +26,14 @@ export const MAX_TOTAL_BYTES = 128 * 2 ** 20
 export const MAX_PAGE = { slots: 1_000, bytes: 128 * 1024 } as const
 /** Microseconds since 1970. Up to this time, they stay distinct as fractions of milliseconds. */
 export const MAX_TIME_US = 8e15
-/** Readers poll at least this often. Silence is counted in ticks, so a blocked process blames no other. */
+/** Readers check each process this often. Silence is counted in ticks, so a blocked process blames no other. */
 export const TICK_MS = 5_000
 
+/** No presence has an empty name. */
+export const HEARTBEAT_TOPIC = 'folkmoot.presence/'
+
 export const PAGE_SEPARATOR = '\n\n'
-/** The brackets, the slot and the time of an entry. */
+/** The brackets, the slot and the order of an entry. */
 const MAX_LINE_OVERHEAD_BYTES = 32
 /** More than all unacknowledged pages of a session. */
 const MAX_TEXT_LENGTH = 4 * MAX_PAGE.bytes
@@ -44,8 +54,15 @@ export interface Poll {
   readonly slots: number
 }
 
-export interface Content {
-  readonly timeUs: number
+/** When an entry was added. */
+export interface Stamp {
+  /** By its owner's clock. */
+  readonly sinceUs: number
+  /** The same, or just after the newest entry that the owner had seen. */
+  readonly orderUs: number
+}
+
+export interface Content extends Stamp {
   readonly key: string
   readonly value: unknown
   readonly bytes: number
@@ -77,9 +94,9 @@ export function readPages(text: string): Page[] {
 function readPage(text: string): Page {
   const lines = text.split('\n')
   integer(lines.length - 1, MAX_PAGE.slots)
-  const [session, number, flags] = JSON.parse(lines[0])
+  const [session, number, flags, leads] = JSON.parse(lines[0])
   const slots = new Map<number, Content | undefined>()
-  let timeUs = 0
+  let orderUs = 0
   for (let i = 1; i < lines.length; i++) {
     const line: unknown = JSON.parse(lines[i])
     if (!Array.isArray(line)) {
@@ -88,9 +105,10 @@ function readPage(text: string): Page {
     }
     const key: unknown = line[2]
     if (typeof key !== 'string' || line.length < 4) throw new TypeError('an entry is incomplete')
-    timeUs = integer(timeUs + line[1], MAX_TIME_US)
+    orderUs = integer(orderUs + line[1], MAX_TIME_US)
+    const sinceUs = leads === undefined ? orderUs : orderUs - integer(leads[i - 1], orderUs)
     const bytes = integer(Buffer.byteLength(lines[i]), MAX_ENTRY_BYTES + MAX_LINE_OVERHEAD_BYTES)
-    slots.set(integer(line[0], MAX_ENTRIES - 1), { timeUs, key, value: line[3], bytes })
+    slots.set(integer(line[0], MAX_ENTRIES - 1), { sinceUs, orderUs, key, value: line[3], bytes })
   }
   return { session: integer(session), number: integer(number), flags: integer(flags), slots }
 }

@@ -62,8 +62,9 @@ export class Replica {
     return this.#isListed
   }
 
-  get hasSession(): boolean {
-    return this.#session !== 0
+  /** The ID of its session at the owner, or 0. */
+  get session(): number {
+    return this.#session
   }
 
   setListed(isListed: boolean): void {
@@ -90,7 +91,11 @@ export class Replica {
       this.#hide()
     }
     if (this.#silentTicks > 1) this.isCurrent = false
-    this.poll()
+  }
+
+  /** A heartbeat has shown that a poll would return nothing. */
+  confirm(): void {
+    this.#silentTicks = 0
   }
 
   close(): void {
@@ -144,9 +149,10 @@ export class Replica {
       this.#context.count('loads')
     }
     const wasCurrent = this.isCurrent
-    const isValid = pages?.every((page) => signal.aborted || this.#apply(page)) === true
+    const isValid =
+      this.#session !== 0 && pages?.every((page) => signal.aborted || this.#apply(page)) === true
     if (signal.aborted) return
-    this.isCurrent = isValid && this.hasSession && (this.#flags & FLAG.loaded) !== 0
+    this.isCurrent = isValid && (this.#flags & FLAG.loaded) !== 0
     if (!isValid) return
     this.#silentTicks = this.#failures = 0
     if (!wasCurrent) this.#events.progress()
@@ -188,10 +194,10 @@ export class Replica {
   #write(slot: number, content: Content | undefined, invalid: InvalidEntry[]): void {
     if (content === undefined) return this.#clear(slot)
     const { entries, schema } = this.#context
-    const { key, timeUs, bytes } = content
+    const { key, bytes } = content
     const result = accept(schema, content.value)
     const old = this.#rows[slot]
-    const isSameEntry = old?.since === timeUs / 1_000 && old.key === key
+    const isSameEntry = old?.key === key && entries.hasStamp(old, content)
     if (isSameEntry && result.issues === undefined && isDeepStrictEqual(old.value, result.value)) return
     this.#clear(slot)
     if (result.issues !== undefined) {
@@ -199,7 +205,7 @@ export class Replica {
       return this.#context.dropped('invalid')
     }
     if (this.#bytes + bytes > MAX_REPLICA_BYTES) return this.#context.dropped('full')
-    this.#rows[slot] = entries.add(this.owner, key, result.value, timeUs)
+    this.#rows[slot] = entries.add(this.owner, key, result.value, content)
     if (slot >= this.#sizes.length) this.#growSizes(2 * (slot + 1))
     this.#sizes[slot] = bytes
     this.#bytes += bytes

@@ -9,7 +9,8 @@ const PAGE_OVERHEAD_BYTES = 512
 export interface OwnSlots {
   /** The key and the value as JSON. */
   readonly texts: readonly (string | undefined)[]
-  readonly timesUs: readonly number[]
+  readonly sincesUs: readonly number[]
+  readonly ordersUs: readonly number[]
   readonly sizes: readonly number[]
 }
 
@@ -38,6 +39,11 @@ export class Session {
     return (this.#flags & FLAG.poll) === 0 && (this.#lastNumber === 0 || this.#hasBacklog)
   }
 
+  /** Whether the reader has acknowledged the current content of all slots. */
+  get isSettled(): boolean {
+    return this.#unacknowledged.length === 0 && !this.#hasBacklog
+  }
+
   touch(slot: number): void {
     if (slot < this.#cursor) this.#changed.add(slot)
   }
@@ -54,8 +60,9 @@ export class Session {
   }
 
   nextPage(): string {
-    const { texts, timesUs, sizes } = this.#own
+    const { texts, sincesUs, ordersUs, sizes } = this.#own
     const changed = this.#changed.values()
+    const leads: number[] = []
     let [body, slots, bytes, previousUs] = ['', 0, PAGE_OVERHEAD_BYTES, 0]
     for (; this.#hasBacklog && slots < MAX_PAGE.slots && bytes < MAX_PAGE.bytes; slots++) {
       // Changes and unsent slots take turns, so that neither starves the other.
@@ -63,16 +70,19 @@ export class Session {
       const slot: number = isChange ? (changed.next().value ?? 0) : this.#cursor++
       this.#changed.delete(slot)
       const text = texts[slot]
-      const start = text === undefined ? `\n${slot}` : `\n[${slot},${timesUs[slot] - previousUs},`
+      const start = text === undefined ? `\n${slot}` : `\n[${slot},${ordersUs[slot] - previousUs},`
       body += text === undefined ? start : `${start}${text}]`
       bytes += start.length + (text === undefined ? 0 : sizes[slot])
-      if (text !== undefined) previousUs = timesUs[slot]
+      leads.push(text === undefined ? 0 : ordersUs[slot] - sincesUs[slot])
+      if (text !== undefined) previousUs = ordersUs[slot]
     }
+    const leadsText = leads.some((lead) => lead > 0) ? `,[${leads}]` : ''
+    bytes += leadsText.length
     this.#unacknowledgedBytes += bytes
     if (this.#cursor === this.#end) this.#flags |= FLAG.loaded
     if (this.#hasBacklog || this.#unacknowledgedBytes >= MAX_PAGE.bytes) this.#flags |= FLAG.poll
     const number = ++this.#lastNumber
-    const text = `[${this.id},${number},${this.#flags}]${body}`
+    const text = `[${this.id},${number},${this.#flags}${leadsText}]${body}`
     this.#unacknowledged.push({ number, text, bytes })
     return text
   }

@@ -11,8 +11,8 @@ export interface PresenceEntry<Value = unknown> {
   /** The `processId` of that process. */
   readonly process: number
   /**
-   * `Date.now()` at the `add()`, or just after the newest entry that the process had seen. It can have a
-   * fraction, is unique within its process, and is kept by `update()`.
+   * `Date.now()` of that process at the `add()`. It can have a fraction, is larger for each further entry
+   * of the process, and is kept by `update()`. The order of `get()` does not depend on the clocks.
    */
   readonly since: number
 }
@@ -71,7 +71,7 @@ export interface Presence<Value = unknown, Input = Value>
   /** Returns a new array, oldest first. The order is the same in all processes. */
   get(key: string): PresenceEntry<Value>[]
   count(key: string): number
-  /** The keys that have entries, in no particular order. */
+  /** The keys that have entries, in no particular order. A loop skips those that are added or removed meanwhile. */
   keys(): IterableIterator<string>
   /** Removes the entries of this process everywhere. This object becomes empty, without events. */
   close(): void

@@ -242,7 +242,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'presence orders entries by the clock alone': {
     source: 'src/presence/entries.ts',
-    changes: [['Math.max(this.#newestUs, timeUs)', 'this.#newestUs + 1']],
+    changes: [['Math.max(this.#newestUs, orderUs)', 'this.#newestUs + 1']],
     trial: 'presence',
   },
   'presence does not report a removal': {

@@ -309,6 +309,50 @@ test('keeps many presences of one process apart', async (t) => {
   assert.equal(clusters[0].listenerCount('messages-lost'), 1)
 })
 
+test('finds the entry of a member that has just opened the name', async (t) => {
+  const { sim, clusters } = await opened(t, 2)
+  sim.weather = { delay: [1, 20] }
+  for (let i = 0; i < 10; i++) {
+    const opening = presence(clusters[0], `room-${i}`).then((first) => {
+      first.add('ann', null)
+      return presence(clusters[1], `room-${i}`)
+    })
+    assert.equal((await sim.settled(opening)).size, 1)
+  }
+})
+
+test('dates an entry by the clock of its process, after one of a fast clock', async (t) => {
+  const { sim, all } = await opened(t, 3)
+  sim.nodes[1].jumpClock(3_600_000)
+  for (const i of [1, 0]) {
+    const { cluster, name } = sim.nodes[i]
+    cluster.subscribe('add', () => void all[i].add('key', Date.now()))
+    await sim.settled(sim.nodes[2].cluster.request(name, 'add'))
+    await sim.advance(100)
+  }
+  for (const online of all) {
+    const [fast, right] = online.get('key')
+    assert.deepEqual([fast.since, right.since], [fast.value, right.value])
+    assert.ok(fast.since > right.since + 3_500_000)
+  }
+})
+
+test('sends no more bytes while idle for 100 names than for one', async (t) => {
+  const { sim, clusters } = await opened(t, 3)
+  const sent = () => clusters[0].links().reduce((sum, { sentBytes }) => sum + sentBytes, 0)
+  const idleBytes = async () => {
+    await sim.advance('12s')
+    const before = sent()
+    await sim.advance('20s')
+    return sent() - before
+  }
+  const one = await idleBytes()
+  const open = async (cluster: Cluster, i: number) => (await presence(cluster, `room-${i}`)).add('key', i)
+  await sim.settled(Promise.all(clusters.flatMap((c) => Array.from({ length: 99 }, (_, i) => open(c, i)))))
+  const many = await idleBytes()
+  assert.ok(many < 1.2 * one, `${many} bytes instead of ${one}`)
+})
+
 test('drops malformed pages and polls, and keeps working', async (t) => {
   const { sim, clusters } = await start(t, 2)
   const [reader, peer] = clusters

@@ -78,7 +78,7 @@ class Run implements Observer {
       if (this.isWriting) user.change()
     }
     act()
-    await this.open(user)
+    await Promise.all([this.open(user), user.openIdle()])
   }
 
   /** Some processes have more than a page. */
@@ -146,7 +146,8 @@ class Run implements Observer {
     const textOf = ({ key, value }: { key: string; value: Value }) => `${key} ${value.id} ${value.version}`
     const expected = users.flatMap(({ own }) => [...own.values()].map(textOf)).sort()
     const order = users[0].entries.map(textOf).join()
-    for (const { name, entries, online } of users) {
+    for (const { name, entries, online, idle } of users) {
+      if (idle?.size !== users.length) return `${name} has ${idle?.size} of ${users.length} idle entries`
       if (online?.size !== expected.length) return `${name} has ${online?.size} of ${expected.length} entries`
       if (entries.map(textOf).sort().join() !== expected.join()) return `${name} has other entries`
       if (entries.map(textOf).join() !== order) return `${name} has another order`

@@ -45,7 +45,8 @@ export class User {
   online: Presence<Value> | undefined
   readonly #observer: Observer
   readonly #versions = new Map<number, number>()
-  #newest = 0
+  /** A second name makes the processes use heartbeats. */
+  idle: Presence | undefined
 
   constructor(cluster: Cluster, observer: Observer) {
     this.cluster = cluster
@@ -72,13 +73,17 @@ export class User {
     for (let i = 0; i < entries; i++) this.#add(online)
   }
 
+  async openIdle(): Promise<void> {
+    this.idle = await presence(this.cluster, 'idle')
+    this.idle.add('key', null)
+  }
+
   close(): void {
     this.online?.close()
     this.online = undefined
     this.own.clear()
     this.copy.clear()
     this.#versions.clear()
-    this.#newest = 0
   }
 
   change(): void {
@@ -107,17 +112,16 @@ export class User {
 
   #add(online: Presence<Value>): void {
     const [key, id] = [`key ${this.#observer.random.below(60)}`, this.#observer.newId(this)]
-    const [value, newest] = [{ id, version: 0 }, this.#newest]
+    const value = { id, version: 0 }
     this.own.set(id, { key, value, handle: online.add(key, value) })
     const last = online.get(key).at(-1)
-    if (last?.value.id !== id || last.since <= newest) throw new Broken('order', this.name)
+    if (last?.value.id !== id) throw new Broken('order', this.name)
   }
 
   #onAdded(entry: PresenceEntry<Value>): void {
     const { id, version } = entry.value
     if (version < (this.#versions.get(id) ?? 0)) throw new Broken('forwards', this.name)
     this.#versions.set(id, version)
-    this.#newest = Math.max(this.#newest, entry.since)
     this.copy.add(entry)
     this.#observer.onAdded(this, entry)
   }

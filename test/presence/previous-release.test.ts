@@ -1,0 +1,64 @@
+/** Presence between this version and 0.5.0. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as current from 'folkmoot'
+import { type Presence, presence } from 'folkmoot/presence'
+import { eventually } from '../helpers/eventually.ts'
+import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
+import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+
+const HOUR_MS = 3_600_000
+
+async function start(t: TestContext, version: 'current' | '0.5.0', seed?: current.Cluster) {
+  const load = (file: string) => import(pathToFileURL(join(releasedFolder('withHello'), 'lib', file)).href)
+  const library: { Cluster: typeof current.Cluster; presence: typeof presence } =
+    version === 'current'
+      ? { Cluster: current.Cluster, presence }
+      : { ...(await load('index.js')), ...(await load('presence.js')) }
+  const seeds = seed === undefined ? [] : [addressOf(seed)]
+  const options = { ...LOAD_TOLERANT, nodeName: version, bind: '127.0.0.1:0', seeds }
+  const cluster = await library.Cluster.create({ ...options, threads: 'none' })
+  t.after(() => cluster.shutdown())
+  return {
+    cluster,
+    online: await library.presence(cluster, 'online'),
+    idle: await library.presence(cluster, 'idle'),
+  }
+}
+
+test('shares entries and their order with 0.5.0, and polls it for each name', {
+  skip: withoutReleased,
+}, async (t) => {
+  const old = await start(t, '0.5.0')
+  const own = await start(t, 'current', old.cluster)
+  const labels = (online: Presence) => online.get('key').map(({ value }) => String(value).slice(0, 5))
+  const agree = (...expected: string[]) =>
+    eventually(`both list ${expected}`, () =>
+      [old, own].every(({ online }) => `${labels(online)}` === `${expected}`),
+    )
+
+  const fastNow = Date.now() + HOUR_MS
+  const clock = t.mock.method(Date, 'now', () => fastNow)
+  old.online.add('key', 'fast')
+  clock.mock.restore()
+  await agree('fast')
+  // The largest entry leaves no room in its line for a second time.
+  const large = own.online.add('key', 'large'.padEnd(16 * 1024 - 8))
+  await agree('fast', 'large')
+  assert.ok(own.online.get('key')[1].since <= Date.now())
+  old.online.add('key', 'last')
+  large.update('small')
+  await agree('fast', 'small', 'last')
+
+  const requests = t.mock.method(own.cluster, 'request')
+  const topics = () => requests.mock.calls.map((call) => String(call.arguments[1]))
+  await eventually(
+    'the polls of two ticks',
+    () => topics().filter((one) => one.endsWith('/idle')).length >= 2,
+  )
+  assert.ok(topics().filter((one) => one.endsWith('/')).length <= 1)
+  await eventually('both are current', () => [old, own].every(({ idle }) => idle.unreachable.length === 0))
+  await agree('fast', 'small', 'last')
+})
