@@ -86,6 +86,12 @@ test('stops the timers of a killed process, and restarts its program', async (t)
   await assert.rejects(third.restart(), InvalidArgument)
 })
 
+test('ends a loop over the processes that starts further ones', async (t) => {
+  const sim = await simulation(t, { nodes: 2 })
+  for (const _ of sim.nodes) if (sim.nodes.length < 6) await sim.start(1)
+  assert.equal(sim.nodes.length, 4)
+})
+
 test('reunites a cluster after a partition', async (t) => {
   const sim = await simulation(t, { nodes: 6 })
   const [one, other] = [sim.nodes.slice(0, 2), sim.nodes.slice(2)]

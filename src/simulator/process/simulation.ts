@@ -95,7 +95,8 @@ export class Simulation {
   readonly #world: World
   readonly #timers: VirtualTimers
   readonly #random: SeededRandom
-  readonly #processes: SimulatedProcess[] = []
+  /** Replaced at each start, so that a loop over `nodes` that starts processes ends. */
+  #processes: readonly SimulatedProcess[] = []
   readonly #where = new AsyncLocalStorage<Life>()
   /** The process that represents the test's own code. */
   readonly #outside: Life
@@ -322,7 +323,7 @@ export class Simulation {
       note: (text) => this.#note(text),
       hold: (promise) => this.#hold(promise),
     })
-    this.#processes.push(process)
+    this.#processes = [...this.#processes, process]
     return process
   }
 
