@@ -43,6 +43,8 @@ export const FRAME = {
   headers: 16,
   /** No message is missing before this frame. It is the goodbye of a link, or starts the next one. */
   complete: 17,
+  /** Messages of the topic were withheld before the next one. The sender has read `number` `overdue` frames. */
+  skipped: 18,
 
   // From the process that has accepted
   response: 20,

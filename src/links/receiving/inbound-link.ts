@@ -260,6 +260,10 @@ export class InboundLink extends Link implements Caller {
           this.context.gapReported(this.origin.name)
         }
         return this.#inbox.receive(frame, this)
+      case FRAME.skipped:
+        if (this.announcer?.hasOverdueAfter(frame.number) && this.#claimOrigin())
+          this.#inbox.receive({ ...frame, type: FRAME.gap }, this)
+        return
       case FRAME.complete:
         if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)
         return

@@ -12,6 +12,7 @@ export class TopicAnnouncer {
   readonly #changes = new Map<string, boolean>()
   #version: number | undefined
   #isOverdue = false
+  #overdueFrames = 0
   /** The peer may never see a topic that became ready: it predates the link, or has been undone. */
   #hidesTopic = true
   #check = 0
@@ -46,6 +47,11 @@ export class TopicAnnouncer {
     this.#isOverdue = true
   }
 
+  /** Whether a peer that has read so many `overdue` frames has yet to read one. */
+  hasOverdueAfter(readFrames: number): boolean {
+    return this.#isOverdue || readFrames < this.#overdueFrames
+  }
+
   fill(batch: Batch): void {
     for (const [topic, isSubscribed] of this.#changes) {
       if (batch.isFull) return
@@ -62,6 +68,7 @@ export class TopicAnnouncer {
     if (this.#version !== undefined) batch.addControl(FRAME.topics, this.#version)
     if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
     if (this.#check > 0) batch.addControl(FRAME.checked, this.#check)
+    if (this.#isOverdue) this.#overdueFrames += 1
     this.#version = undefined
     this.#isOverdue = this.#hidesTopic = false
     this.#check = 0

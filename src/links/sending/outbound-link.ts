@@ -66,6 +66,7 @@ export class OutboundLink extends Link implements Carrier {
   readonly #topics = new Set<string>()
   #topicsAtHello = 0
   #isWatching = false
+  #overdueFrames = 0
   #goodbyeThrough = 0
   #batch: Batch | undefined
   #takesOffer: boolean
@@ -92,6 +93,12 @@ export class OutboundLink extends Link implements Carrier {
     const { skipped } = this.#owner.ledger
     if (!skipped.isEmpty && this.supports('completeness')) this.send(FRAME.watch, skipped.startCheck())
     this.ping()
+  }
+
+  /** A `gap` for an `overdue` frame that is still in transit would come after the next message. */
+  announceSkipped(nextTopic: string): void {
+    const topic = this.#owner.ledger.skipped.takeAnnouncement(nextTopic)
+    if (topic !== undefined) this.send(FRAME.skipped, this.#overdueFrames, topic)
   }
 
   /** Tells the receiver whether the messages that it has are all. */
@@ -153,8 +160,10 @@ export class OutboundLink extends Link implements Carrier {
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
     const hasTopics = this.#isCurrent && this.hasTopics
-    if (type === FRAME.overdue)
+    if (type === FRAME.overdue) {
+      this.#overdueFrames += 1
       return this.#owner.onOverdue(number === 1 && hasTopics ? this.#topics : undefined)
+    }
     if (!this.#isCurrent) return
     const { outbox, skipped } = this.#owner.ledger
     switch (type) {

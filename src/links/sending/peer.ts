@@ -146,6 +146,7 @@ export class Peer implements LinkOwner {
     if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return undefined
     if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return undefined
     if (this.isGone || this.state === 'finished') return void ledger.miss()
+    link?.announceSkipped(message.topic)
     ledger.queue(message)
     this.advance()
     return ledger.outbox.room(message.topic)
@@ -156,6 +157,7 @@ export class Peer implements LinkOwner {
     if (request.process !== ANY_PROCESS && !this.#mayBe(request.process)) return request.fail('not-alive')
     if (this.isGone) return request.fail('unreachable')
     if (!outbox.hasRoomFor(request.topic)) return request.fail('full')
+    this.link?.announceSkipped(request.topic)
     request.outbox = outbox
     outbox.push(request)
     this.retryNow()
@@ -305,6 +307,7 @@ export class Peer implements LinkOwner {
     this.topics = topics
     this.onOverdue(topics)
     outbox.remove((item) => item.isBroadcast && this.#skips(item))
+    for (const { topic } of outbox) this.link?.announceSkipped(topic)
     // These keys belong to another process. Sending them there now would let later frames overtake them.
     if (wasGuessed)
       for (const item of outbox.remove((item) => isKeyed(item) && !topics.has(item.topic)))

@@ -12,6 +12,8 @@ const BEFORE_FIRST_LINK = Symbol()
 export class SkippedTopics {
   /** The number of the first check that was started after each topic's last message. */
   readonly #checkOf = new Map<string | typeof BEFORE_FIRST_LINK, number>()
+  /** The topics that were skipped after their last `skipped` frame on the current link. */
+  readonly #unannounced = new Set<string>()
   #nextCheck = 1
   #pendingCheck = 0
 
@@ -26,7 +28,16 @@ export class SkippedTopics {
   }
 
   add(topic: string): void {
-    this.#checkOf.set(this.#checkOf.size < MAX_TOPICS ? topic : ANY_TOPIC, this.#nextCheck)
+    const key = this.#checkOf.size < MAX_TOPICS ? topic : ANY_TOPIC
+    this.#checkOf.set(key, this.#nextCheck)
+    this.#unannounced.add(key)
+  }
+
+  /** The topic of the `skipped` frame that must precede the next message of this topic, if any. */
+  takeAnnouncement(topic: string): string | undefined {
+    if (this.#unannounced.size === 0) return undefined
+    if (this.#unannounced.delete(topic)) return topic
+    return this.#unannounced.delete(ANY_TOPIC) ? ANY_TOPIC : undefined
   }
 
   /** Messages were published before the process was known. It says if it has subscribed by then. */
@@ -43,6 +54,7 @@ export class SkippedTopics {
 
   clear(): void {
     this.#checkOf.clear()
+    this.#unannounced.clear()
   }
 
   /** Returns the number of the check. */
@@ -53,9 +65,14 @@ export class SkippedTopics {
 
   onLinkEnded(): void {
     this.#pendingCheck = 0
+    this.#unannounced.clear()
   }
 
   onChecked(check: number): void {
-    for (const [topic, first] of this.#checkOf) if (first <= check) this.#checkOf.delete(topic)
+    for (const [topic, first] of this.#checkOf) {
+      if (first > check) continue
+      this.#checkOf.delete(topic)
+      if (topic !== BEFORE_FIRST_LINK) this.#unannounced.delete(topic)
+    }
   }
 }

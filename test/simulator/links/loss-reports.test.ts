@@ -102,3 +102,34 @@ test('says done in two members that drain while they publish to each other', asy
     })
   }
 })
+
+for (const next of ['by name', 'as a request', 'to all subscribers'])
+  test(`reports what a publisher has skipped after \`ready\` before its next message ${next}`, async (t) => {
+    const { sim, log, a, b } = await scene(t)
+    await a.publish('news', 'hello')
+    await sim.advance('10s')
+    // The subscription, and a second later the report that it is overdue, are this long in transit.
+    sim.weather = { delay: [1_500, 1_500] }
+    await sim.settled(b.subscribe('late', (message) => log.push(message.text())).ready)
+    await a.publish('late', 'skipped')
+    if (next === 'by name') await a.publish('late', 'next', { name: 'n2' })
+    else if (next === 'as a request') a.request('n2', 'late', 'next').catch(() => undefined)
+    else {
+      await sim.advance(750)
+      await a.publish('late', 'next')
+    }
+    sim.weather = {}
+    await sim.advance('10s')
+    assert.deepEqual(log.slice(0, 3), ['hello', 'lost', 'next'])
+  })
+
+test('reports nothing for a message by name that follows a skipped one before `ready`', async (t) => {
+  const { sim, log, a, b } = await scene(t)
+  await a.publish('news', 'hello')
+  await sim.advance('10s')
+  b.subscribe('late', (message) => log.push(message.text()))
+  await a.publish('late', 'skipped')
+  await a.publish('late', 'next', { name: 'n2' })
+  await sim.advance('10s')
+  assert.deepEqual(log, ['hello', 'next'])
+})
