@@ -6,9 +6,10 @@
  * `sequence-starts.ts` decides where each sequence starts. Until then its events are parked.
  */
 import { toLatin } from '../../util/bytes.ts'
+import { Fifo } from '../../util/fifo.ts'
 import type { GossipContext } from '../context.ts'
 import { EventGap, type RepairPath } from './event-gap.ts'
-import type { ParkedEvent, SenderSequence, SequencedEvent } from './sender-sequence.ts'
+import type { ParkedEvent, SenderSequence, SequencedEvent, SkippedTimes } from './sender-sequence.ts'
 import { MAX_SEQUENCES, SequenceTable } from './sequence-table.ts'
 
 /**
@@ -21,6 +22,8 @@ const MAX_HELD_IN_ALL = 32_768
 const ALWAYS_HELD_AHEAD = 512
 /** How long the events of a new process wait for those of the previous one. */
 const PREDECESSOR_TIMEOUT_MS = 2_500
+/** Beyond this, the oldest run is forgotten. By default, a state has no more Lamport times. */
+const MAX_SKIPPED_RUNS = 512
 
 export interface OrderListener {
   /** Receives the events in order. */
@@ -46,6 +49,7 @@ export class EventOrder {
   hasUsedProcessId = false
   readonly #context: GossipContext
   readonly #listener: OrderListener
+  readonly #skipped = new Fifo<SkippedTimes>()
   #own: SenderSequence | undefined
 
   constructor(context: GossipContext, listener: OrderListener) {
@@ -71,6 +75,24 @@ export class EventOrder {
   /** Whether there are senders besides this process. */
   get hasOthers(): boolean {
     return this.table.all.size > (this.#own === undefined ? 0 : 1)
+  }
+
+  /** Whether an event that is still missing may have this Lamport time. */
+  mayLack(lamportTime: number): boolean {
+    for (const { deliveredTime } of this.gaps.keys()) if (deliveredTime < lamportTime) return true
+    return false
+  }
+
+  /** Whether an event that was skipped, as lost or as old, may have this Lamport time. */
+  mayHaveSkipped(lamportTime: number): boolean {
+    for (const { after, before } of this.#skipped)
+      if (after < lamportTime && lamportTime < before) return true
+    return false
+  }
+
+  noteSkipped(times: SkippedTimes): void {
+    this.#skipped.push(times)
+    if (this.#skipped.length > MAX_SKIPPED_RUNS) this.#skipped.shift()
   }
 
   findOrAdd(bytes: Uint8Array, start: number, end: number, processNumber: number): SenderSequence {
@@ -193,6 +215,8 @@ export class EventOrder {
     const { sequence, lamportTime } = event
     sequence.next += 1
     sequence.deliveredTime = lamportTime
+    if (sequence.skippedTimes !== undefined) sequence.skippedTimes.before = lamportTime
+    sequence.skippedTimes = undefined
     if (sequence.isOvertaken(lamportTime) && event.source !== 'known') this.#listener.lose(sequence, 1)
     else this.#listener.deliver(event)
   }
@@ -208,6 +232,11 @@ export class EventOrder {
     this.#listener.lose(sequence, seq - sequence.next)
     if (sequence.skippedTo !== sequence.next) sequence.skippedFrom = sequence.next
     sequence.next = sequence.skippedTo = seq
+    if (sequence.skippedTimes === undefined) {
+      sequence.skippedTimes = { after: sequence.deliveredTime, before: 0 }
+      this.noteSkipped(sequence.skippedTimes)
+    }
+    sequence.skippedTimes.before = this.#context.lamport.events.time
   }
 
   #drain(sequence: SenderSequence): void {

@@ -35,6 +35,12 @@ export interface ParkedEvent {
   readonly arrival: Arrival
 }
 
+/** The Lamport times that skipped events can have. Both ends are excluded. */
+export interface SkippedTimes {
+  readonly after: number
+  before: number
+}
+
 export class SenderSequence {
   /** Name of the sender, in UTF-8. */
   readonly source: Uint8Array
@@ -57,6 +63,8 @@ export class SenderSequence {
   /** The last run of events that were reported as lost: its first number, and the one after it. */
   skippedFrom = 0
   skippedTo = 0
+  /** The times of that run, until the next event shows where it ends. */
+  skippedTimes: SkippedTimes | undefined
   /** When an event last had to wait. */
   heldAt = Number.NEGATIVE_INFINITY
   /** The Lamport time of the last event that was delivered. */

@@ -84,7 +84,7 @@ export class UserEvents implements TimedPart {
   readonly #waiting: WaitingEvent
   readonly #timed: readonly TimedPart[]
   readonly #kept = new KeptEvents()
-  readonly #copies = new EventCopies()
+  readonly #copies: EventCopies
   /**
    * Counts of events that were dropped because dispatch was behind. They are reported when it has
    * room again.
@@ -121,6 +121,7 @@ export class UserEvents implements TimedPart {
     this.sender = sender
     this.direct = direct
     this.#routes = routes
+    this.#copies = new EventCopies(order)
     this.#newest = new NewestSeqs(context, order)
     this.#waiting = new WaitingEvent(context)
     this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
@@ -159,7 +160,7 @@ export class UserEvents implements TimedPart {
   wake(): void {
     const { clock, outbox, counters } = this.#context
     this.#applyParked()
-    for (let copy = this.#copies.take(clock.now); copy !== undefined; copy = this.#copies.take(clock.now))
+    for (const copy of this.#copies.take(clock.now))
       if (!outbox.userEvent(copy.event, copy.lamportTime, 'replayed')) counters.add('drop.event-dispatch')
     if (this.#dropped.size > 0 && outbox.hasRoom) this.#reportDropped()
     for (const part of this.#timed) part.wake()
@@ -258,6 +259,8 @@ export class UserEvents implements TimedPart {
   /** Only a join that asks for old events delivers them, and never after newer ones of their sender. */
   #applyOld(sequence: SenderSequence, start: number, end: number, arrival: Arrival): void {
     const { lamportTime } = this.#cursor
+    if (lamportTime >= this.old.joinTime)
+      this.order.noteSkipped({ after: lamportTime - 1, before: lamportTime + 1 })
     if (!this.old.areWanted) return this.old.onSkipped(lamportTime)
     if (lamportTime <= sequence.deliveredTime || sequence.isOvertaken(lamportTime)) return
     sequence.deliveredTime = lamportTime

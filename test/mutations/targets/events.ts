@@ -3,6 +3,7 @@ import type { UnitBug } from '../targets.ts'
 
 const TESTS = [
   'direct-events',
+  'event-copies',
   'event-order',
   'event-repair',
   'event-sender',
