@@ -29,7 +29,7 @@ export const STAGES = {
     'stress/deploy/rules.test',
   ],
   /** Virtual time: bound by CPU, and independent of the load. */
-  simulator: ['simulator/', 'fuzz/', 'bench/', 'mutations/'],
+  simulator: ['simulator/', 'fuzz/', 'bench/counts', 'bench/usage', 'mutations/'],
   /** The packed package: needs the npm registry. */
   package: ['packaging/'],
   /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
@@ -43,6 +43,7 @@ export type Stage = keyof typeof STAGES
 /** These files take long, mostly by waiting for timers, so they start before the others of their stage. */
 const LONG_RUNNING = [
   'packaging/checkout',
+  'bench/large-clusters',
   'consul/',
   'etcd/',
   'postgres/',

@@ -15,14 +15,24 @@ import type { EmbeddedMember, MeasuredMember } from './measured-member.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 
 const GO_PATH = '/usr/share/gocode'
-const SOURCE = join(import.meta.dirname, '..', '..', '..', 'bench', 'go', 'main.go')
-const PROGRAM = join(import.meta.dirname, 'serf-library')
+const SOURCES = join(import.meta.dirname, '..', '..', '..', 'bench', 'go')
 
 export const hasSerfLibrary =
   existsSync('/usr/bin/go') && existsSync(join(GO_PATH, 'src', 'github.com', 'hashicorp', 'serf'))
 
-let built: Promise<unknown> | undefined
+const programs = new Map<string, Promise<string>>()
 let started = 0
+
+/** Builds a file of `bench/go/` once. Resolves with the path of the program. */
+export function goProgram(source: string): Promise<string> {
+  const path = join(import.meta.dirname, 'go', source.replace('.go', ''))
+  const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PATH }
+  const built =
+    programs.get(source) ??
+    promisify(execFile)('go', ['build', '-o', path, join(SOURCES, source)], { env }).then(() => path)
+  programs.set(source, built)
+  return built
+}
 
 /**
  * The member to compare Folkmoot with: Serf's library, or its agent if there is no Go;
@@ -59,11 +69,9 @@ export class SerfLibraryProcess implements EmbeddedMember {
     ip = freshIp(),
     prints: 'silent' | 'prints its events' = 'silent',
   ): Promise<SerfLibraryProcess> {
-    const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PATH }
-    built ??= promisify(execFile)('go', ['build', '-o', PROGRAM, SOURCE], { env })
-    await built
+    const program = await goProgram('main.go')
     const hasOutput = prints === 'prints its events'
-    const child = spawn(PROGRAM, [name, ip, ...(hasOutput ? ['prints-its-events'] : [])])
+    const child = spawn(program, [name, ip, ...(hasOutput ? ['prints-its-events'] : [])])
     if (!hasOutput) child.stderr.pipe(process.stderr)
     killAtExit(child)
     const member = new SerfLibraryProcess(name, ip, child, createInterface({ input: child.stdout }))

@@ -87,6 +87,8 @@ export interface Context {
   size: Size
   /** How often what takes seconds or minutes is tried; undefined for the section's own number. */
   tries?: number | undefined
+  /** The size of a large cluster; undefined for the section's own number. */
+  members?: number | undefined
   /** Whether the last release is measured too. */
   withRelease?: boolean
   /** The workloads and systems to measure, in a section that has several; undefined for all. */

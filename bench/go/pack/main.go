@@ -1,0 +1,102 @@
+// Several members of HashiCorp Serf's Go library in one process. bench/large/pack.ts describes the
+// arguments, the input and the output.
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+	"github.com/hashicorp/serf/serf"
+)
+
+const flushInterval = 50 * time.Millisecond
+
+var lines = make(chan string, 1<<14)
+
+func report(kind, observer, subject string) {
+	lines <- fmt.Sprintln(kind, observer, subject, time.Now().UnixMilli())
+}
+
+// The timer runs only while there is output, so that it adds nothing to the idle CPU time.
+func write() {
+	out := bufio.NewWriterSize(os.Stdout, 1<<16)
+	var due <-chan time.Time
+	for {
+		select {
+		case line := <-lines:
+			out.WriteString(line)
+			if due == nil {
+				due = time.After(flushInterval)
+			}
+		case <-due:
+			out.Flush()
+			due = nil
+		}
+	}
+}
+
+func listen(name string, events <-chan serf.Event) {
+	kinds := map[serf.EventType]string{serf.EventMemberJoin: "alive", serf.EventMemberFailed: "failed"}
+	for event := range events {
+		switch event := event.(type) {
+		case serf.MemberEvent:
+			if kind, isReported := kinds[event.Type]; isReported {
+				for _, member := range event.Members {
+					report(kind, name, member.Name)
+				}
+			}
+		case serf.UserEvent:
+			report("event", name, event.Name)
+		}
+	}
+}
+
+func start(name, ip string) *serf.Serf {
+	events := make(chan serf.Event, 1024)
+	go listen(name, events)
+	config := serf.DefaultConfig()
+	config.NodeName = name
+	config.EventCh = events
+	config.LogOutput = io.Discard
+	config.MemberlistConfig = memberlist.DefaultLANConfig()
+	config.MemberlistConfig.BindAddr = ip
+	config.MemberlistConfig.LogOutput = io.Discard
+	member, err := serf.Create(config)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return member
+}
+
+func join(member *serf.Serf, name, address string) {
+	if _, err := member.Join([]string{address}, true); err != nil {
+		report("joined", name, "no")
+	} else {
+		report("joined", name, "yes")
+	}
+}
+
+func main() {
+	go write()
+	members := map[string]*serf.Serf{}
+	for _, argument := range os.Args[1:] {
+		name, ip, _ := strings.Cut(argument, "@")
+		members[name] = start(name, ip)
+	}
+	report("ready", "-", "-")
+	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
+		words := strings.Fields(orders.Text())
+		order, name, argument := words[0], words[1], words[2]
+		if order == "join" {
+			go join(members[name], name, argument)
+		} else if err := members[name].UserEvent(argument, []byte(strings.Repeat("x", 32)), false); err != nil {
+			log.Fatal(err)
+		}
+	}
+}

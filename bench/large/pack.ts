@@ -1,0 +1,101 @@
+/**
+ * A pack is a process with one or more members of Folkmoot, or of Serf's Go library. Both programs
+ * take `NAME@IP` for each member as arguments, and end with their input.
+ *
+ *     input:   join NAME ADDRESS            event NAME EVENT
+ *     output:  ready - - TIME               joined NAME yes|no TIME
+ *              alive|failed NAME OTHER TIME   event NAME EVENT TIME
+ *
+ * The output is batched, so each line has the time of the wall clock in milliseconds.
+ */
+import { type ChildProcessByStdio, spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Readable, Writable } from 'node:stream'
+import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { goProgram } from '../pools/serf-library-process.ts'
+
+export type Kind = 'Folkmoot' | 'Serf'
+
+export interface Member {
+  /** Its index in the cluster. */
+  readonly number: number
+  readonly ip: string
+}
+
+export type OnLine = (kind: string, observer: number, subject: string, at: number) => void
+
+/** The firewall finds the connections of a pack by its group ID. */
+let lastGid = 40_000
+
+export const nameOf = (number: number): string => `m${number}`
+export const numberOf = (name: string): number => Number(name.slice(1))
+
+export class Pack {
+  readonly kind: Kind
+  readonly members: readonly Member[]
+  readonly gid = ++lastGid
+  readonly #child: ChildProcessByStdio<Writable, Readable, null>
+  readonly #ready: Promise<void>
+  readonly #joins = new Map<number, (isJoined: boolean) => void>()
+
+  private constructor(kind: Kind, members: readonly Member[], [program, ...args]: string[], onLine: OnLine) {
+    this.kind = kind
+    this.members = members
+    const addresses = members.map(({ number, ip }) => `${nameOf(number)}@${ip}`)
+    const child = spawn(program, [...args, ...addresses], {
+      gid: this.gid,
+      stdio: ['pipe', 'pipe', 'inherit'],
+    })
+    this.#child = child
+    killAtExit(child)
+    // An order may be on its way when the process is killed.
+    child.stdin.on('error', () => undefined)
+    this.#ready = new Promise((resolve, reject) => {
+      child.once('exit', (code, signal) => {
+        const ended = `a process of ${kind} ended with ${signal ?? code}`
+        if (!child.killed) console.error(ended)
+        reject(new Error(ended))
+      })
+      createInterface({ input: child.stdout }).on('line', (line) => {
+        const [type, observer, subject, at] = line.split(' ')
+        if (type === 'ready') resolve()
+        else if (type === 'joined') this.#joins.get(numberOf(observer))?.(subject === 'yes')
+        else if (at !== undefined) onLine(type, numberOf(observer), subject, Number(at))
+      })
+    })
+  }
+
+  static async start(kind: Kind, members: readonly Member[], onLine: OnLine): Promise<Pack> {
+    const command =
+      kind === 'Serf'
+        ? [await goProgram('pack/main.go')]
+        : [process.execPath, join(import.meta.dirname, 'pack-program.js')]
+    const pack = new Pack(kind, members, command, onLine)
+    await pack.#ready
+    return pack
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0
+  }
+
+  /** Resolves with whether the join has succeeded. A member can have one join at a time. */
+  join({ number }: Member, { ip }: Member): Promise<boolean> {
+    this.#child.stdin.write(`join ${nameOf(number)} ${ip}:7946\n`)
+    return new Promise((resolve) => this.#joins.set(number, resolve))
+  }
+
+  /** Its first member sends a user event. */
+  userEvent(name: string): void {
+    this.#child.stdin.write(`event ${nameOf(this.members[0].number)} ${name}\n`)
+  }
+
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#child.kill(signal)
+  }
+
+  kill(): Promise<void> {
+    return kill(this.#child)
+  }
+}
