@@ -13,9 +13,12 @@ import {
 import type { CompletedPingBatch, MemberLife } from '../mail/commands.ts'
 import type { Member } from '../mail/member.ts'
 import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../mail/network-types.ts'
+import { assertOptions } from '../options/checks.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { textOf } from '../util/bytes.ts'
+import { messageOf } from '../util/error-text.ts'
 import type { Ask } from './actor-client.ts'
+import { CallIds } from './call-ids.ts'
 import type { MemberFilter } from './event-types.ts'
 
 export interface NearestOptions {
@@ -67,6 +70,7 @@ export interface NetworkContext {
 
 export class Network {
   readonly #context: NetworkContext
+  readonly #pingReaders = new CallIds()
 
   constructor(context: NetworkContext) {
     this.#context = context
@@ -99,10 +103,11 @@ export class Network {
   }
 
   async nearest(options: NearestOptions): Promise<Near[]> {
+    assertOptions('nearest', options)
     const { count = 1, from = this.#context.ownName, filter = {} } = options
     checkName('nearest', from)
     if (!Number.isInteger(count) || count < 1) {
-      throw new InvalidArgument(`nearest: count must be a positive integer, not ${count}`)
+      throw new InvalidArgument(`nearest: count must be a positive integer, not ${messageOf(count)}`)
     }
     if (!this.#context.hasCoordinates) throw new CoordinatesDisabled('nearest')
     const members = this.#context
@@ -133,6 +138,10 @@ export class Network {
   async probe(name: string): Promise<MemberLife> {
     checkName('probe', name)
     return this.#context.ask('probe', { type: 'probe', name })
+  }
+
+  pings(options: PingsOptions): AsyncIterableIterator<PingCompleted> {
+    return completedPings(this.#context.ask, this.#pingReaders, options)
   }
 
   async paths(): Promise<MemberPath[]> {
@@ -192,21 +201,21 @@ export interface PingsOptions {
   signal?: AbortSignal | undefined
 }
 
-let readers = 0
-
 /**
  * Yields pings until the signal aborts or the cluster is closed. Pings during a restart of
  * the actors are lost.
  */
 export async function* completedPings(
   ask: Ask,
-  { signal }: PingsOptions,
+  readers: CallIds,
+  options: PingsOptions,
 ): AsyncGenerator<PingCompleted, void, undefined> {
+  assertOptions('pings', options)
+  const { signal } = options
   if (signal !== undefined && !(signal instanceof AbortSignal)) {
     throw new InvalidArgument('pings: signal must be an AbortSignal')
   }
-  readers += 1
-  const reader = readers
+  const reader = readers.take()
   const end = () => {
     ask('pings', { type: 'end-pings', reader }).catch(() => undefined)
   }
@@ -230,6 +239,7 @@ export async function* completedPings(
   } finally {
     cancelAbort?.()
     end()
+    readers.release(reader)
   }
 }
 

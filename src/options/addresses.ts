@@ -82,9 +82,12 @@ export interface RejoinSettings {
 /**
  * The address of a member, as `[name/]host[:port]`, or a function that returns such addresses. A
  * function is called repeatedly while this member is alone, and occasionally afterwards, so it can
- * read a changing list from a cloud API, a file or a database.
+ * read a changing list from a cloud API, a file or a database. Its signal aborts after 30 s, at
+ * `shutdown()`, and with the signal of `join()`.
  */
-export type Seed = string | (() => PromiseLike<readonly string[]> | readonly string[])
+export type Seed =
+  | string
+  | ((call: { signal: AbortSignal }) => PromiseLike<readonly string[]> | readonly string[])
 
 export type SeedFunction = Exclude<Seed, string>
 

@@ -46,14 +46,17 @@ export function texts(option: string, value: unknown): Record<string, string> {
   return { ...value }
 }
 
+export function assertOptions(call: string, options: unknown): asserts options is object {
+  if (typeof options !== 'object' || options === null)
+    throw new InvalidArgument(`${call}: the options must be an object`)
+}
+
 /**
  * Checks that a call knows all options that it got. Without this, a misspelt filter would
  * select all members.
  */
 export function assertKnownOptions(call: string, options: unknown, known: readonly string[]): void {
-  if (typeof options !== 'object' || options === null) {
-    throw new InvalidArgument(`${call}: the options must be an object`)
-  }
+  assertOptions(call, options)
   const unknown = Object.keys(options).find((name) => !known.includes(name))
   if (unknown === undefined) return
   throw new InvalidArgument(`${call}: there is no option ${unknown}, only ${known.join(', ')}`)
@@ -97,7 +100,7 @@ function bytesOf(call: string, value: unknown): Uint8Array {
 export function checkForceLeave(name: unknown, options: { prune?: boolean | undefined }): { prune: boolean } {
   if (typeof name !== 'string') throw new InvalidArgument('forceLeave: the name must be a string')
   assertKnownOptions('forceLeave', options, ['prune'])
-  return { prune: options.prune ?? false }
+  return { prune: Boolean(options.prune) }
 }
 
 /**

@@ -22,8 +22,8 @@ import { checkDiscover, type DiscoveryOption } from './discovery.ts'
 import { checkKeys, checkLabel, checkPacketSize, type FramingSettings } from './encryption.ts'
 import { checkFiles, type FileOptions, type FileSettings } from './files.ts'
 import { checkReapRules, type ReapRule } from './reap-rules.ts'
+import { withStartingTag } from './reserved-tags.ts'
 import { checkShare, type ShareOption, type ShareSettings } from './share.ts'
-import { withStartingTag } from './starting.ts'
 import { optionMeantBy } from './suggestions.ts'
 import {
   checkThreadFiles,
@@ -462,8 +462,7 @@ function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['
     throw new InvalidOption('hostStall', hostStall, 'an object with after and action')
   }
   const { after = 5_000, action: given = 'report' } = hostStall
-  const isWithin = after === 0 || (after >= MIN_STALL_MS && after <= MAX_STALL_MS)
-  if (!(Number.isInteger(after) && isWithin)) {
+  if (!(after === 0 || (Number.isInteger(after) && after >= MIN_STALL_MS && after <= MAX_STALL_MS))) {
     const bound = `0, or an integer from ${MIN_STALL_MS} to ${MAX_STALL_MS}`
     throw new InvalidOption('hostStall.after', after, bound)
   }

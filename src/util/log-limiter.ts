@@ -47,7 +47,10 @@ export class LimitedLog {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** Marks a line about the option `seeds`. An application without a logger gets it as a process warning. */
+/**
+ * Marks a line that an application without a logger gets as a process warning: at once if an option
+ * or a call is `unusable` as it is, and after a grace period for the other two, which are about seeds.
+ */
 export type SeedProblem = 'unusable' | 'unanswered' | 'failed'
 
 /** Logs a message for the operator without blocking. Never called per packet. */

@@ -11,8 +11,6 @@ export const MAX_TAGS_BYTES = 512
 export const MIN_TAGS_PROTOCOL = 3
 /** Joins the values that the processes of a shared member have for one tag. */
 export const TAG_SEPARATOR = ','
-/** The tag that peers see while the main thread is stalled. Its value is `true`. */
-export const STALL_TAG = 'host-stalled'
 
 /**
  * The values of a tag. A shared member joins the different values of its processes with commas, so

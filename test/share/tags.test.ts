@@ -1,7 +1,9 @@
 /** The tags of a member that processes share, and how it drains. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { Cluster } from 'folkmoot'
+import { type TestContext, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import { Cluster, type ClusterOptions } from 'folkmoot'
+import { INTERNALS } from '../../src/cluster/internals.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { peerAndShare, SharingProcess, shareFolder } from '../helpers/processes/sharing-process.ts'
 
@@ -57,3 +59,67 @@ test('tags that are refused do not keep other processes from setting theirs', as
   await first.setTags({ a: 'y'.repeat(300) })
   assert.deepEqual({ ...first.localMember().tags }, { a: 'y'.repeat(300) })
 })
+
+async function twoProcesses(t: TestContext, first: ClusterOptions, second: ClusterOptions) {
+  const options = { share: shareFolder(t), nodeName: 'web', bind: '127.0.0.1:0' }
+  const one = await Cluster.create({ ...options, ...first })
+  t.after(() => one.shutdown())
+  const two = await Cluster.create({ ...options, ...second })
+  t.after(() => two.shutdown())
+  const shows = (tags: Record<string, string>) =>
+    eventually(
+      () => `the tags ${JSON.stringify(tags)} instead of ${JSON.stringify(one.localMember().tags)}`,
+      () => isDeepStrictEqual({ ...one.localMember().tags }, tags),
+    )
+  return { one, two, shows }
+}
+
+const never = new Promise(() => undefined)
+
+test('a draining process stays out of the tags when it sets its own', async (t) => {
+  const { one, two, shows } = await twoProcesses(t, { tags: { http: '1' } }, { tags: { http: '2' } })
+  two.drain({ until: never }).catch(() => undefined)
+  await shows({ http: '1' })
+  await two.setTags({ http: '2', load: '0' })
+  await one.setTags({ http: '3' })
+  await shows({ http: '3' })
+})
+
+test('a process keeps its own value of a copied tag when it becomes ready', async (t) => {
+  const starting = (http: string) => ({ ready: false, tags: { http } })
+  const { one, two, shows } = await twoProcesses(t, starting('1'), starting('2'))
+  await two.waitFor({ tags: { http: '1,2' } }, 1)
+  await two.setTags({ ...two.localMember().tags, load: '0' })
+  await one.setTags({ http: '3' })
+  await two.setReady()
+  await shows({ http: '2', load: '0' })
+})
+
+test('a ready process does not copy the tag starting of the others', async (t) => {
+  const options = { share: shareFolder(t), nodeName: 'web', bind: '127.0.0.1:0' }
+  const starting = await Cluster.create({ ...options, ready: false })
+  t.after(() => starting.shutdown())
+  const ready = await Cluster.create(options)
+  t.after(() => ready.shutdown())
+  await ready.setTags({ ...ready.localMember().tags, load: '0' })
+  assert.deepEqual({ ...ready.localMember().tags }, { load: '0' })
+})
+
+test('a process whose tag draining is false counts as ready', async (t) => {
+  const { shows } = await twoProcesses(t, { tags: { http: '1' } }, { tags: { http: '2', draining: 'false' } })
+  await shows({ http: '1,2', draining: 'false' })
+})
+
+for (const isShared of [true, false]) {
+  test(`an operator cannot cancel a drain${isShared ? ' of a share' : ''}`, async (t) => {
+    const share = isShared ? shareFolder(t) : undefined
+    const cluster = await Cluster.create({ share, nodeName: 'web', bind: '127.0.0.1:0' })
+    t.after(() => cluster.shutdown())
+    cluster.drain({ until: never }).catch(() => undefined)
+    await cluster.waitFor({ tags: { draining: 'true' } }, 1)
+    for (const tags of [{ zone: 'a' }, { zone: 'a', draining: 'false' }]) {
+      await cluster[INTERNALS].setOperatorTags(tags)
+      assert.deepEqual({ ...cluster.localMember().tags }, { zone: 'a', draining: 'true' })
+    }
+  })
+}

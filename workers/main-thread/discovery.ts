@@ -21,7 +21,7 @@ export class LocalDiscovery implements Discovery {
     this.#context = context
   }
 
-  async query(): Promise<readonly string[]> {
+  async query(signal: AbortSignal): Promise<readonly string[]> {
     if (this.#isClosed) return []
     this.#service ??= this.#open()
     const service = await this.#service.catch((error: unknown) => {
@@ -33,7 +33,7 @@ export class LocalDiscovery implements Discovery {
     service.ask((error) => {
       failure = error
     })
-    await sleep(QUERY_TIMEOUT_MS)
+    await sleep(QUERY_TIMEOUT_MS, { signal })
     if (failure !== undefined && this.#found.size === 0) throw failure
     return [...this.#found]
   }

@@ -33,6 +33,7 @@ export async function watchingStalls(
   }, heartbeatInterval(after) / 2).unref()
   return {
     ask: (command) => actors.ask(command),
+    processTags: () => actors.processTags?.(),
     credit: (mail) => actors.credit(mail),
     relay: (mail) => actors.relay(mail),
     shutdown: (isRestart) => {

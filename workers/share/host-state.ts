@@ -7,6 +7,7 @@
  *                 the thread          ones wait for the successor
  */
 
+import { CALL_ID_RANGE } from '../../src/cluster/call-ids.ts'
 import { InvalidArgument } from '../../src/errors/errors.ts'
 import { serializeError } from '../../src/errors/serialize.ts'
 import type { Reply } from '../../src/mail/actor.ts'
@@ -30,8 +31,6 @@ import { Succession } from './succession.ts'
 
 /** The ID of the host process itself. Other IDs are positive, and are never reused. */
 export const HOST_ID = 0
-/** Each process numbers its queries, joins and ping readers. These get one range per process. */
-const ID_RANGE = 2 ** 24
 /** The time for the processes of the previous host process to attach again. */
 const RETURN_TIMEOUT_MS = 5_000
 /** The time that a hand-over waits for in-flight queries, and for gossip to accept events. */
@@ -250,12 +249,12 @@ export class HostState {
       return false
     }
     const isQuery = mail.type === 'query-answers' || mail.type === 'query-ended'
-    const id = isQuery ? Math.floor(mail.query / ID_RANGE) : slot
+    const id = isQuery ? Math.floor(mail.query / CALL_ID_RANGE) : slot
     if (id === HOST_ID || mail.type === 'process-crashed') return false
     if (mail.type === 'query-ended') this.#attached.get(id)?.queries.delete(mail.query)
     this.#attached.get(id)?.links.onMail(mail)
     const { send, memory } = this.#environment
-    const own = isQuery ? { ...mail, query: mail.query % ID_RANGE } : mail
+    const own = isQuery ? { ...mail, query: mail.query % CALL_ID_RANGE } : mail
     send(id, { type: 'mail', mail: own, clocks: memory.slice(0, CLOCKS_BYTES) })
     return true
   }
@@ -460,7 +459,7 @@ export class HostState {
   #renumbered(id: number, command: Command): Command {
     const { queries, readers } = this.#attached.get(id) ?? {}
     const moved = (number: number, open?: Set<number>) => {
-      const own = id * ID_RANGE + (number % ID_RANGE)
+      const own = id * CALL_ID_RANGE + (number % CALL_ID_RANGE)
       if (command.type === 'query' || command.type === 'next-pings') open?.add(own)
       else open?.delete(own)
       return own

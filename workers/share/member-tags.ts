@@ -1,10 +1,10 @@
 /** Keeps the tags of a shared member equal to those that follow from its processes. */
 
-import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
 import { BroadcastTimeout } from '../../src/errors/errors.ts'
 import { type SerializedError, serializeError } from '../../src/errors/serialize.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { TagChange } from '../../src/mail/commands.ts'
+import { DRAIN_TAG } from '../../src/options/reserved-tags.ts'
 import type { TagsSet } from './mail.ts'
 import type { Processes, Tags } from './processes.ts'
 
@@ -46,8 +46,8 @@ export class MemberTags {
     processes.overrides = processes.overridesAfter(id, own)
     processes.setTags(id, own)
     // The other processes are still ready, so other members need not learn of this drain.
-    if (Object.hasOwn(own, DRAIN_TAG) && this.isCurrent)
-      return reply(0, serializeError(new BroadcastTimeout('tags')))
+    if (own[DRAIN_TAG] === 'true' && this.isCurrent)
+      return reply(0, tags[DRAIN_TAG] === 'true' ? undefined : serializeError(new BroadcastTimeout('tags')))
     this.#publish((result) => {
       if (result.ok) return reply(result.after)
       if (!isRefusal(result)) return reply(0, result.error)

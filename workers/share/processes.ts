@@ -3,10 +3,10 @@
  *
  * Each process has its own tags, and the member has those of all processes that are ready.
  * Different values are joined with commas, in the order in which the processes attached. When all
- * processes drain, the member drains. An operator's overrides win over the tags of all processes.
+ * processes drain, the member drains. An operator's overrides win over the tags of all processes,
+ * but cannot make a member ready.
  */
-import { DRAIN_TAG } from '../../src/cluster/members/member.ts'
-import { STARTING_TAG } from '../../src/options/starting.ts'
+import { DRAIN_TAG, reservedTagsOf, STARTING_TAG } from '../../src/options/reserved-tags.ts'
 
 const SEPARATOR = ','
 
@@ -83,7 +83,7 @@ export class Processes {
   tags(changed?: { id: number; tags: Tags }): Record<string, string> {
     const staying = new Map(this.staying.map((id) => [id, this.tagsOf(id)]))
     if (changed !== undefined) staying.set(changed.id, changed.tags)
-    const working = [...staying.values()].filter((tags) => !Object.hasOwn(tags, DRAIN_TAG))
+    const working = [...staying.values()].filter((tags) => tags[DRAIN_TAG] !== 'true')
     const ready = working.filter((tags) => tags[STARTING_TAG] !== 'true')
     const all = [ready, working].find((some) => some.length > 0) ?? [...staying.values()]
     const names = new Set(all.flatMap((tags) => Object.keys(tags)))
@@ -92,7 +92,9 @@ export class Processes {
       const values = all.filter((tags) => Object.hasOwn(tags, name)).map((tags) => tags[name])
       joined[name] = [...new Set(values)].join(SEPARATOR)
     }
+    const reserved = reservedTagsOf(joined)
     for (const [name, value] of Object.entries(this.overrides)) {
+      if (reserved.includes(name)) continue
       if (value === null) delete joined[name]
       else joined[name] = value
     }

@@ -141,6 +141,10 @@ export class SharedActors implements Actors {
     return new Promise((resolve, reject) => this.#send({ command, at: performance.now(), resolve, reject }))
   }
 
+  processTags(): Readonly<Record<string, string>> {
+    return this.#settings.share.tags
+  }
+
   credit(mail: DeliveryControl): void {
     if (this.#actors !== undefined) this.#actors.credit(mail)
     // Deliveries of earlier actors have the number 0.

@@ -16,6 +16,7 @@ import { isMemberEventType } from '../../mail/event-records.ts'
 import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions } from '../../options/checks.ts'
 import { AsyncQueue } from '../../util/async-queue.ts'
+import { messageOf } from '../../util/error-text.ts'
 import type { ClusterEvent, ClusterEventType, MemberEvent } from '../event-types.ts'
 import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
 import { eventsSettings } from './events-options.ts'
@@ -221,6 +222,8 @@ function isMemberEvent(event: ClusterEvent): event is MemberEvent {
 }
 
 function checkPolicy(policy: DeliveryPolicy = 'latest-per-member'): DeliveryPolicy {
-  if (Object.hasOwn(POLICIES, policy)) return policy
-  throw new InvalidArgument(`events: there is no policy ${policy}, only ${Object.keys(POLICIES).join(', ')}`)
+  if (typeof policy === 'string' && Object.hasOwn(POLICIES, policy)) return policy
+  throw new InvalidArgument(
+    `events: there is no policy ${messageOf(policy)}, only ${Object.keys(POLICIES).join(', ')}`,
+  )
 }

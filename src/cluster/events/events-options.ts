@@ -1,6 +1,7 @@
 /** The options that `events()` of a cluster and of a client have in common. */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { assertSignal } from '../../options/checks.ts'
+import { messageOf } from '../../util/error-text.ts'
 
 const DEFAULT_BUFFER_EVENTS = 4_096
 
@@ -28,10 +29,11 @@ export function eventsSettings<Type extends string>(
   const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
   assertSignal('events', signal)
   if (!Number.isInteger(buffer) || buffer < 1)
-    throw new InvalidArgument(`events: the buffer must be a positive integer, not ${buffer}`)
+    throw new InvalidArgument(`events: the buffer must be a positive integer, not ${messageOf(buffer)}`)
   if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')
-  const unknown = types?.find((type) => !Object.hasOwn(allTypes, type))
-  if (unknown !== undefined) throw new InvalidArgument(`events: there are no events of type ${unknown}`)
+  const unknown = types?.find((type) => typeof type !== 'string' || !Object.hasOwn(allTypes, type))
+  if (unknown !== undefined)
+    throw new InvalidArgument(`events: there are no events of type ${messageOf(unknown)}`)
   if (initial !== undefined && initial !== 'members' && initial !== 'none')
     throw new InvalidArgument("events: initial must be 'members' or 'none'")
   const wantsMembers = initial === undefined ? (types?.includes('members') ?? true) : initial === 'members'

@@ -6,8 +6,10 @@
  *           -> one of at most `concurrency` threads, which is terminated if it takes too long
  *           -> for a query or a request: the response
  */
+
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
 import type { Message, MessageHandler, Subscription } from '../../links/types.ts'
+import { assertOptions } from '../../options/checks.ts'
 import type { HandlerThreads, MainThread } from '../environment.ts'
 import type {
   HandledEvent,
@@ -207,7 +209,7 @@ export class Handlers {
 
   /** Throws InvalidArgument and HandlersUnavailable. */
   add(kind: HandledKind, name: string, options: HandlerOptions): HandlerHandle {
-    if (!Object.hasOwn(this.#handlers, kind))
+    if (typeof kind !== 'string' || !Object.hasOwn(this.#handlers, kind))
       throw new InvalidArgument("handle: the kind must be 'query', 'user-event' or 'message'")
     if (typeof name !== 'string') throw new InvalidArgument('handle: the name must be a string')
     const handlers = this.#handlers[kind]
@@ -312,6 +314,7 @@ function cloneable(input: Input): HandledEvent | HandledMessage {
 }
 
 function settle(options: HandlerOptions): HandlerSettings {
+  assertOptions('handle', options)
   const { module, export: name = 'default', timeout, concurrency = 1 } = options
   const location = module instanceof URL ? module.href : module
   if (typeof location !== 'string' || !/^(file:|\/|[a-z]:[\\/]|\\\\)/i.test(location)) {

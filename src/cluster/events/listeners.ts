@@ -42,7 +42,7 @@ export interface Emitter {
 
 export type ListenerThread = Pick<
   MainThread,
-  'now' | 'date' | 'defer' | 'sleep' | 'isTraced' | 'trace' | 'raise' | 'warn'
+  'now' | 'date' | 'defer' | 'sleep' | 'isTraced' | 'trace' | 'raise' | 'warn' | 'showWarning'
 >
 
 /** Mail back to dispatch. */
@@ -81,7 +81,7 @@ export class Listeners implements EventSink {
     this.#logger = logger
     this.#replies = replies
     this.#deliveredMembers = new DeliveredMembers(mirror)
-    this.#openQueries = new OpenQueries(replies.respond, (message) => logger?.warn(message), mainThread)
+    this.#openQueries = new OpenQueries(replies.respond, logger, mainThread)
     this.#resyncCauses = new ResyncCauses(mainThread, (event) => this.callListeners('resync', event))
     this.#eventQueue = new EventQueue(this, mainThread, this.#deliveredMembers, (seq) =>
       replies.credit({ type: 'events-handled', seq }),

@@ -7,9 +7,10 @@
  */
 
 import { types } from 'node:util'
-import { QueryAnswered, QueryExpired } from '../../errors/errors.ts'
+import { InvalidArgument, QueryAnswered, QueryExpired, ResponseTooLarge } from '../../errors/errors.ts'
 import type { DispatchCommand } from '../../mail/commands.ts'
 import { responseOf } from '../../options/checks.ts'
+import type { Logger } from '../../options/options.ts'
 import { deferred } from '../../util/deferred.ts'
 import type { MainThread } from '../environment.ts'
 import type { QueryEvent } from '../event-types.ts'
@@ -40,8 +41,8 @@ interface TrackedQuery extends OpenQuery {
 
 export class OpenQueries {
   readonly #send: SendResponse
-  readonly #warn: (message: string) => void
-  readonly #thread: Pick<MainThread, 'date' | 'sleep'>
+  readonly #logger: Pick<Logger, 'warn'> | undefined
+  readonly #thread: Pick<MainThread, 'date' | 'showWarning' | 'sleep'>
   readonly #closed = new AbortController()
   #isForgetting = false
   readonly #entries = new Map<QueryEvent, TrackedQuery>()
@@ -53,11 +54,11 @@ export class OpenQueries {
 
   constructor(
     send: SendResponse,
-    warn: (message: string) => void,
-    thread: Pick<MainThread, 'date' | 'sleep'>,
+    logger: Pick<Logger, 'warn'> | undefined,
+    thread: Pick<MainThread, 'date' | 'showWarning' | 'sleep'>,
   ) {
     this.#send = send
-    this.#warn = warn
+    this.#logger = logger
     this.#thread = thread
   }
 
@@ -72,7 +73,11 @@ export class OpenQueries {
     sent.catch((error: unknown) => {
       if (typeof error === 'object' && error !== null) this.#logged.add(error)
       const [name, source] = [query.name, query.source].map((text) => JSON.stringify(text))
-      this.#warn(`query ${name} of ${source}: ${error instanceof Error ? error.message : error}`)
+      const message = `query ${name} of ${source}: ${error instanceof Error ? error.message : error}`
+      if (this.#logger !== undefined) this.#logger.warn(message)
+      // A late or second response is normal, but these are faults of the application.
+      else if (error instanceof InvalidArgument || error instanceof ResponseTooLarge)
+        this.#thread.showWarning(message)
     })
     return sent
   }

@@ -2,9 +2,9 @@
 
 import type { EventReader } from '../../mail/event-records.ts'
 import type { Member } from '../../mail/member.ts'
-import { STARTING_TAG } from '../../options/starting.ts'
+import { DRAIN_TAG, STALL_TAG, STARTING_TAG } from '../../options/reserved-tags.ts'
 import { formatIp } from '../../wire/address.ts'
-import { decodeTags, STALL_TAG } from '../../wire/tags.ts'
+import { decodeTags } from '../../wire/tags.ts'
 
 /**
  * The values of a member before an update. They show a restart that was too short for a failure.
@@ -23,9 +23,6 @@ export function beforeOf({ before }: EventReader): MemberBefore | undefined {
   const tags = Object.freeze(decodeTags(before.meta.slice()))
   return Object.freeze({ address: formatIp(before.address), port, tags, incarnation })
 }
-
-/** The tag of a member that drains. Its value is `true`. */
-export const DRAIN_TAG = 'draining'
 
 /**
  * Whether a member takes work: it is alive, is neither starting nor draining, and its main thread is

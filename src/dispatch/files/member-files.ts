@@ -10,7 +10,7 @@ import { firstWake, type Reply, type TimedPart } from '../../mail/actor.ts'
 import type { DispatchCommand, RestoredState } from '../../mail/commands.ts'
 import type { FileOutcome, ToDispatch } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
-import { withoutStartingTag, withStartingTag } from '../../options/starting.ts'
+import { withoutReservedTags, withStartingTag } from '../../options/reserved-tags.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
 import type { Facades } from '../delivery/facades.ts'
@@ -140,11 +140,11 @@ export class MemberFiles implements TimedPart {
     const { settings, environment } = this.#context
     const { tagsFile, tags: option } = settings
     this.tags = tags
-    const hasOption = Object.keys(withoutStartingTag(option)).length > 0
+    const hasOption = Object.keys(withoutReservedTags(option)).length > 0
     const differences = hasOption ? tagDifferences(tags, option) : ''
     if (differences === '') return
     const where = `this member announces the tags of ${tagsFile}, not those of the option tags`
-    environment.log('warn', `${where}: ${differences}. setTags() changes them`)
+    environment.log('warn', `${where}: ${differences}. setTags() changes them`, 'unusable')
   }
 
   /** Replies once the detector and gossip have the keys, since the sockets are bound next. */

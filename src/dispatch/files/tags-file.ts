@@ -1,4 +1,5 @@
 /** The tags file: a JSON object of strings, like that of Serf's agent (`writeTagsFile`). */
+import { withoutReservedTags } from '../../options/reserved-tags.ts'
 import { decodeText, parseJson } from '../../util/json-text.ts'
 import { encodeTags, MAX_TAGS_BYTES } from '../../wire/tags.ts'
 
@@ -24,7 +25,8 @@ export function readTags(
     if (value !== null && typeof value !== 'string') return `the tag ${JSON.stringify(name)} is not a string`
     entries.push([name, value ?? ''])
   }
-  const tags = { ...Object.fromEntries(entries), ...fixedTags }
+  // Releases up to 0.5 saved the reserved tags that an application had copied.
+  const tags = { ...withoutReservedTags(Object.fromEntries(entries)), ...fixedTags }
   const { length } = encodeTags(tags, protocolVersion)
   return length <= MAX_TAGS_BYTES
     ? tags

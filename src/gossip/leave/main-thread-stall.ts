@@ -9,7 +9,7 @@
  *     leave    this node leaves                                    nothing
  */
 
-import { STALL_TAG } from '../../wire/tags.ts'
+import { STALL_TAG } from '../../options/reserved-tags.ts'
 import type { GossipContext } from '../context.ts'
 import type { LocalTags } from '../local/local-tags.ts'
 import type { Refutation } from '../membership/refutation.ts'

@@ -50,12 +50,12 @@ export class EncryptionKeys {
   /** Warns if the advertised address is public and there are no keys. */
   warnIfPublic(): void {
     const { ip } = this.#context.self
-    if (scopeOf(ip) === 'public') this.#warn(`reached at the public address ${ip}`)
+    if (scopeOf(ip) === 'public') this.#warn(`reached at the public address ${ip}`, 'unusable')
   }
 
-  #warn(where: string): void {
+  #warn(where: string, problem?: 'unusable'): void {
     if (this.size > 0) return
     const what = 'anyone who can reach its ports can impersonate any member'
-    this.#context.log('warn', `${where} without encryption keys: ${what} (see encryptionKeys)`)
+    this.#context.log('warn', `${where} without encryption keys: ${what} (see encryptionKeys)`, problem)
   }
 }

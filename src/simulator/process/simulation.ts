@@ -7,6 +7,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterOptions } from 'folkmoot'
 import { InvalidArgument, SimulationBroken, SimulationTimeout } from '../../errors/errors.ts'
+import { deferred } from '../../util/deferred.ts'
 import { parseDuration } from '../../util/durations.ts'
 import type { Optional } from '../../util/optional.ts'
 import { SeededRandom } from '../../util/random.ts'
@@ -168,10 +169,15 @@ export class Simulation {
   /** Starts more processes, and advances time until they have joined. */
   async start(count: number, options: ClusterOptions = {}): Promise<readonly SimulatedProcess[]> {
     const started = Array.from({ length: count }, () => this.#add())
-    await this.settled(Promise.all(started.map((process) => process.boot(options))))
-    if (this.#options.pool === 'formed' && count === this.#processes.length) await this.#form()
-    else await this.settled(Promise.all(started.map((process) => this.#enrol(process))))
-    return started
+    const enrolled = deferred()
+    try {
+      await this.settled(Promise.all(started.map((process) => process.boot(options, enrolled.promise))))
+      if (this.#options.pool === 'formed' && count === this.#processes.length) await this.#form()
+      else await this.settled(Promise.all(started.map((process) => this.#enrol(process))))
+      return started
+    } finally {
+      enrolled.resolve()
+    }
   }
 
   /**

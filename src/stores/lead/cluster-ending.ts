@@ -1,7 +1,7 @@
 /** Tells when a member leaves, so that others can take over its work before it is gone. */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { DRAIN_TAG } from '../../cluster/members/member.ts'
 import { ClusterLeft, InvalidArgument } from '../../errors/errors.ts'
+import { DRAIN_TAG } from '../../options/reserved-tags.ts'
 
 /**
  * Aborts with ClusterLeft when the member begins to drain or to leave, or is shut down.

@@ -90,6 +90,7 @@ class DeliveryFixture {
       isTraced: () => false,
       trace: () => undefined,
       sleep: () => Promise.reject(new Error('no queries here')),
+      showWarning: () => undefined,
       raise: (error: unknown) => {
         throw error
       },

@@ -129,3 +129,35 @@ test('rejects for its signal, at a leave and at a shutdown', async (t) => {
   const closed = assert.rejects(other.waitForJoin(), { code: 'ERR_CLUSTER_CLOSED' })
   await sim.settled(Promise.all([closed, other.shutdown()]))
 })
+
+for (const pool of ['joined', 'formed'] as const) {
+  test(`resolves with joined in the program of a process that starts or restarts (${pool})`, async (t) => {
+    const seen: string[] = []
+    const sim = await simulate({
+      nodes: 3,
+      pool,
+      program: async (cluster) => void seen.push(`${await cluster.waitForJoin()} ${cluster.memberCount}`),
+    })
+    t.after(() => sim.end())
+    await sim.until(() => seen.length === 3)
+    for (const one of seen.splice(0)) assert.match(one, /^joined/)
+    const [node] = await sim.start(1)
+    await sim.until(() => seen.length === 1)
+    node.kill()
+    await node.restart()
+    await sim.until(() => seen.length === 2)
+    assert.deepEqual(seen, ['joined 4', 'joined 4'])
+  })
+}
+
+test('resolves with alone in the program of the only process', async (t) => {
+  let outcome: string | undefined
+  const sim = await simulate({
+    nodes: 1,
+    program: async (cluster) => {
+      outcome = await cluster.waitForJoin()
+    },
+  })
+  t.after(() => sim.end())
+  await sim.until(() => outcome === 'alone')
+})

@@ -38,7 +38,8 @@ class Members {
   get keys(): Keys {
     return new Keys({
       members: () => [...this.statuses].map(([name, status]) => memberRecord(name, status)),
-      mainThread: { sleep: async () => undefined, randomKey: () => this.randomKey() },
+      sleep: async () => undefined,
+      randomKey: () => this.randomKey(),
       ask: () => Promise.reject(new Error('no member of its own')),
       query: (request) => this.#query(request),
     })

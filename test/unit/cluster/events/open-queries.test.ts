@@ -18,11 +18,10 @@ test('forgets a query that nobody has answered when its deadline has passed', as
         }
       }),
   }
-  const queries = new OpenQueries(
-    async () => undefined,
-    () => undefined,
-    thread,
-  )
+  const queries = new OpenQueries(async () => undefined, undefined, {
+    ...thread,
+    showWarning: () => undefined,
+  })
   const query: QueryEvent = withMethods({
     ...{ type: 'query', name: 'health', source: 'one', lamportTime: 1, deadline: 1_000 },
     payload: new Uint8Array(800),

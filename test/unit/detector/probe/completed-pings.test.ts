@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Ask, answerTo } from '../../../../src/cluster/actor-client.ts'
+import { CallIds } from '../../../../src/cluster/call-ids.ts'
 import { completedPings } from '../../../../src/cluster/network.ts'
 import { ActorExited, ClusterClosed } from '../../../../src/errors/errors.ts'
 import type { Command, CompletedPingBatch, DetectorCommand } from '../../../../src/mail/commands.ts'
@@ -127,7 +128,7 @@ test('continues the iterator after a crash', async () => {
     new ClusterClosed('pings'),
   ])
   const heard: [string, number][] = []
-  for await (const { name, missed } of completedPings(ask, {})) heard.push([name, missed])
+  for await (const { name, missed } of completedPings(ask, new CallIds(), {})) heard.push([name, missed])
   assert.deepEqual(heard, [
     ['one', 3],
     ['two', 0],
@@ -138,5 +139,5 @@ test('continues the iterator after a crash', async () => {
 
 test('throws when the actors do not come back', async () => {
   const { ask } = answering([new ActorExited('gossip'), new ActorExited('gossip')])
-  await assert.rejects(completedPings(ask, {}).next(), { code: 'ERR_ACTOR_EXITED' })
+  await assert.rejects(completedPings(ask, new CallIds(), {}).next(), { code: 'ERR_ACTOR_EXITED' })
 })
