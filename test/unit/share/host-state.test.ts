@@ -277,6 +277,16 @@ describe('tags', () => {
     assert.deepEqual(host.published, [{ draining: 'true' }])
   })
 
+  test('only the start of a drain that changes no tag counts as not broadcast', () => {
+    const host = new LoneHost()
+    host.hello(1)
+    const replies = ['1', '2'].flatMap((load) => host.command(HOST_ID, setTags({ draining: 'true', load })))
+    assert.deepEqual(
+      replies.map((reply) => JSON.stringify(reply).includes('ERR_BROADCAST_TIMEOUT')),
+      [true, false],
+    )
+  })
+
   test('an override applies to all processes until one of them sets a new value', () => {
     const host = new LoneHost({ own: { role: 'web', zone: 'a' } })
     host.command(HOST_ID, override({ role: 'db' }, 'zone'))

@@ -101,10 +101,10 @@ export const PLANTED_BUGS: Record<Rule, PlantedBug> = {
     source: LIFECYCLE,
     changes: [
       [
-        'const published = this.#publishTag()',
+        'const published = ownTags.setDraining()',
         `await links.close(actorClient.closed('drain'))
         await mainThread.sleep(3_000, signal)
-        const published = this.#publishTag()`,
+        const published = ownTags.setDraining()`,
       ],
     ],
     steps: ['drain'],
