@@ -2,6 +2,9 @@
  * Reconnects to failed members, as `Serf.reconnect` does. In each interval, one of them may get a
  * push/pull. The probability grows with the share of failed members, so that the attempts of the
  * whole cluster do not grow with its size. Another process at a failed member's address gets no state.
+ *
+ * In an old cluster most failed members are gone for good, and would hide the other side of a
+ * partition. So if they outnumber the live ones, two further dials prefer recent failures.
  */
 
 import { STATUS } from '../../mail/event-records.ts'
@@ -16,6 +19,7 @@ export class Reconnect {
   readonly #pushPull: PushPull
   readonly #statuses: MemberStatuses
   readonly #schedule: RetrySchedule
+  #dials = 0
 
   constructor(context: GossipContext, pushPull: PushPull, statuses: MemberStatuses) {
     this.#context = context
@@ -34,29 +38,29 @@ export class Reconnect {
   }
 
   wake(): void {
-    const { random, settings } = this.#context
+    const { random, settings, members } = this.#context
     if (!this.#schedule.isDue) return
     this.#schedule.retryAfter(settings.reconnectInterval)
     const { failed, left, known } = this.#statuses.counts()
-    if (failed === 0 || random.next() > failed / Math.max(1, known - failed - left)) return
-    const row = this.#failedRow(random.below(failed))
-    if (row >= 0 && !this.#isReplaced(row)) this.#dial(row)
-  }
-
-  /** The row of the failed member at this index. */
-  #failedRow(index: number): number {
-    const { members } = this.#context
-    let seen = 0
-    for (let row = 0; row < members.rowCount; row++)
-      if (members.isUsed(row) && members.status[row] === STATUS.failed && seen++ === index) return row
-    return -1
+    const live = Math.max(1, known - failed - left)
+    if (failed === 0 || random.next() > failed / live) return
+    // A rank is the number of members that have failed later.
+    const ranks = new Set([random.below(failed)])
+    // The first has the chance that it would have without old failures. The second reaches further
+    // back, since more members may have failed during the partition.
+    if (failed > live) ranks.add(random.below(live)).add(Math.floor((failed + 1) ** random.next()) - 1)
+    let rank = failed
+    for (const row of members.departedRows)
+      if (members.status[row] === STATUS.failed && ranks.has(--rank) && !this.#isReplaced(row))
+        this.#dial(row)
   }
 
   /** Whether a live member has the address now. A Serf agent warns about each ping for the old name. */
   #isReplaced(row: number): boolean {
     const { members } = this.#context
-    for (let other = 0; other < members.rowCount; other++) {
-      if (!members.isUsed(other) || members.status[other] !== STATUS.alive) continue
+    for (let i = 0; i < members.list.size; i++) {
+      const other = members.list.at(i)
+      if (members.status[other] !== STATUS.alive) continue
       if (members.port[other] === members.port[row] && members.sharesAddress(row, other)) return true
     }
     return false
@@ -65,9 +69,11 @@ export class Reconnect {
   #dial(row: number): void {
     const { members, counters } = this.#context
     counters.add('folkmoot.reconnect.attempts')
+    this.#dials += 1
     this.#schedule.isInFlight = true
     const done = (error: string) => {
-      this.#schedule.isInFlight = false
+      this.#dials -= 1
+      this.#schedule.isInFlight = this.#dials > 0
       if (error === '') counters.add('folkmoot.reconnect.reached')
     }
     const exchange = { reason: 'join', oldEvents: 'unasked', done } as const
