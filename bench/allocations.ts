@@ -18,7 +18,7 @@ import { aliveMessage, eventMessage } from '../test/harness/messages.ts'
 import { utf8 } from '../test/harness/text.ts'
 
 /** The number of calls until V8 has optimized the code. */
-const WARM = 8_000
+const WARM = 20_000
 /**
  * The number of measured calls, for actors and for decoders. Their garbage fits the young
  * generation, so that nothing is collected meanwhile.
