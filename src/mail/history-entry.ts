@@ -11,8 +11,8 @@ export interface HistoryEntry {
   /** How many other members had confirmed the suspicion by then. */
   readonly confirmations: number
   /**
-   * How a failure was detected: `its connections to a and b ended`, `refused, seen by a and b`, or
-   * `silent`. Only set for `dead`.
+   * How a failure was detected: `its connections to a and b ended`, `refused, seen by a and b`,
+   * `silent`, or `silent in a roll call`. Only set for `dead`.
    */
   readonly evidence?: string
   /** How long ago, in milliseconds. */

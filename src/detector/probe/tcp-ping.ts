@@ -25,7 +25,7 @@ const MIN_TCP_PING_PROTOCOL = 3
 type TcpPingSettings = Pick<Settings, 'tcpFallbackPings' | 'tcpFallbackExcept'>
 
 /** Whether TCP pings to a peer are allowed. */
-export type MayPingOverTcp = (peer: Peer) => boolean
+export type MayPingOverTcp = (peer: Pick<Peer, 'name' | 'ip' | 'protocolMax'>) => boolean
 
 export function tcpPingRule({ tcpFallbackPings, tcpFallbackExcept }: TcpPingSettings): MayPingOverTcp {
   const encoder = new TextEncoder()

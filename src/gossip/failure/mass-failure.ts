@@ -1,10 +1,17 @@
 /**
- * Detects that many processes exit together, as those of a host or a rack do. Regular probes would
- * find one a second, so evidence against a second member triggers a round of checks of all members.
+ * Detects that many members fail together, as those of a host or a rack do. Regular probes would
+ * find one a second at best, so all members are asked at once.
+ *
+ *     sign                                      all members get     who fails
+ *     evidence of an exit against two members   a round of checks   `verdict.ts` decides
+ *     a probe fails, and relays are silent too  a roll call         the silent ones, on this node alone
  */
+import type { TimedPart } from '../../mail/actor.ts'
 import { backoffDelay } from '../../util/backoff.ts'
 import type { GossipContext } from '../context.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
+import type { LocalVerdicts } from './local-verdicts.ts'
+import { RollCall, STEPS_PER_INTERVAL } from './roll-call.ts'
 
 /** Exits within this time belong together. */
 export const MASS_FAILURE_WINDOW_MS = 5_000
@@ -15,18 +22,47 @@ const MIN_ROUND_PAUSE_MS = 1_000
 const MAX_ROUND_PAUSE_MS = 60_000
 /** Members that a round checks. */
 const MAX_ROUND_MEMBERS = 64
+/** In a smaller cluster, suspicions are short, and the probes are faster than a roll call. */
+const MIN_ROLL_CALL_MEMBERS = 4
+/** Probe intervals between two roll calls. */
+const ROLL_CALL_PAUSE_INTERVALS = 5
+/** A step that is this many probe intervals late ends the roll call: the process was suspended. */
+const STOPPED_INTERVALS = 3
+/** After the first ack, this node counts as isolated until its final checks have had this many intervals. */
+const ISOLATION_INTERVALS = 3
+const NEVER = Number.POSITIVE_INFINITY
 
-export class MassFailure {
+export class MassFailure implements TimedPart {
   readonly #context: GossipContext
   readonly #check: (row: number) => void
+  readonly #verdicts: LocalVerdicts
   #lastEvidence = { row: -1, at: Number.NEGATIVE_INFINITY }
   #detectedAt = Number.NEGATIVE_INFINITY
   #nextRoundAt = Number.NEGATIVE_INFINITY
   #roundsWithoutFailure = 0
+  #rollCall: RollCall | undefined
+  #stepAt = NEVER
+  #nextRollCallAt = Number.NEGATIVE_INFINITY
+  #isolatedUntil = Number.NEGATIVE_INFINITY
 
-  constructor(context: GossipContext, check: (row: number) => void) {
+  constructor(context: GossipContext, check: (row: number) => void, verdicts: LocalVerdicts) {
     this.#context = context
     this.#check = check
+    this.#verdicts = verdicts
+  }
+
+  get wakeAt(): number {
+    return Math.min(this.#stepAt, this.#verdicts.wakeAt)
+  }
+
+  wake(): void {
+    if (this.#rollCall !== undefined && this.#context.clock.now >= this.#stepAt) this.#step(this.#rollCall)
+    this.#verdicts.wake()
+  }
+
+  /** No member responds to the roll call, so the verdicts of this node must not spread. */
+  get isIsolated(): boolean {
+    return this.#context.clock.now < this.#isolatedUntil
   }
 
   /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
@@ -60,5 +96,42 @@ export class MassFailure {
       const other = members.list.at((first + i) % size)
       if (other !== self.row && members.state[other] === NODE_STATE.alive) this.#check(other)
     }
+  }
+
+  /** A probe has failed, and not all of its relays have responded. */
+  onSilence(): void {
+    const { clock, members } = this.#context
+    const isDue = this.#rollCall === undefined && clock.now >= this.#nextRollCallAt
+    if (!isDue || members.aliveCount < MIN_ROLL_CALL_MEMBERS) return
+    this.#rollCall = new RollCall(this.#context)
+    this.#stepAt = clock.now
+  }
+
+  /** A member has responded to a call. */
+  onCallAcked(row: number, instance: number, isDirect: boolean): void {
+    if (!this.#context.members.isCurrent(row, instance)) return
+    this.#verdicts.onAck(row)
+    this.#rollCall?.onAck(row, isDirect)
+    if (this.#rollCall?.isRefuted) this.#endRollCall()
+  }
+
+  #step(rollCall: RollCall): void {
+    const { clock, settings, self } = this.#context
+    const wasStopped = clock.now - this.#stepAt > STOPPED_INTERVALS * settings.probeInterval
+    // The suspicions from before the stop are still those of an isolated node.
+    if (rollCall.isUnanswered) this.#isolatedUntil = clock.now + ISOLATION_INTERVALS * settings.probeInterval
+    if (wasStopped || self.isMuted || self.phase === 'left') return this.#endRollCall()
+    this.#stepAt = clock.now + settings.probeInterval / STEPS_PER_INTERVAL
+    const silent = rollCall.step()
+    if (silent === undefined) return
+    for (const row of silent) this.#verdicts.declare(row)
+    this.#endRollCall()
+  }
+
+  #endRollCall(): void {
+    const { clock, settings } = this.#context
+    this.#rollCall = undefined
+    this.#stepAt = NEVER
+    this.#nextRollCallAt = clock.now + ROLL_CALL_PAUSE_INTERVALS * settings.probeInterval
   }
 }

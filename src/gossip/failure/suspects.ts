@@ -34,6 +34,7 @@ import type { PushPull } from '../push-pull/push-pull.ts'
 import type { WatchEnd, WatchedStreams } from '../streams/watched-streams.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { deadOverrules, isActive, NODE_STATE } from '../table/protocol-rules.ts'
+import { LocalVerdicts } from './local-verdicts.ts'
 import { MASS_FAILURE_WINDOW_MS, MassFailure } from './mass-failure.ts'
 import { RefutationRequests } from './refutation-requests.ts'
 import {
@@ -83,6 +84,7 @@ const NEVER = Number.POSITIVE_INFINITY
 type Checked = Extract<ToGossip, { type: 'checked' }>
 
 export class Suspects implements TimedPart {
+  readonly massFailure: MassFailure
   readonly #context: GossipContext
   readonly #membership: Membership
   readonly #announcer: Announcer
@@ -90,7 +92,7 @@ export class Suspects implements TimedPart {
   readonly #watchers: Watchers
   readonly #conflicts: NameConflicts
   readonly #requests: RefutationRequests
-  readonly #massFailure: MassFailure
+  readonly #localVerdicts: LocalVerdicts
   /** By row, so the member table bounds it. */
   readonly #suspects = new Map<number, Suspect>()
   /** The rows whose records have calls of `probe()`. */
@@ -122,7 +124,8 @@ export class Suspects implements TimedPart {
     this.#watchers = watchers
     this.#conflicts = conflicts
     this.#requests = new RefutationRequests(context, announcer, membership.suspicions, pushPull)
-    this.#massFailure = new MassFailure(context, (row) => this.#sendCheck(row))
+    this.#localVerdicts = new LocalVerdicts(context, membership, pushPull)
+    this.massFailure = new MassFailure(context, (row) => this.#sendCheck(row), this.#localVerdicts)
     this.#requestIntervalMs = Math.max(context.settings.probeInterval / 2, context.settings.probeTimeout)
     this.#ackWaitMs = this.#requestIntervalMs / 2
   }
@@ -178,7 +181,7 @@ export class Suspects implements TimedPart {
       this.#lastRestartAt = clock.now
     }
     this.#checkExit(suspect, exit)
-    this.#massFailure.onEvidence(row)
+    this.massFailure.onEvidence(row)
   }
 
   /** `from` suspects a member. `kind` is one of `EVIDENCE`. */
@@ -359,7 +362,9 @@ export class Suspects implements TimedPart {
     const { row } = suspect
     if (clock.now >= this.#deathAt(row, check)) {
       if (!this.#membership.suspicions.isConfirmed(row)) counters.add('memberlist.degraded.timeout')
-      return this.#membership.declareDead(row)
+      return this.massFailure.isIsolated
+        ? this.#localVerdicts.declare(row)
+        : this.#membership.declareDead(row)
     }
     if (clock.now < check.requestAt) return
     check.requestAt = clock.now + this.#requestIntervalMs
@@ -449,13 +454,13 @@ export class Suspects implements TimedPart {
     }
     if (exit.failingSince === undefined) {
       exit.failingSince = clock.now - took
-      this.#massFailure.onNewFailure()
+      this.massFailure.onNewFailure()
     }
     exit.isFolkmoot = isWatched
     exit.isRefused = result === 'refused'
     exit.checkAt = clock.now + pauseAfterCheck(clock.now - exit.failingSince, took, members.aliveCount)
-    this.#massFailure.onFailing(this.#countFailing())
-    this.#massFailure.onEvidence(row)
+    this.massFailure.onFailing(this.#countFailing())
+    this.massFailure.onEvidence(row)
     if (!maySuspect(this.#observe(row, exit, exit.failingSince))) return
     this.#membership.probeFailed(row, instance, incarnation)
     if (members.state[row] !== NODE_STATE.suspect) return
@@ -500,7 +505,7 @@ export class Suspects implements TimedPart {
       isNetworkUp: this.#lastAckAt >= Math.min(now - RECENT_ACK_MS, exit.probedAt ?? NEVER),
       memberCount: members.aliveCount,
       isLastMember: this.#lastDisconnectAt >= failingSince - MASS_FAILURE_WINDOW_MS && this.#allRefuse(),
-      isMassFailure: this.#massFailure.isOngoing,
+      isMassFailure: this.massFailure.isOngoing,
       isRestartPending: now - this.#lastRestartAt < RESTART_GRACE_MS,
     }
   }

@@ -167,9 +167,11 @@ export class Reaper {
     this.#intents.keepForRemoved(toLatin(members.name(row)), members.statusTime(row), clock.now)
     counters.add('folkmoot.member.reaped')
     outbox.memberEvent(EVENT.memberReap, row)
+    // Peers believe a leave in a state, and a failed member may be alive behind a partition.
+    const tombstone = members.status[row] === STATUS.failed ? NODE_STATE.dead : NODE_STATE.left
     members.status[row] = STATUS.none
     members.setStatusTime(row, 0)
     // If memberlist has already forgotten it, a tombstone is restored to reject old alive messages.
-    if (members.state[row] === NODE_STATE.forgotten) members.setState(row, NODE_STATE.left, clock.now)
+    if (members.state[row] === NODE_STATE.forgotten) members.setState(row, tombstone, clock.now)
   }
 }

@@ -4,7 +4,7 @@
  * all of them occurred.
  */
 
-import { NODE_STATE } from '../../gossip/table/protocol-rules.ts'
+import { isActive, NODE_STATE } from '../../gossip/table/protocol-rules.ts'
 import { Counters } from '../../util/counters.ts'
 import type { Transition } from '../node/application.ts'
 import type { SimulatedNode } from '../node/node.ts'
@@ -100,6 +100,9 @@ export class InvariantChecks {
     const from = before === undefined ? 'nothing' : HELD_NAMES[before.held]
     if (before?.held !== after.held) this.sometimes.add(`table: ${from} > ${HELD_NAMES[after.held]}`)
     const name = nameOf(after)
+    // Only the verdict of a roll call skips the state `dead`.
+    if (before !== undefined && isActive(before.held) && after.held === NODE_STATE.forgotten)
+      this.#lives.get(node)?.host.onLocalVerdict(name)
     const highest = this.#lives.get(node)?.highest
     const where = `${name} ${after.endpoint}`
     highest?.set(where, Math.max(highest.get(where) ?? 0, after.incarnation))

@@ -62,6 +62,8 @@ const EVENTS: Partial<Record<Transition['kind'], number>> = {
 export class EventChecks {
   readonly #seen = new Map<string, Seen>()
   readonly #events = new Set<string>()
+  /** Members that a roll call has failed, and how many of their returns are still to be seen. */
+  readonly #localVerdicts = new Map<string, number>()
   /** Milliseconds after which memberlist can forget a dead member and its incarnation. */
   readonly #forgottenAfter: number
 
@@ -72,6 +74,11 @@ export class EventChecks {
   /** The state of a member as known from all events. */
   known(name: string): DeliveredState {
     return this.#seen.get(name)?.known ?? 'nothing'
+  }
+
+  /** No other member has heard of this failure, so the member can return without refuting it. */
+  onLocalVerdict(name: string): void {
+    this.#localVerdicts.set(name, (this.#localVerdicts.get(name) ?? 0) + 1)
   }
 
   check(transition: Transition): void {
@@ -120,10 +127,12 @@ export class EventChecks {
   }
 
   #checkIncarnation(transition: Transition, before: Seen, endpoint: string, incarnation: number): void {
-    const { at, kind } = transition
+    const { at, kind, name } = transition
     // memberlist can have forgotten the member and its incarnation.
     const wasGone = before.known === 'failed' || before.known === 'left'
-    if ((before.isGone || wasGone) && at - before.goneAt >= this.#forgottenAfter) return
+    const verdicts = this.#localVerdicts.get(name) ?? 0
+    if (verdicts > 0 && kind === 'join' && wasGone) this.#localVerdicts.set(name, verdicts - 1)
+    if ((before.isGone || wasGone) && (verdicts > 0 || at - before.goneAt >= this.#forgottenAfter)) return
     if (endpoint === before.endpoint && incarnation < before.incarnation) {
       throw broken('an incarnation never falls while a member stays', transition)
     }

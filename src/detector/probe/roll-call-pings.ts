@@ -1,0 +1,85 @@
+/**
+ * Sends the pings of a roll call, and reports each ack. `gossip/failure/roll-call.ts` decides whom
+ * to call. Unlike a check, a call is one packet, so that a thousand members can be called repeatedly.
+ */
+import type { TimedPart } from '../../mail/actor.ts'
+import type { Call } from '../../mail/mail.ts'
+import { formatIp, isUnicast } from '../../wire/address.ts'
+import type { DetectorContext } from '../context.ts'
+import { DeadlineQueue } from '../deadlines.ts'
+import { type MayPingOverTcp, TcpPing } from './tcp-ping.ts'
+
+/** An ack counts for this many probe intervals, since this node may be the slow one. */
+const ACK_WAIT_INTERVALS = 10
+const TCP_WAIT_INTERVALS = 2
+
+export class RollCallPings implements TimedPart {
+  readonly #context: DetectorContext
+  readonly #mayPingOverTcp: MayPingOverTcp
+  /** By sequence number. Gossip's pace and the deadlines bound all three. */
+  readonly #tcpPings = new Map<number, { ping: TcpPing; call: Call }>()
+  readonly #ackDeadlines: DeadlineQueue
+  readonly #tcpDeadlines: DeadlineQueue
+  /** A field, since it is read after each packet. It may be too early. */
+  wakeAt = Number.POSITIVE_INFINITY
+
+  constructor(context: DetectorContext, mayPingOverTcp: MayPingOverTcp) {
+    const { clock, settings } = context
+    this.#context = context
+    this.#mayPingOverTcp = mayPingOverTcp
+    this.#ackDeadlines = new DeadlineQueue(clock, ACK_WAIT_INTERVALS * settings.probeInterval)
+    this.#tcpDeadlines = new DeadlineQueue(clock, TCP_WAIT_INTERVALS * settings.probeInterval)
+  }
+
+  wake(): void {
+    this.#ackDeadlines.wake()
+    this.#tcpDeadlines.wake()
+    this.#plan()
+  }
+
+  send(calls: readonly Call[]): void {
+    for (const call of calls) this.#send(call)
+    this.#plan()
+  }
+
+  #plan(): void {
+    this.wakeAt = Math.min(this.#ackDeadlines.wakeAt, this.#tcpDeadlines.wakeAt)
+  }
+
+  /** The pings carry no broadcasts, since most of them go nowhere. */
+  #send(call: Call): void {
+    const { self, pings, packetSender, counters } = this.#context
+    const { name, port, relay } = call
+    const peer = { ...call, ip: formatIp(call.address) }
+    const seqNo = pings.expectAck({
+      onAck: (_, ip, from) => this.#report(call, ip === peer.ip && from === port),
+    })
+    this.#ackDeadlines.start(seqNo, () => pings.forget(seqNo))
+    counters.add('folkmoot.roll-call.pings')
+    packetSender.send(self.ping(seqNo, name), peer.ip, port, 'plain')
+    if (relay !== undefined && isUnicast(peer.ip))
+      packetSender.send(self.indirectPing(seqNo, call, 'ack'), relay.ip, relay.port, 'plain')
+    if (!call.overTcp || !this.#mayPingOverTcp(peer)) return
+    this.#tcpPings.set(seqNo, { ping: new TcpPing(this.#context, seqNo, peer), call })
+    this.#tcpDeadlines.start(seqNo, () => this.closeStream(seqNo))
+  }
+
+  /** Handles the response so far to the TCP ping with this sequence number. */
+  onStreamData(seqNo: number, bytes: Uint8Array): void {
+    const open = this.#tcpPings.get(seqNo)
+    open?.ping.onData(bytes)
+    if (!open?.ping.isAnswered) return
+    this.closeStream(seqNo)
+    this.#report(open.call, false)
+  }
+
+  closeStream(seqNo: number): void {
+    this.#tcpPings.get(seqNo)?.ping.close()
+    this.#tcpPings.delete(seqNo)
+    this.#tcpDeadlines.cancel(seqNo)
+  }
+
+  #report({ row, instance }: Call, isDirect: boolean): void {
+    this.#context.environment.gossip.send({ type: 'call-acked', row, instance, isDirect })
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * The members that a roll call has failed. They get no gossip and are in no state, so this node
+ * keeps calling a few of them, to notice when the network heals.
+ *
+ *     an ack --> push/pull --> its state brings back all members
+ *                    '--> TCP fails: all are called, and each one that responds is listed again
+ */
+import type { TimedPart } from '../../mail/actor.ts'
+import { STATUS } from '../../mail/event-records.ts'
+import { formatIp } from '../../wire/address.ts'
+import type { GossipContext } from '../context.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { PushPull } from '../push-pull/push-pull.ts'
+import type { Exchange } from '../streams/exchange.ts'
+import { callOf, MAX_CALLS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
+
+const CALLS_PER_PAUSE = 3
+/** The pause is this part of the time since the last verdict, and at least a probe interval. */
+const PAUSE_FACTOR = 0.05
+/** By then the pauses are as long as those of the reconnects, which take over. */
+const MAX_INTERVALS = 600
+const NEVER = Number.POSITIVE_INFINITY
+
+export class LocalVerdicts implements TimedPart {
+  readonly #context: GossipContext
+  readonly #membership: Membership
+  readonly #pushPull: PushPull
+  /** When each member failed, by row. The member that is called next comes first. */
+  readonly #failedAt = new Map<number, number>()
+  #lastVerdictAt = 0
+  #isDialing = false
+  /** While TCP fails: the rows that are yet to be called, and whether all are called once more. */
+  #sweep: { pending: number[]; hasAck: boolean } | undefined
+  wakeAt = NEVER
+
+  constructor(context: GossipContext, membership: Membership, pushPull: PushPull) {
+    this.#context = context
+    this.#membership = membership
+    this.#pushPull = pushPull
+  }
+
+  declare(row: number): void {
+    const { clock, settings } = this.#context
+    this.#membership.declareLocally(row)
+    this.#failedAt.set(row, clock.now)
+    this.#lastVerdictAt = clock.now
+    this.wakeAt = Math.min(this.wakeAt, clock.now + settings.probeInterval)
+  }
+
+  onAck(row: number): void {
+    if (!this.#stands(row)) return
+    if (this.#sweep === undefined) return this.#dial(row)
+    const { members, self } = this.#context
+    this.#membership.revokeVerdict(row)
+    // The others have declared this node dead, and only a newer incarnation reaches them without TCP.
+    if (!this.#sweep.hasAck) this.#membership.refutation.refute(members.incarnation.get(self.row))
+    this.#sweep.hasAck = true
+  }
+
+  wake(): void {
+    const { clock, settings, self, members, outbox } = this.#context
+    if (clock.now < this.wakeAt) return
+    const elapsedMs = clock.now - this.#lastVerdictAt
+    const isOver = elapsedMs > MAX_INTERVALS * settings.probeInterval && this.#sweep === undefined
+    if (isOver || self.phase !== 'alive') this.#failedAt.clear()
+    if (this.#sweep?.pending.length === 0) this.#sweep = this.#sweep.hasAck ? this.#newSweep() : undefined
+    const rows = this.#sweep?.pending.splice(0, MAX_CALLS_PER_STEP) ?? this.#nextRows()
+    const calls = rows.filter((row) => this.#stands(row)).map((row) => callOf(members, row))
+    if (calls.length > 0) outbox.toDetector({ type: 'call', calls })
+    if (this.#sweep !== undefined) {
+      // The acks of the last step get a whole interval.
+      const steps = this.#sweep.pending.length > 0 ? STEPS_PER_INTERVAL : 1
+      this.wakeAt = clock.now + settings.probeInterval / steps
+    } else if (rows.length === 0) this.wakeAt = NEVER
+    else this.wakeAt = clock.now + Math.max(settings.probeInterval, PAUSE_FACTOR * elapsedMs)
+  }
+
+  /** Whether the member has neither returned nor left since its verdict. */
+  #stands(row: number): boolean {
+    const { members } = this.#context
+    const isFailed = members.isUsed(row) && members.status[row] === STATUS.failed
+    if (isFailed && members.leftAt(row) === this.#failedAt.get(row)) return true
+    this.#failedAt.delete(row)
+    return false
+  }
+
+  #nextRows(): number[] {
+    const rows: number[] = []
+    for (const row of this.#failedAt.keys())
+      if (this.#stands(row) && rows.push(row) === CALLS_PER_PAUSE) break
+    for (const row of rows) {
+      this.#failedAt.delete(row)
+      this.#failedAt.set(row, this.#context.members.leftAt(row))
+    }
+    return rows
+  }
+
+  #newSweep(): { pending: number[]; hasAck: boolean } {
+    return { pending: [...this.#failedAt.keys()], hasAck: false }
+  }
+
+  /** A state is better than the table here, since the member may have restarted with other tags. */
+  #dial(row: number): void {
+    const { members, clock } = this.#context
+    if (this.#isDialing) return
+    this.#isDialing = true
+    const done: Exchange['done'] = (error, { refusal }) => {
+      this.#isDialing = false
+      if (error === '' || refusal === 'rule' || refusal === 'version') return
+      this.#sweep = this.#newSweep()
+      this.wakeAt = clock.now
+    }
+    const exchange = { reason: 'join', oldEvents: 'unasked', done } as const
+    this.#pushPull.start(formatIp(members.address(row)), members.port[row], exchange)
+  }
+}
