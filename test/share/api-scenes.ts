@@ -17,11 +17,6 @@ export const SUBJECT = 'subject'
 export const STALL_MS = 400
 /** Otherwise pings decide a name conflict, and on a busy machine the owner can miss one. */
 const NO_RECLAIM = { deadNodeReclaimTime: 0 }
-/**
- * A suspicion lasts 15 s, which no stall of a test reaches. Watchers can miss the exit of a visitor
- * that has just joined, and then only this timeout detects it.
- */
-const SUSPICION_MULT = 15
 /** A snapshot is rewritten when it grows beyond this. */
 const SNAPSHOT_REWRITE_BYTES = 131_072
 
@@ -76,7 +71,6 @@ export function joinedScene(t: TestContext, kind: Kind): Promise<Scene> {
     kind,
     {
       threads: 'one',
-      suspicionMult: SUSPICION_MULT,
       queryTimeoutMult: 100,
       snapshotPath,
       admit,

@@ -8,10 +8,11 @@
  *
  * The kernel refuses connections to a process that has exited. Firewalls and proxies also refuse
  * them for live members, so a refusal is only evidence, and only if the port has accepted a
- * connection of this node before. `gossip/failure/verdict.ts` draws the conclusion.
+ * connection of this node before. A port that is still untested counts too if gossip has other
+ * evidence of an exit. `gossip/failure/verdict.ts` draws the conclusion.
  */
 import type { TimedPart } from '../../mail/actor.ts'
-import type { CheckResult } from '../../mail/mail.ts'
+import type { CheckResult, ToDetector } from '../../mail/mail.ts'
 import { isUnicast } from '../../wire/address.ts'
 import type { DetectorContext } from '../context.ts'
 import type { Awareness } from './awareness.ts'
@@ -56,8 +57,12 @@ const LATE_WAKE_FACTOR = 0.2
  */
 const MAX_LATE_WAKES = 3
 
+type CheckRequest = Extract<ToDetector, { type: 'check' }>
+
 interface Check {
   readonly peer: Peer
+  /** Undefined if only the port is tested. */
+  readonly request: CheckRequest | undefined
   readonly startedAt: number
   /** Pings that wait for an ack. */
   readonly pings: number[]
@@ -85,9 +90,11 @@ export class Checks implements TimedPart {
   readonly #mayPingOverTcp: MayPingOverTcp
   /** By row. */
   readonly #running = new Map<number, Check>()
-  readonly #queued = new Map<number, number>()
+  readonly #queued = new Map<number, CheckRequest>()
   /** Members whose port has accepted a connection of this node, by row. */
   readonly #accepting = new Map<number, { readonly instance: number; readonly isWatched: boolean }>()
+  /** The instances of members that have responded after their port had refused, by row. */
+  readonly #refusing = new Map<number, number>()
   /** When a check last succeeded. */
   #lastAckAt = Number.NEGATIVE_INFINITY
   /** How often the ports of members were tested, by row. */
@@ -105,19 +112,23 @@ export class Checks implements TimedPart {
     return next
   }
 
-  /** Checks the member in this row, unless a check is in flight. */
-  start(row: number, instance: number): void {
-    if (this.#running.get(row)?.isAlive === false) return
-    if (this.#running.size >= MAX_CONCURRENT_CHECKS) {
-      if (this.#queued.size < MAX_QUEUED_CHECKS) this.#queued.set(row, instance)
+  /** Checks the member in this row, unless a check is in flight that would have the same result. */
+  start(request: CheckRequest): void {
+    const { row, instance } = request
+    const running = this.#running.get(row)
+    if (running?.isAlive === false) {
+      if (this.#countsRefusal(running.peer, running.request) || !this.#countsRefusal(running.peer, request))
+        return
+    } else if (this.#running.size >= MAX_CONCURRENT_CHECKS) {
+      if (this.#queued.size < MAX_QUEUED_CHECKS) this.#queued.set(row, request)
       return
     }
     const { probeList, counters } = this.#context
     const peer = probeList.find(row, instance)
     if (peer === undefined) return
     counters.add('check.started')
-    this.#end(row)
-    this.#begin(peer, 'liveness')
+    this.#cancel(row)
+    this.#begin(peer, request)
   }
 
   wake(): void {
@@ -143,8 +154,9 @@ export class Checks implements TimedPart {
     const check = this.#find(seqNo)
     if (check === undefined) return
     check.tcpPing?.close()
+    if (isRefused && this.#isUntested(check.peer)) this.#pingAfterRefusal(check.peer)
     if (check.isAlive) return this.#end(check.peer.row)
-    if (!isRefused || !this.hasAccepted(check.peer)) return
+    if (!isRefused || !this.#countsRefusal(check.peer, check.request)) return
     const { clock, settings } = this.#context
     check.isRefused = true
     const roundTrips = REFUSAL_ROUND_TRIPS * (clock.now - check.dialledAt)
@@ -168,10 +180,10 @@ export class Checks implements TimedPart {
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS
-    if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer, 'port')
+    if (!isEnough && !this.hasAccepted(peer) && !this.#running.has(row)) this.#begin(peer)
     if (this.#portTests.size >= probeList.peers) return
     const untried = probeList.randomAlive(probeList.peers).filter((other) => !this.#portTests.has(other.row))
-    for (const other of untried.slice(0, EXTRA_PORTS_PER_PROBE)) this.#begin(other, 'port')
+    for (const other of untried.slice(0, EXTRA_PORTS_PER_PROBE)) this.#begin(other)
   }
 
   /** Whether a refusal by the port of this peer means something. */
@@ -182,6 +194,7 @@ export class Checks implements TimedPart {
   /** The peer has left or was declared dead. */
   onPeerGone(row: number): void {
     this.#accepting.delete(row)
+    this.#refusing.delete(row)
     this.#portTests.delete(row)
     this.#queued.delete(row)
     this.#end(row)
@@ -189,10 +202,24 @@ export class Checks implements TimedPart {
 
   /** Begins all checks anew, since this node was stopped or has a new address. */
   restart(): void {
-    for (const { peer, isAlive } of [...this.#running.values()]) {
+    for (const { peer, isAlive, request } of [...this.#running.values()]) {
       this.#end(peer.row)
-      if (!isAlive) this.start(peer.row, peer.instance)
+      if (!isAlive && request !== undefined) this.start(request)
     }
+  }
+
+  #isUntested(peer: Peer): boolean {
+    return !this.hasAccepted(peer) && this.#refusing.get(peer.row) !== peer.instance
+  }
+
+  #countsRefusal(peer: Peer, request: CheckRequest | undefined): boolean {
+    return this.hasAccepted(peer) || (request?.isExitLikely === true && this.#isUntested(peer))
+  }
+
+  /** An earlier ping would not do: the process may have exited just after its ack. */
+  #pingAfterRefusal(peer: Peer): void {
+    const onAck = () => void this.#refusing.set(peer.row, peer.instance)
+    this.#context.pings.send(peer, { onAck, onTimeout: () => undefined })
   }
 
   /**
@@ -206,22 +233,23 @@ export class Checks implements TimedPart {
       : this.#awareness.score + 1
   }
 
-  /** Checks whether a peer lives, or only whether its port accepts connections. */
-  #begin(peer: Peer, what: 'liveness' | 'port'): void {
+  /** Checks whether a peer lives, or without a request only whether its port accepts connections. */
+  #begin(peer: Peer, request?: CheckRequest): void {
     const { settings, clock, pings } = this.#context
     const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout
     const check: Check = {
       peer,
+      request,
       startedAt: clock.now,
       pings: [],
       tcpPing: undefined,
       tcpNumber: 0,
       dialledAt: clock.now,
       isRefused: false,
-      isAlive: what === 'port',
+      isAlive: request === undefined,
       rounds: 0,
       pause,
-      pingAt: what === 'port' ? Number.POSITIVE_INFINITY : clock.now + pause,
+      pingAt: request === undefined ? Number.POSITIVE_INFINITY : clock.now + pause,
       endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier,
       isNoticed: false,
       lateWakes: 0,
@@ -230,7 +258,7 @@ export class Checks implements TimedPart {
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     this.#portTests.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
-    if (what === 'liveness') check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
+    if (request !== undefined) check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
     if (this.#mayPingOverTcp(peer)) this.#dial(check)
   }
 
@@ -250,7 +278,8 @@ export class Checks implements TimedPart {
     check.pause *= 2
     const seqNo = pings.send(peer, { onAck: () => this.#onAck(check) })
     check.pings.push(seqNo)
-    if (check.tcpPing?.hasFailed && !check.isRefused && this.hasAccepted(peer)) this.#dial(check)
+    if (check.tcpPing?.hasFailed && !check.isRefused && this.#countsRefusal(peer, check.request))
+      this.#dial(check)
     check.rounds += 1
     if (!isUnicast(peer.ip) || !(check.isRefused || RELAY_ROUNDS.includes(check.rounds))) return
     for (const { ip, port } of probeList.randomAlive(settings.indirectChecks, peer.row))
@@ -294,19 +323,34 @@ export class Checks implements TimedPart {
     check.endsAt = clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout
     const took = clock.now - check.startedAt
     const isWatched = this.hasAccepted(check.peer) && this.#accepting.get(row)?.isWatched === true
-    environment.gossip.send({ type: 'checked', row, instance, incarnation, result, took, isWatched })
+    const requestedAt = check.request?.requestedAt ?? 0
+    environment.gossip.send({
+      type: 'checked',
+      row,
+      instance,
+      incarnation,
+      result,
+      took,
+      requestedAt,
+      isWatched,
+    })
   }
 
+  /** Ends a check, and starts the next queued one in its place. */
   #end(row: number): void {
-    const check = this.#running.get(row)
-    if (check === undefined) return
-    this.#running.delete(row)
-    for (const seqNo of check.pings) this.#context.pings.forget(seqNo)
-    check.tcpPing?.close()
-    const [next] = this.#queued
+    if (!this.#running.has(row)) return
+    this.#cancel(row)
+    const [next] = this.#queued.values()
     if (next === undefined) return
-    this.#queued.delete(next[0])
-    this.start(...next)
+    this.#queued.delete(next.row)
+    this.start(next)
+  }
+
+  #cancel(row: number): void {
+    const check = this.#running.get(row)
+    this.#running.delete(row)
+    for (const seqNo of check?.pings ?? []) this.#context.pings.forget(seqNo)
+    check?.tcpPing?.close()
   }
 
   #find(seqNo: number): Check | undefined {

@@ -32,10 +32,12 @@ const STOPPED_INTERVALS = 3
 const ISOLATION_INTERVALS = 3
 const NEVER = Number.POSITIVE_INFINITY
 
+type Verdicts = Pick<LocalVerdicts, 'wakeAt' | 'wake' | 'declare' | 'onAck'>
+
 export class MassFailure implements TimedPart {
   readonly #context: GossipContext
   readonly #check: (row: number) => void
-  readonly #verdicts: LocalVerdicts
+  readonly #verdicts: Verdicts
   #lastEvidence = { row: -1, at: Number.NEGATIVE_INFINITY }
   #detectedAt = Number.NEGATIVE_INFINITY
   #nextRoundAt = Number.NEGATIVE_INFINITY
@@ -45,7 +47,7 @@ export class MassFailure implements TimedPart {
   #nextRollCallAt = Number.NEGATIVE_INFINITY
   #isolatedUntil = Number.NEGATIVE_INFINITY
 
-  constructor(context: GossipContext, check: (row: number) => void, verdicts: LocalVerdicts) {
+  constructor(context: GossipContext, check: (row: number) => void, verdicts: Verdicts) {
     this.#context = context
     this.#check = check
     this.#verdicts = verdicts
@@ -68,6 +70,17 @@ export class MassFailure implements TimedPart {
   /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
   get isOngoing(): boolean {
     return this.#context.clock.now - this.#detectedAt <= MASS_FAILURE_WINDOW_MS
+  }
+
+  /**
+   * Whether any member may have exited with those that just did. A new cluster has not tested all
+   * ports yet. A large one never does, and its members would check each other for too long.
+   */
+  get isExitLikely(): boolean {
+    const { clock, members } = this.#context
+    return (
+      clock.now - this.#lastEvidence.at <= MASS_FAILURE_WINDOW_MS && members.aliveCount <= MAX_ROUND_MEMBERS
+    )
   }
 
   /** This many members have failed their last checks. */

@@ -152,7 +152,10 @@ export class Suspects implements TimedPart {
     if (result === 'alive') this.#lastAckAt = clock.now
     if (!members.isCurrent(row, instance)) return
     const suspect = this.#open(row)
-    if (result === 'alive') this.#onAck(suspect)
+    // The process may have sent this ack just before it exited.
+    const isOutdated = checked.requestedAt < (suspect.exit?.closedAt ?? Number.NEGATIVE_INFINITY)
+    if (result === 'alive' && isOutdated) this.#sendCheck(row)
+    else if (result === 'alive') this.#onAck(suspect)
     else if (checked.incarnation < suspect.incarnation && this.#membership.successors.has(row)) {
       // The predecessor has failed this check. A new one may have been skipped while it ran.
       if (suspect.exit !== undefined || suspect.report !== undefined) this.#sendCheck(row)
@@ -332,8 +335,17 @@ export class Suspects implements TimedPart {
   }
 
   #sendCheck(row: number): void {
-    const { outbox, members, self } = this.#context
-    if (!self.isMuted) outbox.toDetector({ type: 'check', row, instance: members.instance.get(row) })
+    const { outbox, members, self, clock } = this.#context
+    if (self.isMuted) return
+    const hasClosed = this.#suspects.get(row)?.exit?.closedAt !== undefined
+    const isExitLikely = hasClosed || this.massFailure.isExitLikely
+    outbox.toDetector({
+      type: 'check',
+      row,
+      instance: members.instance.get(row),
+      requestedAt: clock.now,
+      isExitLikely,
+    })
   }
 
   /** Whether this row, which may be -1, holds another member that is alive or suspected. */

@@ -148,3 +148,36 @@ for (const { nodes, afterMs } of [
     }
   })
 }
+
+for (const nodes of [1, 2])
+  test(`${nodes} members detect within 1.2 s a crash at each moment of their first check of a newcomer`, async (t) => {
+    const weather = { delay: [5, 15] } as const
+    const { sim, failures } = await running(t, { nodes, weather, options: { suspicionMult: 100 } })
+    const isWatching = async ({ cluster }: SimulatedProcess) =>
+      (await sim.settled(cluster.stats())).gossip.watched === nodes
+    // A ping over TCP takes 40 ms.
+    for (let afterMs = 0; afterMs <= 40; afterMs += 4) {
+      const [newcomer] = await sim.start(1)
+      for (const watcher of sim.nodes.slice(0, nodes))
+        while (!(await isWatching(watcher))) await sim.advance(3)
+      await sim.advance(afterMs)
+      newcomer.kill()
+      failures.length = 0
+      await sim.until(() => failures.length === nodes, 1_200)
+      await sim.advance('2s')
+    }
+  })
+
+for (const { nodes, survivors } of [
+  { nodes: 30, survivors: 1 },
+  { nodes: 30, survivors: 4 },
+])
+  test(`${survivors} of ${nodes} members detect within 8 s that the others have exited just after the start`, async (t) => {
+    const sim = await simulate({ nodes })
+    t.after(() => sim.end())
+    await sim.advance('1s')
+    for (const victim of sim.nodes.slice(survivors)) victim.kill()
+    await sim.advance('8s')
+    for (const { cluster } of sim.nodes.slice(0, survivors))
+      assert.equal(cluster.members({ status: 'alive' }).length, survivors)
+  })

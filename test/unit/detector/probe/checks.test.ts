@@ -20,8 +20,8 @@ function lone(probeInterval = HOUR): LoneDetector {
   return lone
 }
 
-function check(lone: LoneDetector): void {
-  lone.mail({ type: 'check', row: 1, instance: 1 })
+function check(lone: LoneDetector, row = 1, isExitLikely = false): void {
+  lone.mail({ type: 'check', row, instance: 1, requestedAt: lone.now, isExitLikely })
 }
 
 function answerOverTcp(lone: LoneDetector, isWatched = false): void {
@@ -113,12 +113,32 @@ test('waits two seconds if no ack arrives, or if the port has never accepted a c
   assert.deepEqual(results(one), [])
   one.advance(100)
   assert.deepEqual(results(one), ['1 silent'])
-  one.mail({ type: 'check', row: 2, instance: 1 })
+  check(one, 2)
   refuse(one)
   one.advance(1_950)
   assert.deepEqual(results(one), ['1 silent'])
   one.advance(100)
   assert.deepEqual(results(one), ['1 silent', '2 silent'])
+})
+
+test('counts the refusal of an untested port if an exit is likely, also during a check', () => {
+  const one = lone()
+  check(one, 2)
+  check(one, 2, true)
+  refuse(one)
+  one.advance(250)
+  assert.deepEqual(results(one), ['2 refused'])
+})
+
+test('never counts the refusal of a port whose member has responded after one', () => {
+  const one = lone()
+  check(one, 2)
+  refuse(one)
+  for (const { seqNo } of one.sent()) one.receive(writeAck(seqNo, null))
+  check(one, 2, true)
+  refuse(one)
+  one.advance(2_100)
+  assert.deepEqual(results(one), ['2 alive', '2 silent'])
 })
 
 test('begins anew after this process was stopped', () => {
@@ -135,7 +155,7 @@ test('begins anew after this process was stopped', () => {
 test('checks 64 members at once, the others after them, and none that is gone', () => {
   const one = new LoneDetector({ probeInterval: HOUR })
   one.peers(100)
-  for (let row = 1; row <= 100; row++) one.mail({ type: 'check', row, instance: 1 })
+  for (let row = 1; row <= 100; row++) check(one, row)
   assert.equal(one.dialled.length, 64)
   one.peer(99, 'gone')
   one.advance(2_100)

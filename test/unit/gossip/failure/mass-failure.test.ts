@@ -4,13 +4,15 @@ import { test } from 'node:test'
 import { MassFailure } from '../../../../src/gossip/failure/mass-failure.ts'
 import { alive, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
 
+const NO_VERDICTS = { wakeAt: Number.POSITIVE_INFINITY, wake() {}, declare() {}, onAck() {} }
+
 /** Members in the rows 1 to 4, of which the last is a suspect. */
 function setUp() {
   const lone = new LoneGossip()
   lone.receive(...['a', 'b', 'c', 'd'].map((name) => alive({ incarnation: 1, name })), suspect('d', 1, 'a'))
   const { context } = lone.gossip
   const checked: number[] = []
-  const massFailure = new MassFailure(context, (row) => checked.push(row))
+  const massFailure = new MassFailure(context, (row) => checked.push(row), NO_VERDICTS)
   /** The rows that are checked because of evidence against this row at this time. */
   const evidenceAt = (now: number, row: number) => {
     context.clock.now = now

@@ -47,7 +47,15 @@ function answerFor(lone: LoneGossip, milliseconds: number, result: CheckResult, 
     const checks = lone.toDetector.splice(0).filter((mail) => mail.type === 'check' && mail.row === ROW)
     if (checks.length === 0) continue
     lone.advance(200)
-    const checked = { type: 'checked', row: ROW, instance: 1, incarnation: 5, result, took: 200 } as const
+    const checked = {
+      type: 'checked',
+      requestedAt: lone.now,
+      row: ROW,
+      instance: 1,
+      incarnation: 5,
+      result,
+      took: 200,
+    } as const
     lone.gossip.receive({ ...checked, isWatched }, lone.now)
   }
 }
@@ -80,7 +88,7 @@ function report(lone: LoneGossip, result: CheckResult, rows: number[], fields = 
   const { members } = lone.gossip.context
   for (const row of rows) {
     const current = { row, instance: members.instance.get(row), incarnation: members.incarnation.get(row) }
-    const checked = { type: 'checked', result, took: 200, isWatched: true } as const
+    const checked = { type: 'checked', requestedAt: lone.now, result, took: 200, isWatched: true } as const
     lone.gossip.receive({ ...checked, ...current, ...fields }, lone.now)
   }
 }
@@ -205,7 +213,14 @@ test('leaves a new member to its suspicion, since it may not have connected yet'
 
 /** Three other members refuse connections, and then answer again. */
 function manyFail(lone: LoneGossip): void {
-  const checked = { type: 'checked', instance: 1, incarnation: 1, took: 200, isWatched: true } as const
+  const checked = {
+    type: 'checked',
+    requestedAt: lone.now,
+    instance: 1,
+    incarnation: 1,
+    took: 200,
+    isWatched: true,
+  } as const
   for (const result of ['refused', 'alive'] as const)
     for (const row of [2, 3, 4]) lone.gossip.receive({ ...checked, row, result }, lone.now)
 }
@@ -274,7 +289,14 @@ test('leaves all members to their suspicions with a long restartGrace', () => {
 test('accuses nobody while no member answers', () => {
   const lone = cluster()
   lone.toDetector.length = 0
-  const checked = { type: 'checked', instance: 1, incarnation: 5, result: 'silent', took: 2_000 } as const
+  const checked = {
+    type: 'checked',
+    requestedAt: lone.now,
+    instance: 1,
+    incarnation: 5,
+    result: 'silent',
+    took: 2_000,
+  } as const
   for (const row of [1, 2, 3]) lone.gossip.receive({ ...checked, row, isWatched: false }, lone.now)
   lone.advance(300)
   assert.equal(lone.stats()['folkmoot.suspicions'] ?? lone.stats().suspicions, 0)
@@ -305,7 +327,14 @@ test('drops the evidence when the member refutes', () => {
   hold(lone)
   end(lone)
   lone.receive(alive({ incarnation: 6, name: 'peer', address: [10, 0, 0, 1] }))
-  const checked = { type: 'checked', row: ROW, instance: 1, incarnation: 6, took: 200 } as const
+  const checked = {
+    type: 'checked',
+    requestedAt: lone.now,
+    row: ROW,
+    instance: 1,
+    incarnation: 6,
+    took: 200,
+  } as const
   lone.gossip.receive({ ...checked, result: 'silent', isWatched: true }, lone.now)
   assert.equal(lone.stats().suspicions, 0)
 })
@@ -627,7 +656,7 @@ function failOldCheck(lone: LoneGossip): number {
     took: 200,
     isWatched: true,
   } as const
-  lone.gossip.receive({ type: 'checked', ...failed }, lone.now)
+  lone.gossip.receive({ type: 'checked', requestedAt: lone.now, ...failed }, lone.now)
   return lone.toDetector.filter((mail) => mail.type === 'check' && mail.row === ROW).length
 }
 
@@ -647,4 +676,18 @@ test('counts a failed check from before a refutation of the same process', () =>
   assert.notEqual(lone.gossip.context.members.state[ROW], NODE_STATE.dead)
   failOldCheck(lone)
   assert.equal(lone.gossip.context.members.state[ROW], NODE_STATE.dead)
+})
+
+test('checks again if an ack is from before the connection closed', () => {
+  const lone = cluster()
+  const requestedAt = lone.now
+  hold(lone)
+  lone.advance(1)
+  end(lone)
+  checkedRows(lone)
+  report(lone, 'alive', [ROW], { requestedAt })
+  assert.deepEqual(checkedRows(lone), [ROW])
+  report(lone, 'refused', [ROW])
+  watcherSays(lone, 'a')
+  assert.ok(hasFailed(lone))
 })

@@ -16,7 +16,16 @@ const probe = (lone: LoneGossip, name = 'peer') => lone.command({ type: 'probe',
 
 function answer(lone: LoneGossip, result: CheckResult): void {
   lone.gossip.receive(
-    { type: 'checked', row: 1, instance: 1, incarnation: 5, result, took: 1, isWatched: false },
+    {
+      type: 'checked',
+      requestedAt: lone.now,
+      row: 1,
+      instance: 1,
+      incarnation: 5,
+      result,
+      took: 1,
+      isWatched: false,
+    },
     lone.now,
   )
 }
