@@ -62,10 +62,15 @@ export interface Subscription {
 export interface SubscribeOptions {
   /** Closes the subscription when it aborts, or at once if it already has. */
   signal?: AbortSignal | undefined
+  /**
+   * The most calls of the handler whose promises are pending, for all senders together. Further
+   * messages and requests of the topic wait. With 1, each call ends before the next one starts.
+   */
+  concurrency?: number | undefined
 }
 
 export interface RequestOptions {
-  /** In milliseconds. Default 5,000. */
+  /** In milliseconds. Default 5,000. A receiver that cannot respond in time refuses with `full`. */
   timeout?: number | undefined
   signal?: AbortSignal | undefined
   /**

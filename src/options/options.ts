@@ -58,6 +58,9 @@ export interface Logger {
   error(message: string): void
 }
 
+/** The smallest memory budget that takes the largest payload. */
+export const MIN_MESSAGING_BYTES = 32 * 2 ** 20
+
 /**
  * The options, complete, as the actors get them. Survives structured clone. Durations in
  * milliseconds.
@@ -66,6 +69,8 @@ export interface Settings extends Numbers, FramingSettings, AdmissionSettings, F
   nodeName: string
   /** 0: the system picks. */
   directPort: number | false
+  /** Undefined: it follows from the memory of the container. */
+  messagingMemoryLimit: number | undefined
   /** Identifies this `Cluster` for its lifetime. A random 32-bit number, never 0. */
   processId: number
   /** IP to bind, or the name of an interface or a host. The actors get an IP. */
@@ -143,6 +148,11 @@ export interface ClusterOptions
    * @default 0
    */
   directPort?: number | false | undefined
+  /**
+   * The bytes that messages, requests and responses may retain in this process, at least 32 MiB.
+   * @default 1 GiB, or half of the container's memory limit beyond 128 MiB if that is less
+   */
+  messagingMemoryLimit?: number | undefined
   /**
    * The IP address, interface or host name to listen on for UDP and TCP, with an optional port:
    * `10.0.0.1:7946`, `[::]:7946` or `eth0`. Port 0 picks a free port.
@@ -306,6 +316,16 @@ export function checkOptions(options: ClusterOptions, hostName: string, processI
   }
 }
 
+function checkMemoryLimit(bytes: unknown): number | undefined {
+  if (bytes === undefined) return undefined
+  if (typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= MIN_MESSAGING_BYTES) return bytes
+  throw new InvalidOption(
+    'messagingMemoryLimit',
+    bytes,
+    `a number of bytes from ${MIN_MESSAGING_BYTES} (32 MiB)`,
+  )
+}
+
 function checkDirectPort(port: unknown): number | false {
   if (port === false || (typeof port === 'number' && (port & 0xffff) === port)) return port
   throw new InvalidOption('directPort', port, 'a port from 0 to 65535, or false')
@@ -326,6 +346,7 @@ function checkEach(options: ClusterOptions, hostName: string) {
     bind: ownAddress('bind', options.bind ?? ownTransport(options)?.address ?? '0.0.0.0'),
     advertise: options.advertise === undefined ? { ip: '' } : ownAddress('advertise', options.advertise),
     directPort: checkDirectPort(options.directPort ?? 0),
+    messagingMemoryLimit: checkMemoryLimit(options.messagingMemoryLimit),
     profile: oneOf<Profile>('profile', options.profile ?? 'lan', ['lan', 'wan', 'local']),
     fixedTags,
     tags,

@@ -1,11 +1,11 @@
 /** Socket.IO's `emit()` cannot wait for `publish()`, so a burst waits here while the links have no room. */
 import type { PublishOptions } from '../cluster/event-types.ts'
+import type { BacklogMemory } from '../cluster/internals.ts'
+import { MemoryBudget } from '../links/memory-budget.ts'
 import { Fifo } from '../util/fifo.ts'
 
-/** Published between two waits. With the largest message on top, it still fits the queue of a link. */
-const WINDOW_BYTES = 8 * 2 ** 20
-/** Beyond this, the oldest messages go to the links, which drop what does not fit and report that. */
-const MAX_BACKLOG_BYTES = 256 * 2 ** 20
+/** The share of a link's queue that is published between two waits. The largest message may come on top. */
+const WINDOW_SHARE = 1 / 4
 /** The memory around each payload, here and in the queue of a link. */
 const OVERHEAD_BYTES = { backlog: 128, link: 320 } as const
 
@@ -21,13 +21,14 @@ interface Entry {
 export class Backlog {
   readonly #publish: Publish
   readonly #entries = new Fifo<Entry>()
-  #bytes = 0
+  readonly #memory: BacklogMemory
   #windowBytes = 0
   /** The last call of this window for each receiver. */
   readonly #rooms = new Map<string | number | undefined, Promise<void>>()
   #pause: Promise<void> | undefined
 
-  constructor(publish: Publish) {
+  constructor(publish: Publish, memory: BacklogMemory = new MemoryBudget()) {
+    this.#memory = memory
     this.#publish = publish
   }
 
@@ -35,8 +36,10 @@ export class Backlog {
   add(topic: string, payload: Uint8Array, to: PublishOptions | undefined): void {
     if (this.#pause === undefined) return this.#send(topic, payload, to)
     this.#entries.push({ topic, payload: Buffer.from(payload), to })
-    this.#bytes += payload.length + OVERHEAD_BYTES.backlog
-    while (this.#bytes > MAX_BACKLOG_BYTES) this.#sendOldest()
+    const { backlog } = this.#memory
+    backlog.bytes += payload.length + OVERHEAD_BYTES.backlog
+    // The links drop what does not fit, and report that.
+    while (backlog.isFull && this.#entries.length > 0) this.#sendOldest()
   }
 
   /** Resolves when the links have all messages. */
@@ -47,14 +50,15 @@ export class Backlog {
   #sendOldest(): void {
     const { topic, payload, to } = this.#entries.at(0)
     this.#entries.shift()
-    this.#bytes -= payload.length + OVERHEAD_BYTES.backlog
+    this.#memory.backlog.bytes -= payload.length + OVERHEAD_BYTES.backlog
     this.#send(topic, payload, to)
   }
 
   #send(topic: string, payload: Uint8Array, to: PublishOptions | undefined): void {
     this.#rooms.set(to?.process ?? to?.name, this.#publish(topic, payload, to))
     this.#windowBytes += payload.length + OVERHEAD_BYTES.link
-    if (this.#windowBytes >= WINDOW_BYTES) this.#pause ??= this.#waitForRoom()
+    if (this.#windowBytes >= WINDOW_SHARE * this.#memory.maxQueuedBytes.topic)
+      this.#pause ??= this.#waitForRoom()
   }
 
   async #waitForRoom(): Promise<void> {

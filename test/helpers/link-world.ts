@@ -6,7 +6,7 @@
 import { Gossip } from '../../src/gossip/gossip.ts'
 import type { LinkStreams } from '../../src/links/context.ts'
 import { Links } from '../../src/links/links.ts'
-import type { MessageHandler, RequestOptions } from '../../src/links/types.ts'
+import type { MessageHandler, RequestOptions, SubscribeOptions } from '../../src/links/types.ts'
 import type { Reply } from '../../src/mail/actor.ts'
 import type { LinkOpener } from '../../src/mail/commands.ts'
 import type { FromRelay, ToGossip } from '../../src/mail/mail.ts'
@@ -16,6 +16,7 @@ import { type ClusterOptions, checkOptions } from '../../src/options/options.ts'
 import { SimulatedMainThread } from '../../src/simulator/node/main-thread.ts'
 import { Schedule } from '../../src/simulator/schedule.ts'
 import { flatten } from '../../src/util/counters.ts'
+import { Fifo } from '../../src/util/fifo.ts'
 import { fillFrom, SeededRandom } from '../../src/util/random.ts'
 import { memberRecord } from './member-record.ts'
 
@@ -95,6 +96,8 @@ export class LinkWorld {
   /** How many run between two steps: enough for the promise chains of links and of the tests' handlers. */
   microtasks = 8
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
+  /** Whether processes that are added from now on know how long they have worked, as real ones do. */
+  measuresWork = false
   #members: readonly Member[] = []
 
   constructor(seed = 1) {
@@ -314,6 +317,10 @@ export class LinkProcess {
   hasLeft = false
   /** Added to the clock, to stand for the time that synchronous handlers take. */
   busyMs = 0
+  #workedMs = 0
+  #workEndsAt = 0
+  /** The tasks that wait for the end of `work()`. */
+  readonly #tasks = new Fifo<() => void>()
   /** Its connections and listeners. */
   readonly #sockets = new Set<{ destroy(): void }>()
 
@@ -331,11 +338,13 @@ export class LinkProcess {
       hasDirectPort: host.options.directPort !== false,
       busyReads: () => world.busyReads(),
       joinedAt: () => 0,
-      now: () => schedule.now + this.busyMs,
-      defer: (run) => this.soon(run),
+      memoryLimitBytes: host.options.messagingMemoryLimit,
+      now: () => this.#time + this.busyMs,
+      busyMs: world.measuresWork ? () => this.#workedMs : undefined,
+      defer: (run) => this.defer(run),
       timer: (milliseconds, run) => {
         let isActive = true
-        schedule.at(schedule.now + milliseconds, () => this.thread.run(() => isActive && run()))
+        schedule.at(this.#time + milliseconds, () => this.#run(() => isActive && run()))
         return () => {
           isActive = false
         }
@@ -362,8 +371,8 @@ export class LinkProcess {
     return flatten(this.links.report())
   }
 
-  subscribe(topic: string, handler: MessageHandler) {
-    return this.links.receiver.subscribe(topic, handler)
+  subscribe(topic: string, handler: MessageHandler, options?: SubscribeOptions) {
+    return this.links.receiver.subscribe(topic, handler, options)
   }
 
   /** Subscribes with a handler that adds each message to the log. */
@@ -377,6 +386,36 @@ export class LinkProcess {
 
   request(name: string | undefined, topic: string, payload?: unknown, options?: RequestOptions) {
     return this.links.sender.request(name, topic, payload, options)
+  }
+
+  /** The running task takes this long, and the next one waits for it. */
+  work(milliseconds: number): void {
+    this.#workedMs += milliseconds
+    this.#workEndsAt = this.#time + milliseconds
+  }
+
+  /** Resolves in a task of this thread. */
+  sleep(milliseconds: number): Promise<void> {
+    return new Promise((resolve) =>
+      this.host.world.schedule.at(this.#time + milliseconds, () => this.#run(resolve)),
+    )
+  }
+
+  #run(task: () => void): void {
+    if (this.#tasks.length === 0 && this.#workEndsAt <= this.host.world.now) return this.thread.run(task)
+    this.#tasks.push(task)
+    if (this.#tasks.length === 1) this.host.world.schedule.at(this.#time, this.#runNext)
+  }
+
+  readonly #runNext = (): void => {
+    const { schedule } = this.host.world
+    const task = this.#workEndsAt <= schedule.now ? this.#tasks.shift() : undefined
+    if (this.#tasks.length > 0) schedule.at(this.#time, this.#runNext)
+    if (task !== undefined) this.thread.run(task)
+  }
+
+  get #time(): number {
+    return Math.max(this.host.world.now, this.#workEndsAt)
   }
 
   block(): void {
@@ -411,8 +450,8 @@ export class LinkProcess {
     const { world } = this.host
     const ends = new Map<number, End>()
     const receiverOf = (stream: number): Receiver => ({
-      data: (bytes) => this.thread.run(() => events.data(stream, bytes)),
-      closed: (error) => this.thread.run(() => events.closed(stream, error)),
+      data: (bytes) => this.#run(() => events.data(stream, bytes)),
+      closed: (error) => this.#run(() => events.closed(stream, error)),
     })
     let lastAccepted = 0
     this.#sockets.add({
@@ -434,7 +473,7 @@ export class LinkProcess {
           const stream = ++lastAccepted
           ends.set(stream, end)
           end.receiver = receiverOf(stream)
-          this.thread.run(() => events.accepted(stream, '127.0.0.1', 1))
+          this.#run(() => events.accepted(stream, '127.0.0.1', 1))
         })
         return { port, close }
       },
@@ -445,9 +484,16 @@ export class LinkProcess {
     }
   }
 
+  /** Runs a task after the input that has arrived until the end of the running one. */
+  defer(task: () => void): void {
+    const { schedule } = this.host.world
+    if (this.#workEndsAt <= schedule.now) this.soon(task)
+    else schedule.at(this.#workEndsAt + 1e-6, () => this.#run(task))
+  }
+
   /** Runs a task in a later turn. */
   soon(task: () => void): void {
     const { schedule } = this.host.world
-    schedule.at(schedule.now, () => this.thread.run(task))
+    schedule.at(schedule.now, () => this.#run(task))
   }
 }

@@ -63,6 +63,22 @@ test('rejects running and queued requests when the handler is stopped', async (t
   assert.deepEqual(await causes, Array(2).fill(['threw', 'ERR_HANDLER_CUT']))
 })
 
+test('refuses a queued request before its timeout, and rejects the others when it is stopped', async (t) => {
+  const [one, two] = await localPair(t)
+  const handle = two.handle('message', 'hang', { module, export: 'hang', timeout: PATIENT.timeout })
+  const causes = Promise.all([1, 2].map(() => causeOf(one.request('two', 'hang', '', PATIENT))))
+  await eventually('the requests have arrived', () =>
+    two.links().some(({ direction, pending }) => direction === 'inbound' && pending === 2),
+  )
+  // On a busy machine, the refusal can arrive after the timeout.
+  await eventually('a refusal', async () => {
+    const error = await one.request('two', 'hang', '', { timeout: 500 }).catch((error) => error)
+    return error.reason === 'full' && !error.mayHaveRun
+  })
+  await handle.stop()
+  assert.deepEqual(await causes, Array(2).fill(['threw', 'ERR_HANDLER_CUT']))
+})
+
 test('drains queued messages in order, and skips a request whose caller has given up', async (t) => {
   const [one, two] = await localPair(t)
   const file = join(folderOf(t), 'lines')

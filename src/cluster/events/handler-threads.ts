@@ -8,7 +8,8 @@
  */
 
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
-import type { Message, MessageHandler, Subscription } from '../../links/types.ts'
+import { OWN_QUEUE } from '../../links/receiving/subscriptions.ts'
+import type { Message, MessageHandler, SubscribeOptions, Subscription } from '../../links/types.ts'
 import { assertOptions } from '../../options/checks.ts'
 import type { HandlerThreads, MainThread } from '../environment.ts'
 import type {
@@ -58,7 +59,7 @@ export interface HandledEmitter {
   on(kind: 'user-event', listener: (event: UserEvent) => unknown): unknown
   off(kind: 'query', listener: (event: QueryEvent) => unknown): unknown
   off(kind: 'user-event', listener: (event: UserEvent) => unknown): unknown
-  subscribe(topic: string, handler: MessageHandler): Subscription
+  subscribe(topic: string, handler: MessageHandler, options: SubscribeOptions): Subscription
 }
 
 export interface HandlerContext {
@@ -214,8 +215,9 @@ export class Handlers {
     if (typeof name !== 'string') throw new InvalidArgument('handle: the name must be a string')
     const handlers = this.#handlers[kind]
     if (handlers.has(name)) throw new InvalidArgument(`handle: ${kind} ${name} already has a handler`)
-    const handler = new Handler(kind, name, settle(options), this.#context)
-    const subscription = kind === 'message' ? this.#subscribe(name, handler) : undefined
+    const settings = settle(options)
+    const handler = new Handler(kind, name, settings, this.#context)
+    const subscription = kind === 'message' ? this.#subscribe(name, handler, settings) : undefined
     if (handlers.size === 0) this.#listen(kind, 'on')
     handlers.set(name, handler)
     return {
@@ -264,9 +266,10 @@ export class Handlers {
     return Object.values(this.#handlers).flatMap((handlers) => [...handlers.values()])
   }
 
-  #subscribe(topic: string, handler: Handler): Subscription {
+  #subscribe(topic: string, handler: Handler, { concurrency }: HandlerSettings): Subscription {
     try {
-      return this.#context.emitter.subscribe(topic, (message) => this.#take(handler, message))
+      const options = { concurrency, [OWN_QUEUE]: true }
+      return this.#context.emitter.subscribe(topic, (message) => this.#take(handler, message), options)
     } catch (error) {
       void handler.stop()
       throw error

@@ -7,8 +7,7 @@
  */
 
 import { MAX_UNREAD_LINK_BYTES } from '../../mail/link-window.ts'
-import type { LinkContext } from '../context.ts'
-import { MAX_HELD_BYTES } from '../frames/protocol.ts'
+import type { MemoryBudget } from '../memory-budget.ts'
 import type { Wire } from './wire.ts'
 
 /** After the end of the first connection, the last bytes may arrive here for up to 10 s. */
@@ -26,14 +25,14 @@ export class DirectConnection {
   isWriting = false
   isReading = false
   readonly #link: MovingLink
-  readonly #memory: LinkContext['memory']
+  readonly #memory: MemoryBudget
   /** What has arrived before `moved` was read. Undefined once it is passed on. */
   #early: Uint8Array[] | undefined = []
   #earlyBytes = 0
   #endReason: string | undefined
   #linger: { readonly reason: string; ticks: number; hasData: boolean } | undefined
 
-  constructor(link: MovingLink, wire: Wire, memory: LinkContext['memory']) {
+  constructor(link: MovingLink, wire: Wire, memory: MemoryBudget) {
     this.#link = link
     this.wire = wire
     this.#memory = memory
@@ -49,7 +48,7 @@ export class DirectConnection {
     if (this.#early === undefined) return this.#link.consume(chunk)
     if (
       this.#earlyBytes + chunk.length > MAX_UNREAD_LINK_BYTES ||
-      this.#memory.heldBytes > MAX_HELD_BYTES.process
+      this.#memory.held.bytes > this.#memory.held.maxBytes + this.#memory.maxHeldBytes.reserve
     )
       return this.#link.close('too much has arrived during the move')
     this.#countEarly(chunk.length)
@@ -92,6 +91,6 @@ export class DirectConnection {
 
   #countEarly(bytes: number): void {
     this.#earlyBytes += bytes
-    this.#memory.heldBytes += bytes
+    this.#memory.held.bytes += bytes
   }
 }

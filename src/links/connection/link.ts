@@ -16,8 +16,6 @@ import {
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
-  MAX_HELD_BYTES,
-  MAX_QUEUED_BYTES,
   WINDOW_BYTES,
 } from '../frames/protocol.ts'
 import { DirectConnection } from './direct-connection.ts'
@@ -172,8 +170,9 @@ export abstract class Link implements FrameSink {
     this.#direct?.tick()
   }
 
-  hasRoomFor(bytes: number): boolean {
-    return this.context.memory.heldBytes + bytes <= MAX_HELD_BYTES.process
+  /** A response is held only until it is complete, so it may use any part of the budget. */
+  hasRoomFor(_bytes: number): boolean {
+    return !this.context.memory.isFull
   }
 
   onViolation(reason: string): void {
@@ -262,8 +261,8 @@ export abstract class Link implements FrameSink {
     if (this.#isStarted && this.#session?.isEstablished !== false && !this.#direct?.isLingering) {
       while (!this.isClosed && this.#writeBatch());
     }
-    const isShort = this.context.memory.queuedBytes > MAX_QUEUED_BYTES.process
-    if (this.#controlBytes > (isShort ? MAX_CONTROL_BYTES_WHEN_SHORT : MAX_QUEUED_BYTES.peer))
+    const { queued, maxQueuedBytes } = this.context.memory
+    if (this.#controlBytes > (queued.isFull ? MAX_CONTROL_BYTES_WHEN_SHORT : maxQueuedBytes.peer))
       this.close('the peer does not read')
     if (!this.isClosed) this.onProgress()
   }
@@ -348,6 +347,6 @@ export abstract class Link implements FrameSink {
 
   #countControl(bytes: number): void {
     this.#controlBytes += bytes
-    this.context.memory.queuedBytes += bytes
+    this.context.memory.queued.bytes += bytes
   }
 }

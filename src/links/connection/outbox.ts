@@ -3,7 +3,6 @@
  * throttled topic does not delay the others.
  */
 import { Fifo } from '../../util/fifo.ts'
-import type { LinkContext } from '../context.ts'
 import {
   encodeControl,
   encodeFrame,
@@ -12,12 +11,12 @@ import {
   FRAME_COST_BYTES,
   MAX_PART_BYTES,
   MAX_PEER_TOPICS,
-  MAX_QUEUED_BYTES,
   OVERHEAD_BYTES,
   payloadStart,
   STALL_TICKS,
   TICK_INTERVAL_MS,
 } from '../frames/protocol.ts'
+import { type Account, type MemoryBudget, SPARED_BYTES } from '../memory-budget.ts'
 
 /** Above this, `publish()` waits. */
 const HIGH_WATER_BYTES = 2 ** 20
@@ -77,6 +76,10 @@ export class Batch {
   readonly pieces: Uint8Array[] = []
   /** The large frames whose last part is in it. */
   readonly finishedLarge: Outgoing[] = []
+  /** Called before the first byte of a frame of a topic. It may cancel the frame. */
+  beforeStart: ((item: Outgoing) => void) | undefined
+  /** Called before the bytes that complete a frame of a topic. */
+  beforeEnd: ((item: Outgoing) => void) | undefined
   readonly #limit: number
   readonly #takesHeaders: boolean
   cost = 0
@@ -126,7 +129,8 @@ export class Outbox {
   bytes = 0
   /** A frame was cancelled while it was queued here. */
   hasCancelled = false
-  readonly #memory: LinkContext['memory']
+  readonly #memory: MemoryBudget
+  readonly #account: Account
   /** The lanes that have frames or are throttled. */
   readonly #lanes = new Map<string, Lane>()
   /** The lanes that may be able to send, in the order of their turns. */
@@ -146,19 +150,23 @@ export class Outbox {
   #idleTicks = 0
   #stallTicks = STALL_TICKS
 
-  constructor(memory: LinkContext['memory']) {
+  constructor(memory: MemoryBudget, account = memory.queued) {
     this.#memory = memory
+    this.#account = account
   }
 
   bytesOf(topic: string): number {
     return this.bytes === 0 ? 0 : (this.#lanes.get(topic)?.bytes ?? 0)
   }
 
-  /** Whether the limit of the peer or of the process is reached. */
-  get isFull(): boolean {
-    // Stalled peers may have used up the memory of the process. Those that keep up still get frames.
-    const isShort = this.#memory.queuedBytes >= MAX_QUEUED_BYTES.process
-    return this.bytes >= (isShort ? MAX_PART_BYTES : MAX_QUEUED_BYTES.peer)
+  /** The size of the frame that is being sent in parts. */
+  get begunBytes(): number {
+    return this.#large?.queue.first?.size ?? 0
+  }
+
+  /** Whether frames have waited for over a second, in which the receiver has read nothing. */
+  get isStalled(): boolean {
+    return this.#idleTicks >= this.#stallTicks
   }
 
   /** Whether frames wait, and the receiver has lately read or granted some. */
@@ -167,10 +175,17 @@ export class Outbox {
     return [...this.#throttled].some(({ bytes, idleTicks }) => bytes > 0 && idleTicks < this.#stallTicks)
   }
 
-  hasRoomFor(topic: string): boolean {
-    return (
-      !this.isFull && (this.bytes < MAX_QUEUED_BYTES.topic || this.bytesOf(topic) < MAX_QUEUED_BYTES.topic)
-    )
+  hasRoomFor(item: Outgoing): boolean {
+    const { topic, peer } = this.#memory.maxQueuedBytes
+    return this.fits(item, peer) && (this.bytes < topic || this.bytesOf(item.topic) < topic)
+  }
+
+  /** A queue below its limit takes a frame of any size. */
+  fits({ size, outboxes }: Outgoing, maxBytes: number): boolean {
+    if (!this.#account.isFull) return this.bytes < maxBytes
+    // Stalled peers have used up the memory. A publisher that awaits a peer that keeps up loses nothing.
+    if (!this.isStalled && !this.#memory.isFull) return this.bytes < 2 * HIGH_WATER_BYTES
+    return this.bytes + (outboxes > 0 ? 0 : size) <= SPARED_BYTES
   }
 
   push(item: Outgoing): void {
@@ -178,7 +193,7 @@ export class Outbox {
     if (lane.bytes === 0) this.#countLane(lane, OVERHEAD_BYTES.lane)
     lane.queue.push(item)
     this.#count(lane, item.size)
-    if (item.outboxes++ === 0) this.#memory.queuedBytes += item.size
+    if (item.outboxes++ === 0) this.#account.bytes += item.size
     this.#schedule(lane)
   }
 
@@ -336,9 +351,11 @@ export class Outbox {
         this.#finish(lane, item, onSent)
         break
       }
+      batch.beforeStart?.(item)
       if (item.isCancelled) this.#finish(lane, item, onSent)
       else if (lane.allowance <= 0) break
       else if (!item.isLarge) {
+        batch.beforeEnd?.(item)
         batch.addHeaders(item)
         batch.add(item.frame, item.cost)
         this.#finish(lane, item, onSent)
@@ -360,8 +377,10 @@ export class Outbox {
   }
 
   /** Returns whether it was the last part. */
-  #addPart({ frame, isCancelled }: Outgoing, batch: Batch): boolean {
+  #addPart(item: Outgoing, batch: Batch): boolean {
+    const { frame, isCancelled } = item
     const part = frame.subarray(this.#offset, this.#offset + (isCancelled ? 0 : MAX_PART_BYTES))
+    if (this.#offset + part.length === frame.length) batch.beforeEnd?.(item)
     batch.add(encodePartHeader(part.length), FRAME_COST_BYTES)
     batch.add(part, part.length)
     this.#offset += part.length
@@ -380,7 +399,7 @@ export class Outbox {
   #release(lane: Lane, item: Outgoing): void {
     this.#count(lane, -item.size)
     if (lane.bytes === OVERHEAD_BYTES.lane) this.#countLane(lane, -OVERHEAD_BYTES.lane)
-    if (--item.outboxes === 0) this.#memory.queuedBytes -= item.size
+    if (--item.outboxes === 0) this.#account.bytes -= item.size
   }
 
   #count(lane: Lane, bytes: number): void {
@@ -392,7 +411,7 @@ export class Outbox {
   /** A lane belongs to one peer, so it also counts toward the process if its frames are shared. */
   #countLane(lane: Lane, bytes: number): void {
     this.#count(lane, bytes)
-    this.#memory.queuedBytes += bytes
+    this.#account.bytes += bytes
   }
 
   #forgetIfEmpty(lane: Lane): void {

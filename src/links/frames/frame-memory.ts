@@ -3,7 +3,7 @@
  * keeps all of it alive while it waits: 64 KiB with Node's pool. So frames share small slabs, and only
  * while the queues of the process are short. At most about 4,000 waiting frames keep a slab each.
  */
-import type { LinkContext } from '../context.ts'
+import type { MemoryBudget } from '../memory-budget.ts'
 
 const SLAB_BYTES = 4_096
 const MAX_SHARING_FRAME_BYTES = SLAB_BYTES / 4
@@ -25,6 +25,6 @@ function fromSlab(bytes: number): Buffer {
   return slab.subarray(usedBytes - bytes, usedBytes)
 }
 
-export function allocatorFor({ queuedBytes }: LinkContext['memory']): Allocate {
-  return queuedBytes < MAX_QUEUED_BYTES_FOR_SLABS ? fromSlab : Buffer.allocUnsafeSlow
+export function allocatorFor({ queued, responses }: MemoryBudget): Allocate {
+  return queued.bytes + responses.bytes < MAX_QUEUED_BYTES_FOR_SLABS ? fromSlab : Buffer.allocUnsafeSlow
 }

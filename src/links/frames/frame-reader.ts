@@ -1,7 +1,7 @@
 /** Splits the plaintext of a link into frames. Each length is checked before memory is allocated. */
 
 import { MAX_HEADERS_BYTES } from '../../mail/sendable.ts'
-import type { LinkContext } from '../context.ts'
+import type { MemoryBudget } from '../memory-budget.ts'
 import {
   EMPTY,
   FRAME,
@@ -41,7 +41,7 @@ export class FrameReader {
   /** The cost of the frames that were read completely since the owner has reset it. */
   cost = 0
   readonly #sink: FrameSink
-  readonly #memory: LinkContext['memory']
+  readonly #memory: MemoryBudget
   /** The start of a header that continues in the next chunk. */
   #carry: Uint8Array | undefined
   /** Where the next `#missing` bytes of the stream belong. */
@@ -57,7 +57,7 @@ export class FrameReader {
   #headers: string | undefined
   #isStopped = false
 
-  constructor(sink: FrameSink, memory: LinkContext['memory']) {
+  constructor(sink: FrameSink, memory: MemoryBudget) {
     this.#sink = sink
     this.#memory = memory
   }
@@ -73,7 +73,7 @@ export class FrameReader {
   tick(): void {
     const large = this.#large
     if (large === undefined || ++this.#stalledTicks < MAX_STALLED_TICKS) return
-    this.#memory.heldBytes -= large.frame.payload.length
+    this.#memory.held.bytes -= large.frame.payload.length
     large.frame = { ...large.frame, payload: EMPTY }
   }
 
@@ -126,7 +126,7 @@ export class FrameReader {
     const payload = this.#sink.hasRoomFor(length)
       ? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
       : EMPTY
-    this.#memory.heldBytes += payload.length
+    this.#memory.held.bytes += payload.length
     this.#large = { frame: { ...frame, payload }, length, filled: 0 }
     this.#stalledTicks = 0
   }
@@ -161,7 +161,7 @@ export class FrameReader {
   }
 
   #releaseLarge(): void {
-    this.#memory.heldBytes -= this.#large?.frame.payload.length ?? 0
+    this.#memory.held.bytes -= this.#large?.frame.payload.length ?? 0
     this.#large = undefined
   }
 

@@ -15,6 +15,8 @@ export const FEATURE = {
   lastLink: 8,
   /** After a move, zero bytes on the first connection are keep-alives. */
   keepAlive: 16,
+  /** The frame `deadline`. */
+  deadlines: 32,
 } as const
 
 export interface Hello {
@@ -26,7 +28,8 @@ export interface Hello {
   readonly windowBytes: number
 }
 
-export const OWN_FEATURES = FEATURE.headers | FEATURE.completeness | FEATURE.lastLink | FEATURE.keepAlive
+export const OWN_FEATURES =
+  FEATURE.headers | FEATURE.completeness | FEATURE.lastLink | FEATURE.keepAlive | FEATURE.deadlines
 export const NO_HELLO: Hello = { features: 0, process: 0, joinedForMs: 0, windowBytes: 0 }
 
 const HELLO_BYTES = 16

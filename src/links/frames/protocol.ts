@@ -45,6 +45,8 @@ export const FRAME = {
   complete: 17,
   /** Messages of the topic were withheld before the next one. The sender has read `number` `overdue` frames. */
   skipped: 18,
+  /** When the callers of the following requests give up: see `deadline.ts`. */
+  deadline: 19,
 
   // From the process that has accepted
   response: 20,
@@ -89,12 +91,6 @@ export const FRAME_COST_BYTES = 64
 export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640 } as const
 /** The cost of the frames that the peer's main thread has not read, per link and direction. */
 export const WINDOW_BYTES = MiB
-/** Queued for one topic of one peer, for one peer, and in the whole process. */
-export const MAX_QUEUED_BYTES = { topic: 32 * MiB, peer: 64 * MiB, process: 256 * MiB } as const
-/** Received from one process and from all, and not handled yet. */
-export const MAX_HELD_BYTES = { peer: 128 * MiB, process: 512 * MiB } as const
-/** Beyond the limit of the process, this much is left for senders that hold less than one part. */
-export const HELD_RESERVE_BYTES = 64 * MiB
 
 /** Slow timeouts count ticks, so that they do not expire while this process is blocked itself. */
 export const TICK_INTERVAL_MS = 500
@@ -162,6 +158,10 @@ export function encodePartHeader(length: number): Buffer {
 /** The offset of the payload in an encoded frame. */
 export function payloadStart(frame: Uint8Array): number {
   return HEADER_BYTES + frame[HEADER_BYTES - 1]
+}
+
+export function numberOf(frame: Buffer): number {
+  return frame.readUInt32BE(5)
 }
 
 /** Encodes a payload of the application. Throws InvalidArgument and MessageTooLarge. */

@@ -1,13 +1,19 @@
 /** The records of the inbox: each received call, and the sender and topic that it counts toward. */
 
 import { Fifo } from '../../util/fifo.ts'
-import type { IdMap } from '../../util/id-map.ts'
+import { IdMap } from '../../util/id-map.ts'
 import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Message, MessageHandler, MessageHeaders } from '../types.ts'
+import type { Shedding } from './shedding.ts'
+import { Cost } from './turn-budget.ts'
 
-/** The running handlers of a topic, or of all topics of a sender. */
+/** Handlers whose promises are pending, for all topics of a sender. */
+const MAX_RUNNING_HANDLERS = 16_384
+const AVERAGED_RESPONSES = 8
+
+/** The running handlers of a lane, a sender or a subscription. */
 export class Load {
   runningHandlers = 0
   runningBytes = 0
@@ -25,9 +31,61 @@ export class Load {
 
 /** One topic of a sender. */
 export class Lane extends Load {
+  readonly origin: Origin
+  readonly topic: string
   readonly backlog = new Fifo<Call>()
+  /** The published messages in the backlog. */
+  messages = 0
+  /** Undefined without a backlog. */
+  shedding: Shedding | undefined
   /** Whether it waits for its turn in `Origin.ready`. */
   isReady = false
+
+  constructor(origin: Origin, topic: string) {
+    super()
+    this.origin = origin
+    this.topic = topic
+  }
+
+  closeIfIdle(): void {
+    const { lanes } = this.origin
+    // A handler that closes a subscription may have caused the lane to be replaced.
+    if (this.runningHandlers + this.backlog.length === 0 && lanes.get(this.topic) === this)
+      lanes.delete(this.topic)
+  }
+}
+
+/** The running handlers of a subscription, for all senders. */
+export class HandlerLoad extends Load {
+  readonly calls = new IdMap<Call>()
+  readonly cost = new Cost()
+  #responses = 0
+  #responseBytes = 0
+
+  /** What they will return, if that is like the last responses. */
+  get expectedBytes(): number {
+    return this.runningHandlers * this.#responseBytes
+  }
+
+  add(call: Call): void {
+    this.calls.set(call.id, call)
+    this.count(1, call.size)
+  }
+
+  remove(call: Call): void {
+    this.calls.delete(call.id)
+    this.count(-1, call.size)
+  }
+
+  onResponse(bytes: number): void {
+    this.#responses = Math.min(AVERAGED_RESPONSES, this.#responses + 1)
+    this.#responseBytes += (bytes - this.#responseBytes) / this.#responses
+  }
+
+  /** Calls wait for these handlers. If none finishes, the last responses say ever less about them. */
+  onFullTick(): void {
+    if (this.idleTicks++ > 0) this.#responseBytes /= 4
+  }
 }
 
 /** A process that sends to this one. It outlives its links, so that the order holds across them. */
@@ -59,6 +117,10 @@ export class Origin extends Load {
     this.name = name
     this.id = id
   }
+
+  get isSaturated(): boolean {
+    return this.runningHandlers >= MAX_RUNNING_HANDLERS
+  }
 }
 
 /** The link that a call has arrived on. */
@@ -66,13 +128,16 @@ export interface Caller {
   readonly origin: Origin
   /** Its requests that are in a backlog or running. */
   readonly requests: IdMap<Call>
+  readonly deadlines: { readonly deadline: number }
   /** Whether so many responses wait that no further request of the topic should run. */
   isCongested(topic: string): boolean
-  /** Throws if the value cannot be sent. */
-  respond(call: Call, value: unknown): void
+  /** Returns the size of the response. Throws if the value cannot be sent. */
+  respond(call: Call, value: unknown): number
   fail(call: Call, reason: 'no-subscriber' | 'full' | 'threw', error?: unknown): void
   onQueued(call: Call): void
   onDequeued(call: Call): void
+  /** The call has entered no backlog. */
+  onRefused(call: Call): void
   onSaturated(topic: string): void
   /** The backlog of the topic waits for handlers that are slow, but not stuck. */
   onSlow(topic: string): void
@@ -81,8 +146,11 @@ export interface Caller {
 /** The handler of one subscription. */
 export interface Subscriber {
   readonly handler: MessageHandler
-  /** The calls whose promises are pending, until it is closed. Made for the first one. */
-  running: IdMap<Call> | undefined
+  readonly concurrency: number
+  /** See `OWN_QUEUE`. */
+  readonly hasOwnQueue: boolean
+  /** Made for the first promise, and kept until the subscription is closed. */
+  load: HandlerLoad | undefined
   isClosed: boolean
 }
 
@@ -109,6 +177,8 @@ export class Call {
   readonly cost: number
   /** What it counts toward the limits of memory. */
   readonly size: number
+  readonly arrivedAt: number
+  readonly deadline: number
   /** Handlers whose promises are pending. */
   running = 0
   /** Its key among the running calls. */
@@ -117,9 +187,11 @@ export class Call {
   detached: DetachedCall | undefined
   #controller: AbortController | undefined
 
-  constructor(frame: Frame, caller: Caller) {
+  constructor(frame: Frame, caller: Caller, arrivedAt: number) {
     this.frame = frame
     this.caller = caller
+    this.arrivedAt = arrivedAt
+    this.deadline = this.isRequest ? caller.deadlines.deadline : Number.POSITIVE_INFINITY
     const { payload, text = '', textBytes = 0, topic, headers = '' } = frame
     this.cost = FRAME_COST_BYTES + payload.length + textBytes
     // A string beyond ASCII may take two bytes for each character.
@@ -131,6 +203,10 @@ export class Call {
     return this.frame.type === FRAME.request
   }
 
+  get isMessage(): boolean {
+    return this.frame.type === FRAME.message
+  }
+
   get isGap(): boolean {
     return this.frame.type === FRAME.gap
   }
@@ -139,10 +215,34 @@ export class Call {
     return this.#controller?.signal.aborted ?? false
   }
 
+  /** Whether it is a request that must wait until responses have been sent. */
+  get isCongested(): boolean {
+    return this.isRequest && this.caller.isCongested(this.frame.topic)
+  }
+
   /** Created on demand, since most handlers never read it. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     return this.#controller.signal
+  }
+
+  /** A pending request is registered with its link, so that it can be cancelled. */
+  setPending(isPending: boolean): void {
+    this.isDone = !isPending
+    if (!this.isRequest) return
+    if (isPending) this.caller.requests.set(this.frame.number, this)
+    else this.caller.requests.delete(this.frame.number)
+  }
+
+  openLane(): Lane {
+    const { origin } = this.caller
+    const { topic } = this.frame
+    let lane = origin.lanes.get(topic)
+    if (lane === undefined) {
+      lane = new Lane(origin, topic)
+      origin.lanes.set(topic, lane)
+    }
+    return lane
   }
 
   abort(reason: string): void {

@@ -2,8 +2,9 @@
 import { messageOf } from '../../util/error-text.ts'
 import { IdMap } from '../../util/id-map.ts'
 import { Link } from '../connection/link.ts'
-import { type Batch, Outbox, Outgoing } from '../connection/outbox.ts'
+import { type Batch, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
+import { DeadlineReader } from '../frames/deadline.ts'
 import { allocatorFor } from '../frames/frame-memory.ts'
 import { NO_HELLO } from '../frames/hello.ts'
 import {
@@ -18,11 +19,10 @@ import {
 import { AbandonCheck } from './abandon-check.ts'
 import type { Call, Caller, Origin } from './call.ts'
 import type { Inbox } from './inbox.ts'
+import { Responses } from './responses.ts'
 import { Throttles } from './throttles.ts'
 import type { TopicAnnouncer } from './topic-announcer.ts'
 
-/** Small requests can ask for large responses. While this much waits, no request of the topic or link runs. */
-const CONGESTION_BYTES = { topic: 4 * 2 ** 20, link: 32 * 2 ** 20 } as const
 /** The time for the caller to read the last responses of an expired link: 30 s. */
 const LAST_RESPONSES_TICKS = 60
 /** Reads are counted for 2 s. */
@@ -39,6 +39,8 @@ export interface InboundEvents {
   onConfirmed(link: InboundLink, version: number): void
   /** The sender has said whether messages are missing. */
   onAccounted(link: InboundLink): void
+  /** A response of the link finds no room, unless a caller that does not read makes way. */
+  onResponsesFull(link: InboundLink): void
   onClosed(link: InboundLink): void
 }
 
@@ -46,7 +48,8 @@ export class InboundLink extends Link implements Caller {
   state: 'connecting' | 'open' | 'closing' = 'connecting'
   readonly origin: Origin
   readonly requests = new IdMap<Call>()
-  readonly responses: Outbox
+  readonly responses: Responses
+  readonly deadlines = new DeadlineReader()
   /** Undefined until the peer asks for the topics. */
   announcer: TopicAnnouncer | undefined
   /** The version of the subscriptions that the peer has confirmed. Undefined before the first. */
@@ -95,7 +98,7 @@ export class InboundLink extends Link implements Caller {
   ) {
     super(context)
     this.origin = origin
-    this.responses = new Outbox(context.memory)
+    this.responses = new Responses(context, (id) => this.send(FRAME.failure, id, 'dropped'))
     this.#serial = serial
     this.#inbox = inbox
     this.#events = events
@@ -157,12 +160,11 @@ export class InboundLink extends Link implements Caller {
   }
 
   isCongested(topic: string): boolean {
-    const { responses } = this
-    return responses.bytes >= CONGESTION_BYTES.link || responses.bytesOf(topic) >= CONGESTION_BYTES.topic
+    return this.responses.isCongested(topic)
   }
 
   override hasRoomFor(bytes: number): boolean {
-    return this.#inbox.hasRoomFor(this.origin, bytes)
+    return this.context.memory.canHold(this.origin.heldBytes, bytes)
   }
 
   onSkipped(frame: Frame): void {
@@ -170,15 +172,16 @@ export class InboundLink extends Link implements Caller {
     if (isCall && this.#claimOrigin()) this.#inbox.refuse(frame, this)
   }
 
-  respond(call: Call, value: unknown): void {
-    if (call.isAborted || this.isClosed) return
+  respond(call: Call, value: unknown): number {
+    if (call.isAborted || this.isClosed) return 0
     const { number, topic } = call.frame
     const allocate = allocatorFor(this.context.memory)
     const mark = value === null ? NULL_RESPONSE : ''
     const frame = encodeChecked('response', allocate, FRAME.response, number, mark, value ?? undefined)
-    if (this.responses.isFull) return this.send(FRAME.failure, number, 'dropped')
-    this.responses.push(new Outgoing(frame, topic))
+    if (this.context.memory.responses.isFull) this.#events.onResponsesFull(this)
+    this.responses.add(new Outgoing(frame, topic), this.wasHeard)
     this.flushSoon()
+    return frame.length
   }
 
   fail(call: Call, reason: string, error?: unknown): void {
@@ -186,13 +189,19 @@ export class InboundLink extends Link implements Caller {
       this.send(FRAME.failure, call.frame.number, reason, reason === 'threw' ? describe(error) : '')
   }
 
-  onQueued({ frame }: Call): void {
-    this.#throttles.onQueued(frame.topic)
+  onQueued({ frame, deadline }: Call): void {
+    const grant = Number.isFinite(deadline) ? this.context.memory.requestBacklogBytes : 0
+    this.#throttles.onQueued(frame.topic, grant)
     this.flushSoon()
   }
 
   onDequeued({ frame, cost }: Call): void {
     this.#throttles.onDequeued(frame.topic, cost)
+    this.flushSoon()
+  }
+
+  onRefused({ frame, cost }: Call): void {
+    this.#throttles.onRefused(frame.topic, cost)
     this.flushSoon()
   }
 
@@ -222,6 +231,8 @@ export class InboundLink extends Link implements Caller {
   override tick(): void {
     super.tick()
     if (++this.#readTicks % BUSY_TICKS === 0) this.#reads = 0
+    this.deadlines.tick()
+    this.responses.tick(this.rttMs)
     this.showProgress()
     if (this.#owesKeepAlive) this.sendKeepAlive()
     this.#owesKeepAlive = false
@@ -267,6 +278,8 @@ export class InboundLink extends Link implements Caller {
       case FRAME.complete:
         if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)
         return
+      case FRAME.deadline:
+        return this.deadlines.read(frame, this.context.environment.now())
       case FRAME.cancel:
         return this.#cancel(this.requests.get(frame.number), 'the caller has given up')
       case FRAME.confirm:
@@ -285,8 +298,12 @@ export class InboundLink extends Link implements Caller {
 
   protected fill(batch: Batch): void {
     const { cost } = batch
-    this.responses.take(batch, ignore)
+    this.responses.take(batch)
     if (batch.cost > cost) this.#responsesThrough = this.window.sent + batch.cost
+  }
+
+  protected override onCredit(): void {
+    this.responses.onCredit()
   }
 
   protected onProgress(): void {
@@ -294,8 +311,7 @@ export class InboundLink extends Link implements Caller {
   }
 
   protected onClosed(reason: string): void {
-    this.responses.rewind()
-    this.responses.remove(() => true)
+    this.responses.clear()
     this.#events.onClosed(this)
     for (const call of this.requests.values()) this.#cancel(call, reason)
     this.#inbox.onResponsesSent(this.origin)
@@ -322,8 +338,6 @@ export class InboundLink extends Link implements Caller {
     this.#inbox.onAborted(call)
   }
 }
-
-function ignore(): void {}
 
 /** The message and the code of an error. The stack stays in this process. */
 function describe(error: unknown): string {

@@ -1,47 +1,36 @@
 /**
- * Calls the handlers of received messages and requests, in the order of each sender and topic.
+ * Decides when received messages and requests run, in the order of each sender and topic.
  *
- * A topic whose handlers are saturated gets a backlog, and its sender is throttled. Backlogs take
- * turns by sender, and then by topic. If the handlers make no progress, the requests in the backlog
- * fail with `full`, so handlers that call each other cannot deadlock.
- *
- * When a subscription is closed, its running calls are detached: they leave the limits of their topic
- * and sender, and count only toward the memory of the process.
+ * A topic whose handlers have no room or no time gets a backlog, and its sender is throttled. Backlogs
+ * take turns by sender, and then by topic. A request in a backlog fails with `full` if it cannot be
+ * answered in time, or if saturated handlers make no progress, so handlers that call each other cannot
+ * deadlock.
  */
 
 import { HandlerCut } from '../../errors/errors.ts'
-import { BoundedSet } from '../../util/bounded-map.ts'
 import { Fifo } from '../../util/fifo.ts'
-import { IdMap, nextId } from '../../util/id-map.ts'
-import { isThenable } from '../../util/thenable.ts'
 import type { LinkContext } from '../context.ts'
-import {
-  EMPTY,
-  FRAME,
-  type Frame,
-  HELD_RESERVE_BYTES,
-  MAX_HELD_BYTES,
-  MAX_PART_BYTES,
-  STALL_TICKS,
-} from '../frames/protocol.ts'
-import {
-  Call,
-  type Caller,
-  DetachedCall,
-  Lane,
-  type Origin,
-  ReceivedMessage,
-  type Subscriber,
-} from './call.ts'
+import { EMPTY, FRAME, type Frame, STALL_TICKS } from '../frames/protocol.ts'
+import { SPARED_BYTES } from '../memory-budget.ts'
+import { Call, type Caller, type HandlerLoad, type Lane, type Origin, type Subscriber } from './call.ts'
+import { Gates } from './gates.ts'
+import { RunningCalls } from './running-calls.ts'
+import { expiryOf, Shedding } from './shedding.ts'
 import { STUCK_TICKS, StuckTopics } from './stuck-topics.ts'
+import { TIME_SLICE_MS, TurnBudget } from './turn-budget.ts'
 
-/** Handlers whose promises are pending, and their payloads: for one topic of a sender, and for all its topics. */
-const MAX_RUNNING_HANDLERS = { topic: 1_024, sender: 16_384 } as const
-const MAX_RUNNING_BYTES = { topic: 32 * 2 ** 20, sender: 64 * 2 ** 20 } as const
-/** Topics with handlers that can never finish. The oldest is forgotten, and then not reported as cut. */
-const MAX_ABANDONED_TOPICS = 1_024
-/** After handlers have run this long, the event loop gets a turn, and then the backlogs take turns. */
-const TIME_SLICE_MS = 10
+/** Handlers whose promises are pending, for one topic of a sender. */
+const MAX_RUNNING_HANDLERS = 1_024
+/** Limits the turn of a lane in virtual time too, where handlers take none. */
+const MAX_CALLS_PER_TURN = 256
+/** A search for expired requests visits whole backlogs. */
+const MIN_EXPIRY_INTERVAL_MS = 5
+/** The share of its time for which a request waits because of a mere estimate of its cost. */
+const PACED_SHARE = 0.05
+const NEVER = Number.POSITIVE_INFINITY
+const NO_SUBSCRIBERS: readonly Subscriber[] = []
+
+type Refusal = 'deadline' | 'memory' | 'stalled' | 'cut'
 
 /** The subscriptions of this process. */
 export interface HandlerTable {
@@ -57,135 +46,146 @@ export class Inbox {
   lastGapAt = Number.NEGATIVE_INFINITY
   readonly #context: LinkContext
   readonly #table: HandlerTable
-  readonly #backlogged = new Map<Lane, Origin>()
+  readonly #backlogged = new Set<Lane>()
   /** The senders whose backlogs may be able to move, in the order of their turns. */
   readonly #ready = new Fifo<Origin>()
-  /** Each one counts as held memory, which limits their number. */
-  readonly #detached = new Set<DetachedCall>()
-  /** The topics of detached calls that were collected. They remain unfinished work for a drain. */
-  readonly #abandoned = new BoundedSet<string>(MAX_ABANDONED_TOPICS)
+  /** What the last backlog of each overloaded topic has measured. */
+  readonly #overloaded = new Map<string, Shedding>()
+  readonly #budget: TurnBudget
+  readonly #running: RunningCalls
+  readonly #gates: Gates
   readonly #stuck: StuckTopics
-  /** Calls with a pending promise, including detached and abandoned ones. */
-  #runningCalls = 0
   #isCut = false
-  #lastId = 0
-  /** Undefined until a handler is called in this turn. */
-  #sliceEndsAt: number | undefined
-  #willPump = false
+  #expiresAt = NEVER
+  #cancelExpiry: (() => void) | undefined
 
   constructor(context: LinkContext, table: HandlerTable) {
     this.#context = context
     this.#table = table
+    this.#budget = new TurnBudget(context.environment, () => this.#runBacklogs())
+    this.#running = new RunningCalls(context, this.#budget, (lane, hasFinished) =>
+      this.#onRoom(lane, hasFinished),
+    )
+    this.#gates = new Gates(context.memory)
     this.#stuck = new StuckTopics(context)
   }
 
   /** The calls that are running or in a backlog. */
   get calls(): { readonly isDone: boolean }[] {
-    const waiting = [...this.#backlogged.keys()].flatMap(({ backlog }) => [...backlog])
-    return [...this.#attachedCalls(), ...this.#detachedCalls(), ...waiting]
+    const waiting = [...this.#backlogged].flatMap(({ backlog }) => [...backlog])
+    return [...this.#running.list(this.#table.subscribers()), ...waiting]
   }
 
   get isIdle(): boolean {
-    return this.#runningCalls === 0 && this.#backlogged.size === 0
-  }
-
-  /** The limit of the process spares a sender that holds little, so that others cannot lock it out. */
-  hasRoomFor({ heldBytes }: Origin, bytes: number): boolean {
-    const reserve = heldBytes + bytes <= MAX_PART_BYTES ? HELD_RESERVE_BYTES : 0
-    return (
-      heldBytes + bytes <= MAX_HELD_BYTES.peer &&
-      this.#context.memory.heldBytes + bytes <= MAX_HELD_BYTES.process + reserve
-    )
+    return this.#running.size === 0 && this.#backlogged.size === 0
   }
 
   receive(frame: Frame, caller: Caller): void {
     const { origin } = caller
     if (frame.type === FRAME.gap) return this.#receiveGap(frame.topic, caller)
-    const call = new Call(frame, caller)
+    const now = this.#context.environment.now()
+    const call = new Call(frame, caller, now)
     const lane = origin.lanes.size === 0 ? undefined : origin.lanes.get(frame.topic)
-    const isNext = !lane?.backlog.length
-    if (isNext && !this.#table.has(frame.topic)) this.#run(call)
-    else if (!this.hasRoomFor(origin, call.size)) this.refuse(frame, caller)
-    else if (isNext && !isSaturated(origin) && this.#mayRun(call, lane) && this.#hasTime()) this.#run(call)
-    else this.#enqueue(call)
+    const waiting = lane?.backlog.length ?? 0
+    const subscribers = this.#table.subscribersOf(frame.topic)
+    if (waiting === 0 && subscribers === undefined) this.#run(call, subscribers, now)
+    else if (now >= call.deadline || lane?.shedding?.admits(call, waiting) === false) {
+      caller.onRefused(call)
+      this.#fail(call, 'deadline')
+    } else if (!this.#context.memory.canHold(origin.heldBytes, call.size)) this.refuse(frame, caller)
+    else if (waiting > 0 || !this.#mayStart(call, subscribers, lane, now)) this.#enqueue(call)
+    else {
+      this.#run(call, subscribers, now)
+      this.#budget.requestTurn()
+    }
   }
 
   /** There is no memory for a call. A request fails before its handler runs, and a message is reported. */
   refuse(frame: Frame, caller: Caller): void {
-    const isSubscribed = this.#table.has(frame.topic)
+    const call = new Call(frame, caller, 0)
     this.#context.counters.add('links.refused')
-    if (frame.type === FRAME.request)
-      caller.fail(new Call(frame, caller), isSubscribed ? 'full' : 'no-subscriber')
-    else if (isSubscribed && !this.#enqueueGap(frame.topic, caller)) {
+    caller.onRefused(call)
+    if (call.isRequest) this.#fail(call, 'memory')
+    else if (this.#table.has(frame.topic) && !this.#enqueueGap(frame.topic, caller)) {
       caller.origin.hasGap = true
-      this.#schedule(caller.origin)
+      this.#scheduleSender(caller.origin)
     }
   }
 
   onResponsesSent(origin: Origin): void {
     if (origin.congested.size === 0) return
-    for (const lane of origin.congested) this.#schedule(origin, lane)
+    for (const lane of origin.congested) this.#schedule(lane)
     origin.congested.clear()
   }
 
   /** An aborted request leaves its backlog without waiting for a handler. */
   onAborted(call: Call): void {
-    const { origin } = call.caller
-    this.#forgetIfUnwanted(call)
-    this.#schedule(origin, origin.lanes.get(call.frame.topic))
+    this.#running.forgetIfUnwanted(call)
+    this.#schedule(call.caller.origin.lanes.get(call.frame.topic))
   }
 
-  /** The running calls of a closed subscription continue, but hold up no other. */
-  onUnsubscribed(subscriber: Subscriber): void {
-    for (const call of subscriber.running?.values() ?? []) this.#detach(call, this.#laneOf(call))
-    subscriber.running = undefined
+  onUnsubscribed(topic: string, subscriber: Subscriber): void {
+    const isCut = subscriber.hasOwnQueue && !this.#table.subscribersOf(topic)?.length
+    this.#running.onUnsubscribed(subscriber)
+    for (const lane of isCut ? this.#backlogged : [])
+      if (lane.topic === topic) this.#failWaiting(lane, 'cut', ({ isRequest }) => isRequest)
+    this.#schedule(this.#gates.first(topic))
   }
 
   tick(): void {
+    const now = this.#context.environment.now()
     this.#stuck.tick()
-    for (const origin of new Set(this.#backlogged.values())) {
-      if (!isSaturated(origin)) continue
+    for (const [topic, last] of this.#overloaded) if (!last.isOverloaded(now)) this.#overloaded.delete(topic)
+    for (const origin of new Set(Array.from(this.#backlogged, ({ origin }) => origin))) {
+      if (!origin.isSaturated) continue
       origin.idleTicks += 1
       this.#stuck.onSenderStalled(origin)
     }
-    for (const [lane, origin] of this.#backlogged) {
-      const { caller, frame } = lane.backlog.at(lane.backlog.length - 1)
+    const fullLoads = new Set<HandlerLoad>()
+    for (const lane of this.#backlogged) {
+      const { origin, topic, backlog } = lane
+      const { caller } = backlog.at(backlog.length - 1)
       // Memory may be free again because handlers of other topics have finished.
-      if (this.#isSaturated(origin, lane)) {
+      if (this.#isSaturated(lane)) {
         lane.idleTicks += 1
-        this.#stuck.onTopicStalled(frame.topic, lane, origin)
+        this.#stuck.onTopicStalled(topic, lane, origin)
       } else {
         lane.idleTicks = lane.stalledAt = 0
-        this.#schedule(origin, lane)
+        this.#schedule(lane)
+      }
+      const load = this.#gates.fullLoad(backlog.at(0), this.#table.subscribersOf(topic) ?? NO_SUBSCRIBERS)
+      if (load !== undefined && !fullLoads.has(load)) {
+        fullLoads.add(load)
+        load.onFullTick()
+        this.#stuck.onTopicStalled(topic, load, origin)
       }
       const idleTicks = Math.max(lane.idleTicks, origin.idleTicks)
-      if (idleTicks < STUCK_TICKS) caller.onSlow(frame.topic)
-      if (idleTicks >= STALL_TICKS) this.#failRequests(lane)
+      if (Math.max(idleTicks, load?.idleTicks ?? 0) < STUCK_TICKS) caller.onSlow(topic)
+      // The application has asked for the wait at its own `concurrency`, so only a deadline ends that.
+      if (idleTicks < STALL_TICKS || load !== undefined) continue
+      caller.onSaturated(topic)
+      this.#failWaiting(lane, 'stalled', ({ isRequest }) => isRequest)
     }
   }
 
-  /** Reports the handlers that are still running, since the member is about to end. */
+  /** Reports the handlers that are running, and the calls that wait for one of them: the member is about to end. */
   cut(): void {
     if (this.#isCut) return
     this.#isCut = true
-    const attached = [...this.#attachedCalls()].filter(({ detached }) => detached?.isDone ?? true)
-    for (const { topic } of [...attached.map(({ frame }) => frame), ...this.#detachedCalls()])
-      this.#context.environment.handlerFailed(topic, 'cut', new HandlerCut())
+    const gated = [...this.#backlogged].filter((lane) => this.#gates.has(lane))
+    const waiting = gated
+      .flatMap(({ backlog }) => [...backlog])
+      .filter((call) => !call.isGap && !call.isAborted)
+    this.#running.cut(this.#table.subscribers())
+    for (const { frame } of waiting) this.#running.reportCut(frame.topic)
   }
 
   /** Drops the backlogs. */
   close(): void {
-    for (const { backlog } of this.#backlogged.keys()) backlog.clear()
+    for (const { backlog } of this.#backlogged) backlog.clear()
     this.#backlogged.clear()
-  }
-
-  #attachedCalls(): Set<Call> {
-    if (this.#runningCalls === 0) return new Set()
-    return new Set([...this.#table.subscribers()].flatMap(({ running }) => running?.values() ?? []))
-  }
-
-  #detachedCalls(): DetachedCall[] {
-    return [...this.#detached, ...Array.from(this.#abandoned, (topic) => new DetachedCall(topic))]
+    this.#budget.close()
+    this.#cancelExpiry?.()
   }
 
   #receiveGap(topic: string, caller: Caller): void {
@@ -194,107 +194,182 @@ export class Inbox {
     if (!this.#enqueueGap(topic, caller)) this.#reportGap(caller.origin)
   }
 
-  #mayRun(call: Call, lane: Lane | undefined): boolean {
-    if (lane !== undefined && this.#isSaturated(call.caller.origin, lane)) return false
-    return !(call.isRequest && call.caller.isCongested(call.frame.topic))
-  }
-
-  /** Whether the time slice of this turn lasts. The first call starts it. */
-  #hasTime(): boolean {
-    const now = this.#context.environment.now()
-    if (this.#sliceEndsAt !== undefined) return now < this.#sliceEndsAt
-    this.#sliceEndsAt = now + TIME_SLICE_MS
-    this.#schedulePump()
-    return true
+  #mayStart(call: Call, subscribers = NO_SUBSCRIBERS, lane: Lane | undefined, now: number): boolean {
+    if (call.caller.origin.isSaturated || (lane !== undefined && this.#isSaturated(lane))) return false
+    return !call.isCongested && this.#gates.admits(call, subscribers, lane) && this.#budget.hasTime(now)
   }
 
   /** When memory is short, each topic runs one handler at a time. */
-  #isSaturated(origin: Origin, { runningHandlers, runningBytes }: Lane): boolean {
-    if (runningHandlers >= MAX_RUNNING_HANDLERS.topic || runningBytes >= MAX_RUNNING_BYTES.topic) return true
+  #isSaturated({ origin, runningHandlers, runningBytes }: Lane): boolean {
     if (runningHandlers === 0) return false
-    const isShort =
-      this.#context.memory.heldBytes > MAX_HELD_BYTES.process / 2 && origin.heldBytes > MAX_PART_BYTES
-    return isShort || origin.runningBytes >= MAX_RUNNING_BYTES.sender
+    const { held, maxRunningBytes } = this.#context.memory
+    if (runningHandlers >= MAX_RUNNING_HANDLERS || runningBytes >= maxRunningBytes.topic) return true
+    const isShort = held.bytes > held.maxBytes / 2 && origin.heldBytes > SPARED_BYTES
+    return isShort || origin.runningBytes >= maxRunningBytes.sender
   }
 
-  /** Gives a sender a turn, and one of its lanes. A lane that cannot move gets none until it is named here. */
-  #schedule(origin: Origin, lane?: Lane): void {
-    if (lane !== undefined && !lane.isReady && lane.backlog.length > 0) {
+  /** A lane that cannot move gets no turn until it is named here. */
+  #schedule(lane: Lane | undefined): void {
+    if (lane === undefined) return
+    if (!lane.isReady && lane.backlog.length > 0) {
       lane.isReady = true
-      origin.ready.push(lane)
+      lane.origin.ready.push(lane)
     }
+    this.#scheduleSender(lane.origin)
+  }
+
+  #scheduleSender(origin: Origin): void {
     if (origin.isReady || (origin.ready.length === 0 && !origin.hasGap)) return
     origin.isReady = true
     this.#ready.push(origin)
-    this.#schedulePump()
+    this.#budget.requestTurn()
   }
 
-  #schedulePump(): void {
-    if (this.#willPump) return
-    this.#willPump = true
-    this.#context.environment.defer(this.#pump)
+  #onRoom(lane: Lane, hasFinished: boolean): void {
+    const next = this.#gates.first(lane.topic)
+    lane.closeIfIdle()
+    this.#schedule(next)
+    this.#schedule(lane)
+    // A turn of the event loop for each call would limit the rate at a low `concurrency`.
+    if (hasFinished && next !== undefined) this.#runBacklogs()
   }
 
-  readonly #pump = (): void => {
-    this.#willPump = false
-    this.#sliceEndsAt = undefined
-    for (
-      let origin = this.#ready.first;
-      origin !== undefined && this.#hasTime();
-      origin = this.#ready.first
-    ) {
+  #runBacklogs(): void {
+    const { environment } = this.#context
+    for (let origin = this.#ready.first; origin !== undefined; origin = this.#ready.first) {
+      const now = environment.now()
+      if (!this.#budget.hasTime(now)) return
       this.#ready.shift()
-      origin.isReady = false
       if (origin.hasGap) this.#reportGap(origin)
-      const lane = isSaturated(origin) ? undefined : origin.ready.shift()
-      if (lane !== undefined) this.#schedule(origin, this.#advance(lane) ? lane : undefined)
+      const lane = origin.isSaturated ? undefined : origin.ready.shift()
+      const canMove = lane !== undefined && this.#takeTurn(lane, now)
+      origin.isReady = false
+      if (canMove) this.#schedule(lane)
+      else if (lane !== undefined) this.#scheduleSender(origin)
     }
   }
 
-  /** Runs the first call of a backlog. Returns whether it could. */
-  #advance(lane: Lane): boolean {
-    const call = lane.backlog.first
+  /** A turn is a share of the time, so that cheap calls do not queue behind one expensive call each. */
+  #takeTurn(lane: Lane, startedAt: number): boolean {
+    const { origin } = lane
+    const shareMs = TIME_SLICE_MS / (1 + this.#ready.length + origin.ready.length)
+    const endsAt = startedAt + this.#budget.owedMs(startedAt) + shareMs
     lane.isReady = false
-    if (call === undefined) return false
-    const { origin } = call.caller
-    if (!call.isGap && !call.isAborted && !this.#mayRun(call, lane)) {
-      if (!this.#isSaturated(origin, lane)) origin.congested.add(lane)
-      return false
+    for (let calls = 1, now = startedAt; this.#advance(lane, now); calls++) {
+      now = this.#context.environment.now()
+      const isOver = calls === MAX_CALLS_PER_TURN || now + this.#budget.owedMs(now) >= endsAt
+      if (isOver || origin.isSaturated || !this.#budget.hasTime(now)) return true
     }
-    lane.backlog.shift()
-    if (lane.backlog.length === 0) this.#backlogged.delete(lane)
+    return false
+  }
+
+  /** Takes the first call out of a backlog. Returns whether it could. */
+  #advance(lane: Lane, now: number): boolean {
+    const { backlog, shedding } = lane
+    const call = backlog.first
+    if (call === undefined || shedding === undefined) return false
+    const subscribers = this.#table.subscribersOf(lane.topic)
+    const isExpired = now >= expiryOf(call)
+    const isWanted = !call.isGap && !call.isAborted && !isExpired
+    if (isWanted && !this.#hasRoom(call, subscribers, lane)) return false
+    const isRun = isWanted && !shedding.isRisky(call, now)
+    if (isExpired) shedding.onMissed(now)
+    if (isRun) this.#leaveGate(lane)
+    backlog.shift()
+    if (call.isMessage) lane.messages -= 1
     this.#dequeued(call)
-    if (call.isGap) this.#reportGap(origin)
-    else if (!call.isAborted) this.#run(call)
-    // A handler that closes a subscription may have caused the lane to be replaced.
-    if (origin.lanes.get(call.frame.topic) === lane) this.#forgetIfIdle(call, lane)
+    this.#onShortened(lane)
+    if (call.isGap) this.#reportGap(lane.origin)
+    else if (!isRun) this.#fail(call, 'deadline')
+    else {
+      shedding.onStarted(now)
+      this.#run(call, subscribers, now)
+      if (call.running === 0) shedding.onFinished(this.#context.environment.now() - now)
+    }
     return true
   }
 
-  #failRequests(lane: Lane): void {
-    const last = lane.backlog.at(lane.backlog.length - 1)
-    last.caller.onSaturated(last.frame.topic)
+  /** If the call must wait, its lane is noted where room will appear. */
+  #hasRoom(call: Call, subscribers = NO_SUBSCRIBERS, lane: Lane): boolean {
+    const isSaturated = this.#isSaturated(lane)
+    if (isSaturated || call.isCongested) {
+      if (!isSaturated) lane.origin.congested.add(lane)
+      this.#leaveGate(lane)
+      return false
+    }
+    if (this.#gates.admits(call, subscribers, lane)) return true
+    this.#gates.wait(lane)
+    return false
+  }
+
+  #leaveGate(lane: Lane): void {
+    if (this.#gates.leave(lane)) this.#schedule(this.#gates.first(lane.topic))
+  }
+
+  #fail(call: Call, refusal: Refusal): void {
+    if (refusal === 'cut') return call.caller.fail(call, 'threw', new HandlerCut())
+    if (!this.#table.has(call.frame.topic)) return call.caller.fail(call, 'no-subscriber')
+    if (!call.isAborted) this.#context.counters.add(`links.requests.refused{reason=${refusal}}`)
+    call.caller.fail(call, 'full')
+  }
+
+  #failWaiting(lane: Lane, refusal: Refusal, matches: (call: Call) => boolean): void {
     lane.backlog.keep((call) => {
-      if (!call.isRequest) return true
+      if (!matches(call)) return true
       this.#dequeued(call)
-      call.caller.fail(call, 'full')
+      this.#fail(call, refusal)
       return false
     })
-    if (lane.backlog.length === 0) this.#backlogged.delete(lane)
-    this.#forgetIfIdle(last, lane)
+    this.#onShortened(lane)
+    this.#schedule(lane)
     // A saturated sender gets no turn, in which its forgotten lanes would leave the queue.
-    const { ready, lanes } = last.caller.origin
+    const { ready, lanes } = lane.origin
     if (ready.length > 2 * lanes.size) ready.keep((one) => one.runningHandlers + one.backlog.length > 0)
   }
 
+  #planExpiry(at: number, now: number): void {
+    if (at >= this.#expiresAt - MIN_EXPIRY_INTERVAL_MS) return
+    const delayMs = Math.max(MIN_EXPIRY_INTERVAL_MS, Math.min(2 ** 30, Math.ceil(at - now)))
+    this.#expiresAt = now + delayMs
+    this.#cancelExpiry?.()
+    this.#cancelExpiry = this.#context.environment.timer(delayMs, () => this.#failExpired())
+  }
+
+  /** A caller that is refused learns that its request has not run, which a timeout would leave open. */
+  #failExpired(): void {
+    const now = this.#context.environment.now()
+    this.#expiresAt = NEVER
+    for (const lane of this.#backlogged) {
+      const { shedding } = lane
+      if (shedding === undefined) continue
+      if (shedding.expiresAt <= now) {
+        shedding.expiresAt = NEVER
+        this.#failWaiting(lane, 'deadline', (call) => {
+          const expiry = expiryOf(call)
+          if (expiry <= now) shedding.onMissed(now)
+          else shedding.expiresAt = Math.min(shedding.expiresAt, expiry)
+          return expiry <= now
+        })
+      }
+      this.#planExpiry(shedding.expiresAt, now)
+    }
+  }
+
   #enqueue(call: Call): void {
-    const lane = this.#laneOf(call)
+    const { arrivedAt, deadline } = call
+    const lane = call.openLane()
     lane.backlog.push(call)
-    this.#backlogged.set(lane, call.caller.origin)
+    lane.shedding ??= new Shedding(arrivedAt, this.#overloaded.get(lane.topic))
+    this.#backlogged.add(lane)
+    if (call.isMessage) lane.messages += 1
     this.#hold(call, call.size)
-    this.#setPending(call, true)
+    call.setPending(true)
     call.caller.onQueued(call)
-    this.#schedule(call.caller.origin, lane)
+    this.#schedule(lane)
+    if (deadline === NEVER) return
+    lane.shedding.expiresAt = Math.min(lane.shedding.expiresAt, expiryOf(call))
+    this.#planExpiry(lane.shedding.expiresAt, arrivedAt)
+    this.#budget.hurry(arrivedAt + PACED_SHARE * (deadline - arrivedAt))
   }
 
   /** Notes a gap behind the backlog of a topic. Returns false if there is none. */
@@ -302,27 +377,29 @@ export class Inbox {
     const backlog = caller.origin.lanes.get(topic)?.backlog
     if (backlog === undefined || backlog.length === 0) return false
     if (!backlog.at(backlog.length - 1).isGap)
-      this.#enqueue(new Call({ type: FRAME.gap, number: 0, topic, payload: EMPTY }, caller))
+      this.#enqueue(new Call({ type: FRAME.gap, number: 0, topic, payload: EMPTY }, caller, 0))
     return true
   }
 
   #dequeued(call: Call): void {
     this.#hold(call, -call.size)
-    this.#setPending(call, false)
+    call.setPending(false)
     call.caller.onDequeued(call)
+  }
+
+  #onShortened(lane: Lane): void {
+    if (lane.backlog.length > 0) return
+    if (lane.shedding?.isOverloaded(this.#context.environment.now()))
+      this.#overloaded.set(lane.topic, lane.shedding)
+    lane.shedding = undefined
+    this.#backlogged.delete(lane)
+    this.#leaveGate(lane)
+    lane.closeIfIdle()
   }
 
   #hold({ caller }: Call, bytes: number): void {
     caller.origin.heldBytes += bytes
-    this.#context.memory.heldBytes += bytes
-  }
-
-  /** A pending request is registered with its link, so that it can be cancelled. */
-  #setPending(call: Call, isPending: boolean): void {
-    call.isDone = !isPending
-    if (!call.isRequest) return
-    if (isPending) call.caller.requests.set(call.frame.number, call)
-    else call.caller.requests.delete(call.frame.number)
+    this.#context.memory.held.bytes += bytes
   }
 
   #reportGap(origin: Origin): void {
@@ -333,124 +410,16 @@ export class Inbox {
     this.#context.environment.messagesLost(origin.name)
   }
 
-  #run(call: Call): void {
+  #run(call: Call, known: readonly Subscriber[] | undefined, now: number): void {
     const { caller, frame } = call
-    if (caller.origin.hasGap) this.#reportGap(caller.origin)
-    const subscribers = this.#table.subscribersOf(frame.topic)
-    this.#context.counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
+    const { counters } = this.#context
+    const { hasGap } = caller.origin
+    if (hasGap) this.#reportGap(caller.origin)
+    // A listener of the gap may have changed the subscriptions.
+    const subscribers = hasGap ? this.#table.subscribersOf(frame.topic) : known
+    counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
     if (subscribers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
-    const last = call.isRequest ? 0 : subscribers.length - 1
-    // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
-    for (let i = 0; i <= last; i++)
-      this.#invoke(subscribers[i], call, frame.text ?? (i === last ? frame.payload : frame.payload.slice()))
+    counters.observe('links.handler.wait.ms', now - call.arrivedAt)
+    this.#running.start(call, subscribers, now)
   }
-
-  #invoke(subscriber: Subscriber, call: Call, payload: Uint8Array | string): void {
-    const { handler } = subscriber
-    try {
-      const message = new ReceivedMessage(call, payload)
-      const value = this.#context.inContext(() => handler(message))
-      if (isThenable(value)) void this.#await(value, call, subscriber)
-      else if (call.isRequest) call.caller.respond(call, value)
-    } catch (error) {
-      this.#onThrown(call, error)
-    }
-  }
-
-  async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber): Promise<void> {
-    const lane = this.#laneOf(call)
-    this.#countRunning(call, 1)
-    this.#countLoad(call, lane, 1)
-    if (subscriber.isClosed) this.#detach(call, lane)
-    else {
-      subscriber.running ??= new IdMap()
-      subscriber.running.set(call.id, call)
-    }
-    try {
-      const value = await promise
-      if (call.isRequest) call.caller.respond(call, value)
-    } catch (error) {
-      this.#onThrown(call, error)
-    }
-    this.#countRunning(call, -1)
-    subscriber.running?.delete(call.id)
-    if (subscriber.isClosed && call.detached !== undefined) this.#holdDetached(call.detached, -call.size)
-    else this.#unload(call, lane)
-  }
-
-  #countRunning(call: Call, change: 1 | -1): void {
-    call.running += change
-    if (call.running !== (change > 0 ? 1 : 0)) return
-    this.#runningCalls += change
-    this.#setPending(call, change > 0)
-    if (change > 0) call.id = this.#lastId = nextId(this.#lastId)
-  }
-
-  #countLoad(call: Call, lane: Lane, change: 1 | -1): void {
-    lane.count(change, call.size)
-    call.caller.origin.count(change, call.size)
-    this.#hold(call, change * call.size)
-  }
-
-  /** Takes one handler out of the limits of its topic and sender. */
-  #unload(call: Call, lane: Lane): void {
-    this.#countLoad(call, lane, -1)
-    this.#forgetIfIdle(call, lane)
-    this.#schedule(call.caller.origin, lane)
-  }
-
-  #detach(call: Call, lane: Lane): void {
-    this.#unload(call, lane)
-    if (call.detached === undefined) {
-      const detached = new DetachedCall(call.frame.topic)
-      call.detached = detached
-      this.#context.environment.whenCollected?.(call, () => this.#abandon(detached))
-    }
-    this.#holdDetached(call.detached, call.size)
-    this.#forgetIfUnwanted(call)
-  }
-
-  #holdDetached(detached: DetachedCall, bytes: number): void {
-    this.#context.memory.heldBytes += bytes
-    detached.heldBytes += bytes
-    detached.isDone = detached.heldBytes === 0
-    if (detached.isDone) this.#detached.delete(detached)
-    else this.#detached.add(detached)
-  }
-
-  /** Nothing refers to the call any more, so its memory is free, and its promises can never settle. */
-  #abandon(detached: DetachedCall): void {
-    if (!this.#detached.delete(detached)) return
-    this.#context.memory.heldBytes -= detached.heldBytes
-    this.#abandoned.add(detached.topic)
-  }
-
-  /** The link must not keep a detached request alive after its caller has given up. */
-  #forgetIfUnwanted({ detached, isAborted, caller, frame }: Call): void {
-    if (detached !== undefined && isAborted) caller.requests.delete(frame.number)
-  }
-
-  #onThrown(call: Call, error: unknown): void {
-    if (call.isRequest) call.caller.fail(call, 'threw', error)
-    // A handler that stops because its signal has aborted has not failed.
-    if (call.isAborted && error instanceof Error && error.name === 'AbortError') return
-    this.#context.environment.handlerFailed(call.frame.topic, 'threw', error, call.isRequest)
-  }
-
-  #laneOf({ caller: { origin }, frame: { topic } }: Call): Lane {
-    let lane = origin.lanes.get(topic)
-    if (lane === undefined) {
-      lane = new Lane()
-      origin.lanes.set(topic, lane)
-    }
-    return lane
-  }
-
-  #forgetIfIdle({ caller, frame }: Call, lane: Lane): void {
-    if (lane.runningHandlers === 0 && lane.backlog.length === 0) caller.origin.lanes.delete(frame.topic)
-  }
-}
-
-function isSaturated({ runningHandlers }: Origin): boolean {
-  return runningHandlers >= MAX_RUNNING_HANDLERS.sender
 }

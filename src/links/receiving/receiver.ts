@@ -35,7 +35,9 @@ export class Receiver implements InboundEvents {
   constructor(context: LinkContext, directPort: DirectPort) {
     this.#directPort = directPort
     this.#context = context
-    this.#subscriptions = new Subscriptions(context, (subscriber) => this.inbox.onUnsubscribed(subscriber))
+    this.#subscriptions = new Subscriptions(context, (topic, subscriber) =>
+      this.inbox.onUnsubscribed(topic, subscriber),
+    )
     this.inbox = new Inbox(context, this.#subscriptions)
     this.#doubts = new Doubts(context, (link) =>
       this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link),
@@ -179,6 +181,13 @@ export class Receiver implements InboundEvents {
 
   onAccounted({ origin }: InboundLink): void {
     this.#doubts.onAccounted(origin)
+  }
+
+  onResponsesFull(link: InboundLink): void {
+    let slowest = link
+    for (const other of this.links)
+      if (other.responses.unreadSince < slowest.responses.unreadSince) slowest = other
+    if (slowest !== link) slowest.responses.makeWay()
   }
 
   onBusy(link: InboundLink): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Warns of topics whose handlers do not finish: once per topic, until they make progress again. */
 import type { LinkContext } from '../context.ts'
-import type { Lane, Load, Origin } from './call.ts'
+import type { Load, Origin } from './call.ts'
 
 /** Saturated handlers of which none finishes for 30 s are stuck, and no longer pace their publishers. */
 export const STUCK_TICKS = 60
@@ -23,9 +23,9 @@ export class StuckTopics {
     for (const [topic, { stalledAt }] of this.#reported) if (stalledAt === 0) this.#reported.delete(topic)
   }
 
-  /** Calls wait because a topic of a sender is at its limit. */
-  onTopicStalled(topic: string, lane: Lane, origin: Origin): void {
-    if (this.#isStuck(lane)) this.#report(topic, lane, lane, origin)
+  /** Calls wait because a topic of a sender, or a subscription, is at its limit. */
+  onTopicStalled(topic: string, load: Load, origin: Origin): void {
+    if (this.#isStuck(load)) this.#report(topic, load, load, origin)
   }
 
   /** Calls wait because a sender is at its limit. The cause is the topic with the most handlers. */
@@ -42,7 +42,7 @@ export class StuckTopics {
     return this.#ticks - load.stalledAt >= STUCK_TICKS && this.#reported.size < MAX_REPORTED_TOPICS
   }
 
-  #report(topic: string, { runningHandlers }: Lane, stuck: Load, { name }: Origin): void {
+  #report(topic: string, { runningHandlers }: Load, stuck: Load, { name }: Origin): void {
     if (this.#reported.has(topic)) return
     this.#reported.set(topic, stuck)
     const { environment } = this.#context

@@ -15,6 +15,12 @@ import { TopicAnnouncer } from './topic-announcer.ts'
 const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096
 
+/**
+ * An option of `handle()`, whose handler queues calls by itself. They wait in the inbox instead, where
+ * deadlines are known, unless that would hold up messages for another subscription of the topic.
+ */
+export const OWN_QUEUE = Symbol('ownQueue')
+
 /** An object for each subscription, since one function can subscribe twice. */
 interface Entry extends Subscriber {
   readonly ignoreSignal: (() => void) | undefined
@@ -30,7 +36,7 @@ interface Topic {
 
 export class Subscriptions implements HandlerTable {
   readonly #context: LinkContext
-  readonly #onUnsubscribed: (subscriber: Subscriber) => void
+  readonly #onUnsubscribed: (topic: string, subscriber: Subscriber) => void
   readonly #topics = new Map<string, Topic>()
   /** The links whose senders skip the messages of topics that they have not been told of. */
   readonly #watchers = new Map<InboundLink, TopicAnnouncer>()
@@ -51,7 +57,7 @@ export class Subscriptions implements HandlerTable {
   readonly #silentSenders = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
   #isEnding = false
 
-  constructor(context: LinkContext, onUnsubscribed: (subscriber: Subscriber) => void) {
+  constructor(context: LinkContext, onUnsubscribed: (topic: string, subscriber: Subscriber) => void) {
     this.#context = context
     this.#onUnsubscribed = onUnsubscribed
   }
@@ -77,13 +83,22 @@ export class Subscriptions implements HandlerTable {
   add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
     checkTopic('subscribe', name)
     if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
-    assertKnownOptions('subscribe', options, ['signal'])
-    const { signal } = options
+    assertKnownOptions('subscribe', options, ['signal', 'concurrency'])
+    const { signal, concurrency = Number.POSITIVE_INFINITY } = options
+    if (concurrency !== Number.POSITIVE_INFINITY && !(Number.isInteger(concurrency) && concurrency >= 1))
+      throw new InvalidArgument('subscribe: concurrency must be an integer of at least 1, or Infinity')
     assertSignal('subscribe', signal)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
     const topic = this.#topicFor(name)
     const ignoreSignal = signal && onAbort(signal, () => close())
-    const entry: Entry = { handler, running: undefined, isClosed: false, ignoreSignal }
+    const entry: Entry = {
+      handler,
+      concurrency,
+      hasOwnQueue: OWN_QUEUE in options,
+      load: undefined,
+      isClosed: false,
+      ignoreSignal,
+    }
     topic.entries.add(entry)
     topic.subscribers = undefined
     this.#topics.set(name, topic)
@@ -93,7 +108,7 @@ export class Subscriptions implements HandlerTable {
       entry.isClosed = true
       ignoreSignal?.()
       topic.subscribers = undefined
-      this.#onUnsubscribed(entry)
+      this.#onUnsubscribed(name, entry)
       if (topic.entries.size > 0) return
       this.#topics.delete(name)
       this.#announce(name, false)

@@ -5,6 +5,8 @@ import { FRAME } from '../frames/protocol.ts'
 interface Throttle {
   readonly topic: string
   calls: number
+  /** What the sender may add to the backlog. */
+  readonly firstGrant: number
   /** The cost of the calls that have left the backlog since the last grant. */
   grant: number
   isAnnounced: boolean
@@ -21,11 +23,12 @@ export class Throttles {
     return this.#throttles.size === 0
   }
 
-  onQueued(topic: string): void {
+  onQueued(topic: string, firstGrant: number): void {
     const known = this.#throttles.get(topic)
     const throttle = known ?? {
       topic,
       calls: 0,
+      firstGrant,
       grant: 0,
       isAnnounced: false,
       isSaturated: false,
@@ -44,6 +47,13 @@ export class Throttles {
     throttle.grant += cost
     if (throttle.calls > 0 || throttle.isAnnounced || throttle.isSaturated) this.#changed.add(throttle)
     else this.#forget(throttle)
+  }
+
+  onRefused(topic: string, cost: number): void {
+    const throttle = this.#throttles.get(topic)
+    if (throttle === undefined) return
+    throttle.grant += cost
+    this.#changed.add(throttle)
   }
 
   onSaturated(topic: string): void {
@@ -70,7 +80,7 @@ export class Throttles {
         this.#forget(throttle)
         if (isAnnounced) batch.addControl(FRAME.resume, 0, topic)
       } else if (grant > 0 || !isAnnounced || throttle.isRepeated)
-        batch.addControl(FRAME.throttle, isAnnounced ? grant : 0, topic)
+        batch.addControl(FRAME.throttle, isAnnounced ? grant : throttle.firstGrant, topic)
       throttle.grant = 0
       throttle.isAnnounced = true
       throttle.isSaturated = throttle.isRepeated = false

@@ -16,6 +16,7 @@
 import { Outbox, type Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { FRAME } from '../frames/protocol.ts'
+import { LateRequests } from './late-requests.ts'
 import { Request } from './request.ts'
 import { SkippedTopics } from './skipped-topics.ts'
 
@@ -26,6 +27,7 @@ export type Statement = typeof FRAME.gap | typeof FRAME.complete
 export class Ledger {
   /** Requests wait here too, so that they keep their order among the messages. They report their own failure. */
   readonly outbox: Outbox
+  readonly lateRequests = new LateRequests()
   readonly skipped = new SkippedTopics()
   readonly #context: LinkContext
   /** Positions in the window of the current link, after the last message or report. 0 once confirmed. */
@@ -85,7 +87,7 @@ export class Ledger {
 
   /** A full queue loses the message. */
   queue(message: Outgoing): void {
-    if (this.outbox.hasRoomFor(message.topic)) return this.outbox.push(message)
+    if (this.outbox.hasRoomFor(message)) return this.outbox.push(message)
     this.#context.counters.add('links.messages.dropped')
     if (this.outbox.pushGap(message)) this.#lostAt = this.#context.environment.now()
     else this.lose()

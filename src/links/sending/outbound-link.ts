@@ -9,11 +9,13 @@ import { readProcesses } from '../../wire/messages/link-opener.ts'
 import { Link } from '../connection/link.ts'
 import type { Batch, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
+import { DeadlineWriter } from '../frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../frames/hello.ts'
 import {
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
+  HEADER_BYTES,
   LAST_LINK,
   MAX_ERROR_LENGTH,
   MAX_PEER_TOPICS,
@@ -64,11 +66,13 @@ export class OutboundLink extends Link implements Carrier {
   readonly requests = new IdMap<Request>()
   readonly #owner: LinkOwner
   readonly #topics = new Set<string>()
+  readonly #deadlines = new DeadlineWriter()
   #topicsAtHello = 0
   #isWatching = false
   #overdueFrames = 0
   #goodbyeThrough = 0
   #batch: Batch | undefined
+  #batchAt = 0
   #takesOffer: boolean
 
   constructor(context: LinkContext, owner: LinkOwner, takesOffer: boolean) {
@@ -207,6 +211,9 @@ export class OutboundLink extends Link implements Carrier {
     const statement = ledger.takeStatement(this.window.sent + batch.cost + FRAME_COST_BYTES)
     if (statement !== undefined) batch.addControl(statement)
     this.#batch = batch
+    this.#batchAt = this.context.environment.now()
+    if (!ledger.lateRequests.isEmpty) batch.beforeStart = this.#failIfLate
+    if (this.supports('deadlines')) batch.beforeEnd = this.#addDeadline
     ledger.outbox.take(batch, this.#onSent)
     this.#batch = undefined
   }
@@ -231,9 +238,21 @@ export class OutboundLink extends Link implements Carrier {
     return this.#owner.link === this
   }
 
+  readonly #failIfLate = (item: Outgoing): void => {
+    if (item instanceof Request && this.#owner.ledger.lateRequests.isLate(item, this.#batchAt))
+      item.fail('full')
+  }
+
+  readonly #addDeadline = (item: Outgoing): void => {
+    if (!(item instanceof Request)) return
+    const frame = this.#deadlines.frameFor(item.deadline, this.#batchAt, this.rttMs)
+    if (frame !== undefined) this.#batch?.add(frame, FRAME_COST_BYTES + frame.length - HEADER_BYTES)
+  }
+
   readonly #onSent = (item: Outgoing): void => {
     if (item instanceof Request) {
       item.carrier = this
+      item.sentAt = this.#batchAt
       if (!item.isLarge) item.dropFrame()
       this.requests.set(item.id, item)
       return

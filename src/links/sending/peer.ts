@@ -156,9 +156,9 @@ export class Peer implements LinkOwner {
     const { outbox } = this.ledger
     if (request.process !== ANY_PROCESS && !this.#mayBe(request.process)) return request.fail('not-alive')
     if (this.isGone) return request.fail('unreachable')
-    if (!outbox.hasRoomFor(request.topic)) return request.fail('full')
+    if (!outbox.hasRoomFor(request)) return request.fail('full')
     this.link?.announceSkipped(request.topic)
-    request.outbox = outbox
+    request.queue = this.ledger
     outbox.push(request)
     this.retryNow()
     if (this.#state.name === 'dialling') this.#dialer.expedite(this.#state.link)

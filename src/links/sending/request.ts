@@ -8,6 +8,7 @@ import type { LinkContext } from '../context.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Reply } from '../types.ts'
+import type { LateRequests } from './late-requests.ts'
 
 class ReceivedReply extends LinkPayload implements Reply {
   override readonly from: string
@@ -48,7 +49,9 @@ export class Request extends Outgoing {
   /** Undefined until its last byte is sent. Until then, no handler can have received it. */
   carrier: Carrier | undefined
   /** The queue that it was last added to. */
-  outbox: Outbox | undefined
+  queue: { readonly outbox: Outbox; readonly lateRequests: LateRequests } | undefined
+  /** When its last byte was sent. */
+  sentAt: number | undefined
   /** Whether `request()` has returned, so that its caller is no longer on the stack. */
   hasReturned = false
   readonly #context: LinkContext
@@ -82,16 +85,23 @@ export class Request extends Outgoing {
 
   /** Fails the request for a reason that this process has detected. */
   fail(reason: RequestFailure, detail?: string): void {
+    if (reason === 'timeout') this.#onMissed()
     if (this.#settle(true)) this.#reject(reason, this.carrier !== undefined, detail)
   }
 
   /** Fails the request as its receiver has reported. */
   failRemotely(reason: RequestFailure, mayHaveRun: boolean, cause?: RemoteError): void {
+    if (reason === 'full') this.#onMissed()
     if (this.#settle(false)) this.#reject(reason, mayHaveRun, cause)
   }
 
   abort(error: unknown): void {
     if (this.#settle(true)) this.call.reject(error)
+  }
+
+  #onMissed(): void {
+    const now = this.#context.environment.now()
+    this.queue?.lateRequests.onMissed(this, this.sentAt ?? now, now)
   }
 
   #reject(reason: RequestFailure, mayHaveRun: boolean, detail?: string | RemoteError): void {
@@ -106,7 +116,7 @@ export class Request extends Outgoing {
     this.isCancelled = true
     this.#pending.delete(this.id)
     this.#ignoreSignal?.()
-    if (this.outboxes > 0 && this.outbox !== undefined) this.outbox.hasCancelled = true
+    if (this.outboxes > 0 && this.queue !== undefined) this.queue.outbox.hasCancelled = true
     this.carrier?.onSettled(this.id, isAbandoned)
     return true
   }

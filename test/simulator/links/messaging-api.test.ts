@@ -138,3 +138,18 @@ test('looks at its peers when members change, and not for other events', async (
   await sim.settled(a.setTags({ role: 'web' }))
   assert.ok(mock.callCount() > 0)
 })
+
+test('applies concurrency, and refuses the requests that cannot be answered in time', async (t) => {
+  const { sim, a, b } = await scene(t)
+  let calls = 0
+  b.subscribe('work', () => sleep(300).then(() => ++calls), { concurrency: 1 })
+  const outcome = (request: Promise<unknown>) =>
+    request.then(
+      () => 'ok',
+      ({ reason, mayHaveRun }) => `${reason} ${mayHaveRun}`,
+    )
+  const outcomes = Promise.all(
+    [1_000, 1_000, 1_000, 800].map((timeout) => outcome(a.request('n2', 'work', '', { timeout }))),
+  )
+  assert.deepEqual([await sim.settled(outcomes), calls], [['ok', 'ok', 'ok', 'full false'], 3])
+})

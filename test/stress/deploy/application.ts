@@ -186,9 +186,10 @@ async function callOwner(key: string): Promise<void> {
       await request(cluster.owner(key), payload, key)
       return record({ type: 'call', number: payload.number, hasFailed: false })
     } catch (error) {
-      if (!(error instanceof folkmoot.RequestFailed) || error.mayHaveRun || attempt === 5)
+      const isSafe = error instanceof folkmoot.RequestFailed && !error.mayHaveRun
+      if (!isSafe || error.reason === 'full' || error.reason === 'timeout' || attempt === 5)
         return record({ type: 'call', number: payload.number, hasFailed: true })
-      await sleep(100 * attempt)
+      await sleep(100 * attempt * (1 + Math.random()))
     }
   }
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FrameReader } from '../../../src/links/frames/frame-reader.ts'
 import { encodeFrame, encodePartHeader, FRAME, type Frame } from '../../../src/links/frames/protocol.ts'
+import { MemoryBudget } from '../../../src/links/memory-budget.ts'
 import { addMessage } from '../../../src/mail/message-batches.ts'
 import { ByteBuffer } from '../../../src/util/byte-buffer.ts'
 import { SeededRandom } from '../../../src/util/random.ts'
@@ -265,7 +266,7 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
   let frames = 0
   const read = (bytes: Uint8Array, chunkBytes: () => number) => {
     const seen: (Frame | string)[] = []
-    const memory = { queuedBytes: 0, heldBytes: 0 }
+    const memory = new MemoryBudget()
     const close = (reason: string) => {
       seen.push(reason)
       reader.stop()
@@ -280,9 +281,9 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
       end = at + chunkBytes()
       reader.read(bytes.subarray(at, end))
     }
-    assert.ok(memory.heldBytes <= 16 * MiB)
+    assert.ok(memory.held.bytes <= 16 * MiB)
     reader.stop()
-    assert.equal(memory.heldBytes, 0)
+    assert.equal(memory.held.bytes, 0)
     frames += seen.length
     return [seen, reader.cost]
   }

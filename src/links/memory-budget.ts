@@ -1,0 +1,102 @@
+/**
+ * What messaging may retain in one process. Every limit in bytes derives from one total here.
+ *
+ * The parts add up to more than the total, so that each can use what the others leave, and none can
+ * take all of it.
+ */
+
+import { MIN_MESSAGING_BYTES } from '../options/options.ts'
+
+const MiB = 2 ** 20
+
+const DEFAULT_BUDGET_BYTES = 1_024 * MiB
+/** Node.js and the threads of a member under load. */
+const BASE_BYTES = 128 * MiB
+/** A peer with no more than this is served although others have used up the memory. */
+export const SPARED_BYTES = 64 * 1024
+
+/** The process grows by up to twice of what it retains, since garbage is collected late. */
+export function budgetFor(containerBytes = Number.POSITIVE_INFINITY): number {
+  return Math.max(
+    MIN_MESSAGING_BYTES,
+    Math.min(DEFAULT_BUDGET_BYTES, Math.floor((containerBytes - BASE_BYTES) / 2)),
+  )
+}
+
+/** One part of the budget. */
+export class Account {
+  bytes = 0
+  readonly maxBytes: number
+  readonly #budget: MemoryBudget
+
+  constructor(budget: MemoryBudget, maxBytes: number) {
+    this.#budget = budget
+    this.maxBytes = maxBytes
+  }
+
+  get isFull(): boolean {
+    return this.bytes >= this.maxBytes || this.#budget.isFull
+  }
+}
+
+export class MemoryBudget {
+  readonly maxBytes: number
+  /** Messages, requests and control frames that wait to be sent. A message for several members counts once. */
+  readonly queued: Account
+  /** Responses that wait to be sent. */
+  readonly responses: Account
+  /** Received payloads that are incomplete, wait for a handler, or have a running one. */
+  readonly held: Account
+  /** What add-ons that cannot wait for `publish()` have yet to publish. */
+  readonly backlog: Account
+  /** Queued for one topic of a peer, and for a peer. The latter also limits a caller that does not read. */
+  readonly maxQueuedBytes: { readonly topic: number; readonly peer: number }
+  /** Held for one sender, and the reserve of the process for senders that hold little. */
+  readonly maxHeldBytes: { readonly sender: number; readonly reserve: number }
+  /** The payloads of running handlers. */
+  readonly maxRunningBytes: { readonly topic: number; readonly sender: number }
+  /** While this much of responses waits, no request of the topic or link runs. */
+  readonly congestionBytes: { readonly topic: number; readonly link: number }
+  /** The requests that a topic with a backlog takes ahead, so that they are refused early. */
+  readonly requestBacklogBytes: number
+
+  constructor(maxBytes = DEFAULT_BUDGET_BYTES) {
+    const part = (share: number, maxMiB: number): number =>
+      Math.floor(Math.min(share * maxBytes, maxMiB * MiB))
+    this.maxBytes = maxBytes
+    this.queued = new Account(this, part(1 / 2, 256))
+    this.responses = new Account(this, part(3 / 4, 512))
+    // From 64 MiB on, three of the largest payloads fit: one runs, one waits, and one arrives.
+    this.held = new Account(this, part(4 / 5, 512))
+    this.backlog = new Account(this, part(1 / 2, 256))
+    this.maxQueuedBytes = { topic: part(1 / 4, 32), peer: part(3 / 8, 64) }
+    this.maxHeldBytes = { sender: part(4 / 5, 128), reserve: part(1 / 16, 64) }
+    this.maxRunningBytes = { topic: part(1 / 8, 32), sender: part(1 / 4, 64) }
+    this.congestionBytes = { topic: part(1 / 16, 4), link: part(1 / 4, 32) }
+    this.requestBacklogBytes = part(1 / 128, 4)
+  }
+
+  get bytes(): number {
+    return this.queued.bytes + this.responses.bytes + this.held.bytes + this.backlog.bytes
+  }
+
+  get isFull(): boolean {
+    return this.bytes >= this.maxBytes
+  }
+
+  /** The fraction of its limit that the fullest part, or the total, has reached. */
+  get utilization(): number {
+    const parts = [this, this.queued, this.responses, this.held, this.backlog]
+    return Math.min(1, Math.max(...parts.map(({ bytes, maxBytes }) => bytes / maxBytes)))
+  }
+
+  /** Whether a sender that holds `senderBytes` may add a payload. */
+  canHold(senderBytes: number, bytes: number): boolean {
+    const reserve = senderBytes + bytes <= SPARED_BYTES ? this.maxHeldBytes.reserve : 0
+    return (
+      senderBytes + bytes <= this.maxHeldBytes.sender &&
+      this.held.bytes + bytes <= this.held.maxBytes + reserve &&
+      this.bytes < this.maxBytes + reserve
+    )
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * Calls handlers, and accounts for those whose promises are pending.
+ *
+ * When a subscription is closed, its running calls are detached: they leave the limits of their topic
+ * and sender, and count only toward the memory of the process.
+ */
+
+import { HandlerCut } from '../../errors/errors.ts'
+import { BoundedSet } from '../../util/bounded-map.ts'
+import { nextId } from '../../util/id-map.ts'
+import { isThenable } from '../../util/thenable.ts'
+import type { LinkContext } from '../context.ts'
+import { type Call, DetachedCall, HandlerLoad, type Lane, ReceivedMessage, type Subscriber } from './call.ts'
+import { Cost, type TurnBudget } from './turn-budget.ts'
+
+/** Topics with handlers that can never finish. The oldest is forgotten, and then not reported as cut. */
+const MAX_ABANDONED_TOPICS = 1_024
+/** Beyond this, a subscription has an estimate of its own. A topic per user could never learn one. */
+const MAX_CALLS_AT_COMMON_COST = 8
+
+export class RunningCalls {
+  /** Calls with a pending promise, including detached and abandoned ones. */
+  size = 0
+  readonly #context: LinkContext
+  readonly #budget: TurnBudget
+  readonly #onRoom: (lane: Lane, hasFinished: boolean) => void
+  readonly #commonCost = new Cost()
+  /** Each one counts as held memory, which limits their number. */
+  readonly #detached = new Set<DetachedCall>()
+  /** The topics of detached calls that were collected. They remain unfinished work for a drain. */
+  readonly #abandoned = new BoundedSet<string>(MAX_ABANDONED_TOPICS)
+  #lastId = 0
+
+  /** `onRoom`: a handler of the lane has finished, or was detached. */
+  constructor(context: LinkContext, budget: TurnBudget, onRoom: (lane: Lane, hasFinished: boolean) => void) {
+    this.#context = context
+    this.#budget = budget
+    this.#onRoom = onRoom
+  }
+
+  list(subscribers: Iterable<Subscriber>): (Call | DetachedCall)[] {
+    if (this.size === 0) return []
+    const attached = new Set([...subscribers].flatMap(({ load }) => load?.calls.values() ?? []))
+    return [
+      ...attached,
+      ...this.#detached,
+      ...Array.from(this.#abandoned, (topic) => new DetachedCall(topic)),
+    ]
+  }
+
+  /** Reports the handlers that are still running. */
+  cut(subscribers: Iterable<Subscriber>): void {
+    for (const call of this.list(subscribers)) {
+      if (call instanceof DetachedCall) this.reportCut(call.topic)
+      else if (call.detached?.isDone ?? true) this.reportCut(call.frame.topic)
+    }
+  }
+
+  reportCut(topic: string): void {
+    this.#context.environment.handlerFailed(topic, 'cut', new HandlerCut())
+  }
+
+  start(call: Call, subscribers: readonly Subscriber[], now: number): void {
+    const { text, payload } = call.frame
+    const last = call.isRequest ? 0 : subscribers.length - 1
+    // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
+    for (let i = 0; i <= last; i++)
+      this.#invoke(subscribers[i], call, text ?? (i === last ? payload : payload.slice()), now)
+  }
+
+  /** The running calls of a closed subscription continue, but hold up no other. */
+  onUnsubscribed(subscriber: Subscriber): void {
+    for (const call of subscriber.load?.calls.values() ?? []) this.#detach(call, call.openLane())
+    subscriber.load = undefined
+  }
+
+  /** The link must not keep a detached request alive after its caller has given up. */
+  forgetIfUnwanted({ detached, isAborted, caller, frame }: Call): void {
+    if (detached !== undefined && isAborted) caller.requests.delete(frame.number)
+  }
+
+  #invoke(subscriber: Subscriber, call: Call, payload: Uint8Array | string, now: number): void {
+    const { handler } = subscriber
+    try {
+      const message = new ReceivedMessage(call, payload)
+      const value = this.#context.inContext(() => handler(message))
+      if (isThenable(value)) void this.#await(value, call, subscriber, now)
+      else if (call.isRequest) call.caller.respond(call, value)
+    } catch (error) {
+      this.#onThrown(call, error)
+    }
+  }
+
+  async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber, startedAt: number) {
+    const lane = call.openLane()
+    const cost = this.#attach(call, lane, subscriber)
+    const sample = this.#budget.onStarted(cost, startedAt)
+    try {
+      const value = await promise
+      const bytes = call.isRequest ? call.caller.respond(call, value) : 0
+      subscriber.load?.onResponse(bytes)
+    } catch (error) {
+      this.#onThrown(call, error)
+    }
+    const now = this.#context.environment.now()
+    this.#budget.onFinished(cost, sample, startedAt, now)
+    this.#countRunning(call, -1)
+    subscriber.load?.remove(call)
+    if (subscriber.isClosed && call.detached !== undefined)
+      return this.#holdDetached(call.detached, -call.size)
+    lane.shedding?.onFinished(now - startedAt)
+    this.#countLoad(call, lane, -1)
+    this.#onRoom(lane, true)
+  }
+
+  /** Returns the estimate that the call is charged. */
+  #attach(call: Call, lane: Lane, subscriber: Subscriber): Cost {
+    this.#countRunning(call, 1)
+    this.#countLoad(call, lane, 1)
+    if (subscriber.isClosed) {
+      this.#detach(call, lane)
+      return this.#commonCost
+    }
+    subscriber.load ??= new HandlerLoad()
+    subscriber.load.add(call)
+    return subscriber.load.runningHandlers > MAX_CALLS_AT_COMMON_COST
+      ? subscriber.load.cost
+      : this.#commonCost
+  }
+
+  #countRunning(call: Call, change: 1 | -1): void {
+    call.running += change
+    if (call.running !== (change > 0 ? 1 : 0)) return
+    this.size += change
+    call.setPending(change > 0)
+    if (change > 0) call.id = this.#lastId = nextId(this.#lastId)
+  }
+
+  #countLoad({ size }: Call, lane: Lane, change: 1 | -1): void {
+    lane.count(change, size)
+    lane.origin.count(change, size)
+    lane.origin.heldBytes += change * size
+    this.#context.memory.held.bytes += change * size
+  }
+
+  #detach(call: Call, lane: Lane): void {
+    this.#countLoad(call, lane, -1)
+    this.#onRoom(lane, false)
+    if (call.detached === undefined) {
+      const detached = new DetachedCall(call.frame.topic)
+      call.detached = detached
+      this.#context.environment.whenCollected?.(call, () => this.#abandon(detached))
+    }
+    this.#holdDetached(call.detached, call.size)
+    this.forgetIfUnwanted(call)
+  }
+
+  #holdDetached(detached: DetachedCall, bytes: number): void {
+    this.#context.memory.held.bytes += bytes
+    detached.heldBytes += bytes
+    detached.isDone = detached.heldBytes === 0
+    if (detached.isDone) this.#detached.delete(detached)
+    else this.#detached.add(detached)
+  }
+
+  /** Nothing refers to the call any more, so its memory is free, and its promises can never settle. */
+  #abandon(detached: DetachedCall): void {
+    if (!this.#detached.delete(detached)) return
+    this.#context.memory.held.bytes -= detached.heldBytes
+    this.#abandoned.add(detached.topic)
+  }
+
+  #onThrown(call: Call, error: unknown): void {
+    if (call.isRequest) call.caller.fail(call, 'threw', error)
+    // A handler that stops because its signal has aborted has not failed.
+    if (call.isAborted && error instanceof Error && error.name === 'AbortError') return
+    this.#context.environment.handlerFailed(call.frame.topic, 'threw', error, call.isRequest)
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Decides which requests of a backlog cannot be answered in time.
+ *
+ * A burst is never refused on a prediction: its requests wait until their time is almost over. Only a
+ * backlog that has stood for half of a request's time refuses it on arrival. The estimates end with
+ * their backlog, or a second after the last request that has missed its time.
+ */
+
+/** The share of its time that a request may be predicted to take. The rest absorbs errors. */
+const USABLE_SHARE = 0.85
+/** The time for a response or a refusal to leave this process, and for the caller to read it. */
+const MARGIN = { minMs: 25, share: 0.02, maxShare: 0.25 } as const
+const MIN_INTERVAL = { starts: 8, ms: 100 } as const
+/** After a request has missed its time, slow calls are expected for this long. */
+const OVERLOADED_MS = 1_000
+const AVERAGED_CALLS = 16
+
+export interface Timed {
+  readonly arrivedAt: number
+  /** When its caller gives up, by the clock of this process. Infinity if that is unknown. */
+  readonly deadline: number
+}
+
+/** The last moment at which a request is refused rather than left to time out. */
+export function expiryOf({ arrivedAt, deadline }: Timed): number {
+  if (deadline === Number.POSITIVE_INFINITY) return deadline
+  const timeMs = Math.max(0, deadline - arrivedAt)
+  return deadline - Math.min(MARGIN.maxShare * timeMs, Math.max(MARGIN.minMs, MARGIN.share * timeMs))
+}
+
+export class Shedding {
+  /** No waiting request expires earlier. */
+  expiresAt = Number.POSITIVE_INFINITY
+  readonly #since: number
+  #intervalAt: number
+  #starts = 0
+  /** The time between two starts in the last two intervals. One slow call distorts only one of them. */
+  #lastMsPerStart = 0
+  #msPerStart = 0
+  #calls = 0
+  #handlerMs = 0
+  #deviationMs = 0
+  #missedAt = Number.NEGATIVE_INFINITY
+
+  /** `last` belongs to a backlog of the topic that has ended during an overload. */
+  constructor(now: number, last?: Shedding) {
+    this.#since = this.#intervalAt = now
+    if (!last?.isOverloaded(now)) return
+    this.#calls = last.#calls
+    this.#handlerMs = last.#handlerMs
+    this.#deviationMs = last.#deviationMs
+    this.#missedAt = last.#missedAt
+  }
+
+  isOverloaded(now: number): boolean {
+    return now - this.#missedAt <= OVERLOADED_MS
+  }
+
+  /** Whether a request that arrives behind `waiting` calls has a chance. */
+  admits({ arrivedAt, deadline }: Timed, waiting: number): boolean {
+    const timeMs = deadline - arrivedAt
+    if (this.#msPerStart === 0 || arrivedAt - this.#since < timeMs / 2) return true
+    const handlerMs = Math.max(this.#handlerMs, this.#slowMs(timeMs, arrivedAt))
+    if (waiting * this.#msPerStart + handlerMs <= USABLE_SHARE * timeMs) return true
+    this.onMissed(arrivedAt)
+    return false
+  }
+
+  /**
+   * Whether the first request should make way for the next. Under overload some request fails anyway,
+   * so the one that might finish too late is not worth the risk.
+   */
+  isRisky(request: Timed, now: number): boolean {
+    return now + this.#slowMs(request.deadline - request.arrivedAt, now) >= expiryOf(request)
+  }
+
+  onMissed(now: number): void {
+    this.#missedAt = now
+  }
+
+  onStarted(now: number): void {
+    const elapsedMs = now - this.#intervalAt
+    if (++this.#starts < MIN_INTERVAL.starts || elapsedMs < MIN_INTERVAL.ms) return
+    const msPerStart = elapsedMs / this.#starts
+    this.#msPerStart = Math.min(msPerStart, this.#lastMsPerStart)
+    this.#lastMsPerStart = msPerStart
+    this.#intervalAt = now
+    this.#starts = 0
+  }
+
+  onFinished(elapsedMs: number): void {
+    const weight = 1 / Math.min(AVERAGED_CALLS, ++this.#calls)
+    this.#handlerMs += weight * (elapsedMs - this.#handlerMs)
+    this.#deviationMs += weight * (Math.abs(elapsedMs - this.#handlerMs) - this.#deviationMs)
+  }
+
+  /** The time that a slow call takes, or 0 without an overload. */
+  #slowMs(timeMs: number, now: number): number {
+    if (!this.isOverloaded(now)) return 0
+    return Math.min(this.#handlerMs + 4 * this.#deviationMs, timeMs / 2)
+  }
+}
