@@ -73,7 +73,7 @@ export interface SeedOutcome {
   seed: string
   /** The addresses that the seed was resolved to, as `ip:port` or `[ipv6]:port`. */
   addresses: string[]
-  /** Whether one of them exchanged its state with this member. */
+  /** Whether one of them exchanged its state with this member, or is a listed member that has responded. */
   reached: boolean
   /** Whether one of them is the address of this member. It is not dialled. */
   own: boolean

@@ -74,7 +74,7 @@ export class Joins {
   join(id: number, { seeds, ignoreOldEvents, ticket = 0 }: JoinCommand): void {
     const { outbox } = this.#context
     const oldEvents = this.#oldEvents(ignoreOldEvents)
-    this.#start(ticket, { seeds, oldEvents, done: () => undefined }, (error, outcomes) => {
+    this.#start(ticket, { seeds, oldEvents, countsSeeds: true, done: () => undefined }, (error, outcomes) => {
       // An unconfirmed join may still succeed.
       if (error === undefined || error instanceof JoinUnconfirmed) this.#rejoin.keepSeeds(seeds)
       if (error !== undefined) return outbox.replyError(id, error)

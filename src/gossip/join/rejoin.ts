@@ -12,16 +12,15 @@
 import type { SeedOutcome } from '../../errors/joins.ts'
 import type { RestoredState } from '../../mail/commands.ts'
 import { EventReader } from '../../mail/event-records.ts'
-import type { ResolvedAddress, Self } from '../../mail/mail.ts'
+import type { Self } from '../../mail/mail.ts'
 import type { Connection } from '../../mail/notices.ts'
 import { withJitter } from '../../util/backoff.ts'
 import { BoundedMap, BoundedSet } from '../../util/bounded-map.ts'
-import { isMapped, parseIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
 import type { LeftAddresses } from '../membership/left-addresses.ts'
 import type { OldEvents } from '../streams/exchange.ts'
-import { isActive } from '../table/protocol-rules.ts'
 import { type RememberedMember, rememberedMembers } from '../table/remembered.ts'
+import { withoutLiveMember } from './live-addresses.ts'
 import { RetrySchedule } from './retry-schedule.ts'
 import type { JoinRequest, UndialedSeeds } from './seed-dialer.ts'
 
@@ -137,7 +136,7 @@ export class Rejoin {
     this.#reschedule()
     if (random.next() * (members.aliveCount - 1) >= CLUSTER_ATTEMPTS_PER_ROUND) return undefined
     return this.#attempt(this.#sample(seeds, MAX_RESOLVED_SEEDS), (addresses) =>
-      this.#sample(this.#withoutLiveMember(addresses), MAX_DIALS),
+      this.#sample(withoutLiveMember(members, addresses), MAX_DIALS),
     )
   }
 
@@ -226,30 +225,6 @@ export class Rejoin {
       sample.push(...rest.splice(this.#context.random.below(rest.length), 1))
     return sample
   }
-
-  /** One pass over the table, which creates no string per row. */
-  #withoutLiveMember(addresses: readonly ResolvedAddress[]): ResolvedAddress[] {
-    const { members } = this.#context
-    const byHash = new Map<number, ResolvedAddress>()
-    for (const address of addresses) {
-      const bytes = parseIp(address.ip.split('%')[0])
-      if (bytes !== undefined) byHash.set(hashOf(bytes, address.port), address)
-    }
-    for (let row = 0; row < members.rowCount; row++) {
-      if (members.isUsed(row) && isActive(members.state[row]))
-        byHash.delete(hashOf(members.address(row), members.port[row]))
-    }
-    return [...byHash.values()]
-  }
-}
-
-/** FNV-1a over address and port. After a collision, one address is not dialed. */
-function hashOf(address: Uint8Array, port: number): number {
-  let hash = 0x811c9dc5 ^ port
-  // An IPv4 address has the same hash in 16 bytes as in 4.
-  const start = address.length === 16 && isMapped(address) ? 12 : 0
-  for (let i = start; i < address.length; i++) hash = Math.imul(hash ^ address[i], 0x01000193)
-  return Math.imul(hash ^ (hash >>> 13), 0x5bd1e995) >>> 0
 }
 
 /** Whether this member had peers before its process restarted or an actor crashed. */

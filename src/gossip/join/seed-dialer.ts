@@ -6,6 +6,9 @@
  * so ten dead addresses cost 300 ms instead of a timeout. After the first member was reached, the
  * others get one more second. Then the outcomes are reported, and open dials continue.
  *
+ * From then on, an address at which a live member is listed gets no push/pull, since that member is in
+ * the same cluster. If the application counts the seeds, the ack of a ping shows that it can be reached.
+ *
  * A busy member is dialed again, with backoff. Joins run concurrently; memberlist runs one join and
  * one dial at a time.
  */
@@ -20,20 +23,25 @@ import type { GossipEnvironment } from '../environment.ts'
 import type { OldEventLimit } from '../events/old-events.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Findings, OldEvents, Overload } from '../streams/exchange.ts'
+import type { MemberTable } from '../table/member-table.ts'
 import { ABSENT, type PeerEntry } from '../table/own-entry.ts'
 import { DnsLookups } from './dns-lookups.ts'
 import type { JoinPings } from './join-pings.ts'
+import { withoutLiveMember } from './live-addresses.ts'
 import { type RetryContext, RetrySchedule } from './retry-schedule.ts'
 
 export interface DialerContext extends RetryContext {
   readonly settings: Pick<Settings, 'bindIp' | 'bindPort' | 'tcpTimeout' | 'requireNodeNames'>
   readonly self: LocalNode
+  readonly members: MemberTable
 }
 
 export interface JoinRequest {
   /** Each is `[name/]host[:port]`. */
   seeds: readonly string[]
   oldEvents: OldEvents
+  /** Whether the application gets the outcome of each seed. */
+  countsSeeds?: boolean
   /** The only member that may get this member's state at a seed. Undefined if any member may. */
   expectedName?(seed: string): Uint8Array | undefined
   /** Why an address must not be dialed, or an empty string. */
@@ -81,6 +89,8 @@ interface Dial {
   hasAcked: boolean
   /** The member has reported that it is busy. */
   isBusy: boolean
+  /** A live member is listed at the address. `pinged`: it gets a push/pull after all if no ack comes. */
+  member: 'unknown' | 'live' | 'pinged'
   state: 'queued' | 'open' | 'reached' | 'failed' | 'skipped'
 }
 
@@ -266,12 +276,17 @@ export class SeedDialer {
     if (queued.length === 0) return graceEndsAt
     const open = dials.filter(({ state }) => state === 'open')
     if (open.length >= MAX_OPEN_DIALS) return graceEndsAt
-    const fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now)
+    const fresh = dials.filter((dial) => this.#isFresh(dial))
     if (fresh.length < MAX_FRESH_DIALS && this.#mayDial(join)) {
       const readyAt = Math.min(...queued.map(({ schedule }) => schedule.dueAt))
       return Math.min(graceEndsAt, Math.max(this.#now, readyAt))
     }
     return Math.min(graceEndsAt, ...fresh.map(({ startedAt }) => startedAt + FRESH_DIAL_MS))
+  }
+
+  #isFresh({ state, member, startedAt }: Dial): boolean {
+    const isInFlight = state === 'open' || (state === 'queued' && member === 'pinged')
+    return isInFlight && startedAt + FRESH_DIAL_MS > this.#now
   }
 
   /** Finds the addresses of a seed. */
@@ -302,6 +317,7 @@ export class SeedDialer {
         const foundPort = found.port === 0 || seed.port !== undefined ? port : found.port
         this.#add(join, outcome, { ip: literalOf(found.ip), port: foundPort })
       }
+      this.#findLiveMembers(join)
       this.#advance(join)
     })
   }
@@ -338,6 +354,7 @@ export class SeedDialer {
       expectedName: undefined,
       hasAcked: false,
       isBusy: false,
+      member: 'unknown',
       state: 'queued',
     }
   }
@@ -367,15 +384,16 @@ export class SeedDialer {
   #advance(join: Join): void {
     this.#select(join)
     const dials = [...join.dials.values()]
-    const open = dials.filter(({ state }) => state === 'open')
-    let fresh = open.filter(({ startedAt }) => startedAt + FRESH_DIAL_MS > this.#now).length
-    let room = MAX_OPEN_DIALS - open.length
+    for (const dial of dials) if (isNeedless(join, dial)) dial.state = 'skipped'
+    let fresh = dials.filter((dial) => this.#isFresh(dial)).length
+    let room = MAX_OPEN_DIALS - dials.filter(({ state }) => state === 'open').length
     for (const dial of dials.toSorted((a, b) => a.rank - b.rank)) {
       if (fresh >= MAX_FRESH_DIALS || room <= 0) break
       if (dial.state !== 'queued' || !dial.schedule.isDue || !this.#mayDial(join)) continue
       fresh += 1
       room -= 1
-      this.#dial(join, dial)
+      if (dial.member === 'live') this.#ping(join, dial)
+      else this.#dial(join, dial)
     }
     this.#conclude(join)
   }
@@ -391,6 +409,33 @@ export class SeedDialer {
     if (select === undefined || join.resolving > 0 || queued.length === 0) return
     const selected = new Set(select(queued.map(({ address }) => address)))
     for (const dial of queued) if (!selected.has(dial.address)) dial.state = 'skipped'
+  }
+
+  #findLiveMembers(join: Join): void {
+    if (join.firstReachedAt === Number.POSITIVE_INFINITY) return
+    const dials = [...join.dials.values()].filter(
+      ({ state, member }) => state === 'queued' && member === 'unknown',
+    )
+    if (dials.length === 0) return
+    const unknown = new Set(
+      withoutLiveMember(
+        this.#context.members,
+        dials.map(({ address }) => address),
+      ),
+    )
+    for (const dial of dials) if (!unknown.has(dial.address)) dial.member = 'live'
+  }
+
+  #ping(join: Join, dial: Dial): void {
+    dial.member = 'pinged'
+    dial.startedAt = this.#now
+    dial.schedule.retryAfter(FRESH_DIAL_MS)
+    this.#pings.send(dial.address, () => {
+      if (dial.state !== 'queued') return
+      dial.state = 'reached'
+      for (const outcome of dial.outcomes) outcome.reached = true
+      this.#advance(join)
+    })
   }
 
   #dial(join: Join, dial: Dial): void {
@@ -439,6 +484,7 @@ export class SeedDialer {
     this.#updateEvents()
     for (const outcome of dial.outcomes) outcome.reached = true
     join.request.reached?.(dial.address, peerEntry)
+    this.#findLiveMembers(join)
   }
 
   #fail(join: Join, dial: Dial, error: string, refusal?: Refusal): void {
@@ -480,6 +526,12 @@ export class SeedDialer {
     }
     return { own, unusable }
   }
+}
+
+/** Whether a dial could neither bring new members nor change the result of its join. */
+function isNeedless({ request, isDone }: Join, { state, member, outcomes }: Dial): boolean {
+  if (state !== 'queued' || member === 'unknown') return false
+  return !request.countsSeeds || isDone || outcomes.every(({ reached }) => reached)
 }
 
 function outcomesOf({ outcomes, errors }: Join): SeedOutcome[] {
