@@ -7,16 +7,19 @@ import { EVENT, EventReader, STATUS } from '../mail/event-records.ts'
 import { type MemberRecords, PackedMembers } from '../mail/packed-members.ts'
 import { isEqual } from '../util/bytes.ts'
 import type { Random } from '../util/random.ts'
+import { RowSet } from '../util/row-set.ts'
 import { decodeTags } from '../wire/tags.ts'
 
-/** Up to this many rows, `choose` scans all members instead of sampling. */
-const MAX_SCAN_ROWS = 256
+/** Up to this many live members, `choose` scans them instead of sampling. */
+const MAX_SCANNED_MEMBERS = 256
 
 export class MemberView {
   readonly #records: MemberRecords
   readonly #ownName: Uint8Array
   #ownRow = 0
   #changes = 0
+  /** The rows of live members, from their first use on. */
+  #liveRows: RowSet | undefined
 
   constructor(ownName: Uint8Array, records: MemberRecords = new PackedMembers()) {
     this.#ownName = ownName
@@ -42,6 +45,25 @@ export class MemberView {
     this.#changes += 1
     if (reader.kind === EVENT.memberReap) this.#records.drop(reader.row)
     else this.#records.put(reader)
+    if (reader.kind !== EVENT.memberReap && isLive(reader.status)) this.#liveRows?.add(reader.row)
+    else this.#liveRows?.delete(reader.row)
+  }
+
+  get #live(): RowSet {
+    if (this.#liveRows !== undefined) return this.#liveRows
+    const live = new RowSet()
+    this.each(({ row, status }) => isLive(status) && live.add(row))
+    this.#liveRows = live
+    return live
+  }
+
+  /** Calls `visit` for each member that is alive or leaving, and reads no other record. */
+  eachLive(visit: (record: EventReader) => void): void {
+    const live = this.#live
+    for (let row = live.next(0); row >= 0; row = live.next(row + 1)) {
+      const record = this.#records.at(row)
+      if (record !== undefined) visit(record)
+    }
   }
 
   /** Calls `visit` with the record of each member. */
@@ -73,21 +95,17 @@ export class MemberView {
 
   /** Number of members that are alive or leaving, this node included. */
   get liveCount(): number {
-    let count = 0
-    this.each(({ status }) => {
-      if (isLive(status)) count += 1
-    })
-    return count
+    return this.#live.size
   }
 
   /**
-   * Picks up to `count` distinct eligible members at random. A small cluster is scanned completely.
+   * Picks up to `count` distinct eligible live members at random. A small cluster is scanned completely.
    * In a large one the number of draws is limited, and almost always sufficient.
    */
   choose(count: number, random: Random, isEligible: (record: EventReader) => boolean): EventReader[] {
     const { rows } = this.#records
     const chosen = new Map<number, EventReader>()
-    if (rows <= MAX_SCAN_ROWS) return this.#shuffled(random, isEligible).slice(0, count)
+    if (this.liveCount <= MAX_SCANNED_MEMBERS) return this.#shuffled(random, isEligible).slice(0, count)
     for (let draws = 3 * rows; draws > 0 && chosen.size < count; draws--) {
       const record = this.#records.at(random.below(rows))
       if (record !== undefined && isEligible(record)) chosen.set(record.row, record)
@@ -97,7 +115,7 @@ export class MemberView {
 
   #shuffled(random: Random, isEligible: (record: EventReader) => boolean): EventReader[] {
     const eligible: EventReader[] = []
-    this.each((record) => {
+    this.eachLive((record) => {
       if (!isEligible(record)) return
       const index = random.below(eligible.length + 1)
       eligible.push(eligible[index] ?? record)

@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { ReaderFolding } from '../../src/cluster/events/reader-folding.ts'
 import { MemberSelection } from '../../src/cluster/members/member-selection.ts'
 import { Cluster, EventTooLarge, TagsTooLarge } from '../../src/index.ts'
-import { EventReader } from '../../src/mail/event-records.ts'
+import { EventReader, STATUS } from '../../src/mail/event-records.ts'
+import { PackedMembers } from '../../src/mail/packed-members.ts'
 import { Fifo } from '../../src/util/fifo.ts'
 import { LoneDispatch } from '../helpers/actors/dispatch-alone.ts'
 import { memberRecord } from '../helpers/member-record.ts'
@@ -78,6 +79,23 @@ test('queries at once read the names of the members once, and again after a chan
   alone.advance(60_000)
   const silent = alone.mail.flatMap((mail) => (mail.type === 'query-ended' ? [mail.silent.length] : []))
   assert.deepEqual(silent, [99, ...Array(9).fill(101), 101])
+})
+
+test('a query reads no record of a failed member, also with a filter and after a change', (t) => {
+  const alone = new LoneDispatch()
+  alone.members(
+    { name: 'web' },
+    ...Array.from({ length: 500 }, (_, i) => ({ name: `old-${i}`, status: STATUS.failed })),
+  )
+  alone.ask({}, 1)
+  alone.members({ name: 'new' })
+  const { mock: reads } = t.mock.method(PackedMembers.prototype, 'at')
+  alone.ask({}, 2)
+  alone.ask({ nodes: ['web'] }, 3)
+  alone.ask({ tags: { role: 'web' } }, 4)
+  alone.advance(60_000)
+  assert.equal(alone.mail.filter(({ type }) => type === 'query-ended').length, 4)
+  assert.ok(reads.calls.every(({ result }) => result?.status === STATUS.alive))
 })
 
 test('what is far too large is refused before it is copied to another thread', async (t) => {

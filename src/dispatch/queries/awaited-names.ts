@@ -4,7 +4,7 @@
  * decode and hold a million names.
  */
 import { textOf } from '../../util/bytes.ts'
-import { isLive, type MemberView } from '../member-view.ts'
+import type { MemberView } from '../member-view.ts'
 
 export class AwaitedNames {
   readonly #all: ReadonlySet<string>
@@ -48,9 +48,7 @@ export class LiveNames {
     const { changes } = this.#members
     if (this.#names !== undefined && this.#changes === changes) return this.#names
     const names = new Set<string>()
-    this.#members.each(({ status, name }) => {
-      if (isLive(status)) names.add(textOf(name))
-    })
+    this.#members.eachLive(({ name }) => names.add(textOf(name)))
     this.#names = names
     this.#changes = changes
     return names

@@ -22,7 +22,6 @@ import type { Filter } from '../../wire/messages/query-filters.ts'
 import { encodeNameFilter, encodeTagFilter } from '../../wire/messages/query-filters.ts'
 import { decodeTags } from '../../wire/tags.ts'
 import type { DispatchContext } from '../context.ts'
-import { isLive } from '../member-view.ts'
 import { AwaitedNames, LiveNames } from './awaited-names.ts'
 import { PING_QUERY } from './internal-queries.ts'
 import { resendAt, resendTo } from './query-retries.ts'
@@ -259,14 +258,19 @@ export class OutgoingQueries implements TimedPart {
     const expected = new Set(named)
     // In a large cluster most of the time goes into decoding tags.
     const needsTags = filters.some(({ kind }) => kind === 'tag')
-    this.#context.members.each((member) => {
+    const notLive = new Set(named)
+    this.#context.members.eachLive((member) => {
       const name = textOf(member.name)
+      notLive.delete(name)
       expected.delete(name)
-      if (!isLive(member.status)) {
-        if (named.has(name)) query.gone.add(name)
-      } else if (fits(filters, name, needsTags ? decodeTags(member.meta.slice()) : {}, this.#patterns, true))
+      if (fits(filters, name, needsTags ? decodeTags(member.meta.slice()) : {}, this.#patterns, true))
         expected.add(name)
     })
+    if (notLive.size > 0)
+      this.#context.members.each((member) => {
+        const name = textOf(member.name)
+        if (notLive.has(name) && expected.delete(name)) query.gone.add(name)
+      })
     query.missing = new AwaitedNames(expected)
   }
 

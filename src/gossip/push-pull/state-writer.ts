@@ -3,7 +3,8 @@
  * members that left, recent user events, and the sequence numbers of their senders. See
  * `memberlist.sendLocalState` and Serf's `delegate.LocalState`.
  *
- * A state that is too large for peers is sent in parts, a different one each time.
+ * A state that is too large for peers is sent in parts, a different one each time. So are the members
+ * that departed long ago, which only Serf's part names. An old cluster has thousands of them.
  */
 
 import type { SeenEvent } from '../../mail/event-records.ts'
@@ -30,6 +31,8 @@ const TIME_BYTES = 20
 /** With this many members, a state may be too large. */
 const PINNING_THRESHOLD = 16_384
 const MAX_PINNED_MEMBERS = 64
+/** With more long-departed members than this, a state has only those among this many rows. */
+const MAX_DEPARTED_MEMBERS = 512
 
 export interface WrittenState {
   message: Uint8Array
@@ -44,6 +47,7 @@ export class StateWriter {
   readonly #events: UserEvents
   /** The row with which the next state begins: where the last one ended, if it was a part. */
   #nextPart = 0
+  #nextDeparted = 0
   /** Length of the last state: the next one is about as long. */
   #lastLength = 0
 
@@ -65,12 +69,14 @@ export class StateWriter {
     const { rowCount } = members
     const first = this.#nextPart % Math.max(1, rowCount)
     const pinned = members.size >= PINNING_THRESHOLD ? this.#rowsOfBoth(ip) : []
+    const isPostponed = this.#postponedRows()
     let count = 0
     let timeBytes = 0
     this.#nextPart = 0
     for (let i = -pinned.length; i < rowCount; i++) {
       if (i % MEMBERS_PER_SLICE === MEMBERS_PER_SLICE - 1) yield
       const row = i < 0 ? pinned[i + pinned.length] : (first + i) % rowCount
+      if (i >= 0 && isPostponed?.(row)) continue
       if (!members.isUsed(row) || isKnown?.(row) || (i >= 0 && pinned.includes(row))) continue
       if (body.length + timeBytes > room.members || timeBytes > room.times) {
         this.#nextPart = row
@@ -103,6 +109,16 @@ export class StateWriter {
     message.set(body.view(), head.length)
     counters.set('memberlist.size.local', message.length)
     return { message, userStateLength }
+  }
+
+  /** Selects the long-departed members that wait for a later state. */
+  #postponedRows(): ((row: number) => boolean) | undefined {
+    const { members } = this.#context
+    if (members.countOf(NODE_STATE.forgotten) <= MAX_DEPARTED_MEMBERS) return undefined
+    const first = this.#nextDeparted < members.rowCount ? this.#nextDeparted : 0
+    const end = first + MAX_DEPARTED_MEMBERS
+    this.#nextDeparted = end
+    return (row) => members.state[row] === NODE_STATE.forgotten && (row < first || row >= end)
   }
 
   /**

@@ -16,7 +16,7 @@ import {
 import { Reader } from '../../../../src/wire/msgpack/reader.ts'
 import { Writer } from '../../../../src/wire/msgpack/writer.ts'
 import { textOf, utf8 } from '../../../harness/text.ts'
-import { LoneGossip, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, LoneGossip, VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
 
 const META = 505
 
@@ -90,3 +90,23 @@ for (const { compression, members } of [
     assert.equal(lone.logged.filter((line) => /size that peers accept/.test(line)).length, 1)
   })
 }
+
+test('names a bounded part of the long-departed members in each state, and all of them in turn', () => {
+  const lone = new LoneGossip({ compression: false, pushPullInterval: 0, reconnectInterval: 0 })
+  const departed = Array.from({ length: 2_000 }, (_, i) => `old-${i}.`)
+  for (const name of departed) lone.receive(alive({ name, incarnation: 1 }), dead(name, 1, name))
+  lone.advance(60_000)
+  lone.receive(alive({ name: 'running', incarnation: 1 }))
+  assert.equal(lone.stats().left, departed.length)
+  const named = new Set<string>()
+  for (let stream = 1; stream <= 4; stream++) {
+    lone.gossip.receive({ type: 'stream-accepted', stream, ip: '127.0.0.9', port: 4000 }, lone.now)
+    lone.gossip.receive({ type: 'stream-data', stream, bytes: state(0, 0, new SeededRandom(1)) }, lone.now)
+    lone.advance(0)
+    const text = Buffer.concat(lone.written.get(stream) ?? []).toString('latin1')
+    const names = new Set(text.match(/old-\d+\./g))
+    assert.ok(names.size <= 512 && text.includes('running'), `${names.size} departed members`)
+    for (const name of names) named.add(name)
+  }
+  assert.equal(named.size, departed.length)
+})
