@@ -12,6 +12,8 @@ import type { MemberSelector, WaitOptions } from './members/wait-for.ts'
 export interface MemberSource<Of> {
   /** All members, sorted by name. Returns the same array until a member changes. */
   all(): readonly Of[]
+  /** The same for the members in the status `alive`. Without it, they are found among all. */
+  alive?(): readonly Of[]
   get(name: string): Of | undefined
   count(): number
   until(selector: MemberSelector<Of>, count: number, options?: WaitOptions): Promise<readonly Of[]>
@@ -19,6 +21,8 @@ export interface MemberSource<Of> {
   randomByte(): number
   /** The name of a member that is draining, although its tags may not show it yet. */
   draining?(): string | undefined
+  /** Owners are chosen from more than the ready members. */
+  onOwnersAmong?(scope: 'alive' | 'all'): void
 }
 
 export abstract class ClusterBase<
@@ -44,7 +48,10 @@ export abstract class ClusterBase<
    */
   members(filter: MemberFilter = {}): readonly Of[] {
     const draining = this.#source.draining?.()
-    if (filter?.name === undefined) return this.#selection.select(this.#source.all(), filter, draining)
+    if (filter?.name === undefined) {
+      const alive = filter?.status === 'alive' || filter?.ready === true ? this.#source.alive?.() : undefined
+      return this.#selection.select(alive ?? this.#source.all(), filter, draining)
+    }
     const { name, ...rest } = filter
     const member = this.#source.get(name)
     return this.#selection.select(member === undefined ? [] : [member], rest, draining)
@@ -68,7 +75,7 @@ export abstract class ClusterBase<
    */
   owner(key: string, filter: MemberFilter = {}): Of | undefined {
     if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
-    return ownerOf(key, this.members({ ready: true, ...filter }))
+    return ownerOf(key, this.#candidates(filter))
   }
 
   /**
@@ -79,7 +86,14 @@ export abstract class ClusterBase<
     if (typeof key !== 'string') throw new InvalidArgument('owners: the key must be a string')
     if (!(Number.isInteger(count) && count >= 1) && count !== Number.POSITIVE_INFINITY)
       throw new InvalidArgument('owners: the count must be a positive integer or Infinity')
-    return ownersOf(key, count, this.members({ ready: true, ...filter }))
+    return ownersOf(key, count, this.#candidates(filter))
+  }
+
+  #candidates(given: MemberFilter): readonly Of[] {
+    const filter = { ready: true, ...given }
+    const members = this.members(filter)
+    if (filter.ready !== true) this.#source.onOwnersAmong?.(filter.status === 'alive' ? 'alive' : 'all')
+    return members
   }
 
   /**

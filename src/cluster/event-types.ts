@@ -150,8 +150,8 @@ export interface HandlerFailed {
 }
 
 /**
- * The members that `owner` chooses from have changed, or their tags. The first one after a listener
- * was added may report members that were there before.
+ * The members that `owner` chooses from have changed, or their tags or addresses. The first one after a
+ * listener was added may report members that were there before.
  */
 export interface OwnersChanged {
   readonly type: 'owners-changed'
@@ -159,7 +159,7 @@ export interface OwnersChanged {
   readonly members: readonly Member[]
 }
 
-/** The result of an earlier `subscribers()` call for this topic is outdated. */
+/** The result of an earlier `subscribers()` call for this topic is outdated, or no longer watched. */
 export interface SubscribersChanged {
   readonly type: 'subscribers-changed'
   readonly topic: string

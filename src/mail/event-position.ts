@@ -4,7 +4,7 @@
  */
 
 import { BoundedMap } from '../util/bounded-map.ts'
-import { toLatin } from '../util/bytes.ts'
+import { isEqual, toLatin } from '../util/bytes.ts'
 import { EVENT, EventReader } from './event-records.ts'
 
 /** Beyond this, the least recently active sender is evicted. */
@@ -37,6 +37,7 @@ export class EventPositionTracker {
   readonly #sequences = new BoundedMap<string, SequencePosition>(MAX_SEQUENCES)
   /** A cache: most events belong to the same sequence as the previous one. */
   #last: SequencePosition | undefined
+  #lastName: Uint8Array = new Uint8Array(0)
 
   constructor({ first, next, sequences }: EventPosition) {
     this.#first = first
@@ -64,11 +65,16 @@ export class EventPositionTracker {
   }
 
   /** Records the user event at the reader's position. */
-  add({ lamportTime, senderName, processNumber, seq }: EventReader): void {
+  add({
+    lamportTime,
+    senderName,
+    processNumber,
+    seq,
+  }: Pick<EventReader, 'lamportTime' | 'senderName' | 'processNumber' | 'seq'>): void {
     this.#next = Math.max(this.#next, lamportTime + 1)
     if (seq === 0) return
     const last = this.#last
-    if (last?.processNumber === processNumber && last.next === seq) {
+    if (last?.processNumber === processNumber && last.next === seq && isEqual(senderName, this.#lastName)) {
       last.next += 1
       last.lamportTime = lamportTime
       return
@@ -77,6 +83,7 @@ export class EventPositionTracker {
     const key = `${processNumber} ${source}`
     const next = Math.max(seq + 1, this.#sequences.get(key)?.next ?? 0)
     this.#last = { source, processNumber, next, lamportTime }
+    this.#lastName = new Uint8Array(senderName)
     this.#sequences.set(key, this.#last)
   }
 }

@@ -32,6 +32,14 @@ export interface Member {
   readonly delegate: VersionRange
 }
 
+/** How a member list has changed. */
+export interface MemberChanges {
+  /** The names of the members that have become alive. */
+  joined(): Iterable<string>
+  /** The changed members that are or were failed, with their earlier values if they were. */
+  readonly failures: ReadonlyMap<string, Member | undefined>
+}
+
 export const STATUSES: Record<number, MemberStatus> = {
   [STATUS.alive]: 'alive',
   [STATUS.leaving]: 'leaving',

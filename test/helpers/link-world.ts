@@ -98,6 +98,7 @@ export class LinkWorld {
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
   /** Whether processes that are added from now on know how long they have worked, as real ones do. */
   measuresWork = false
+  alive: readonly Member[] = []
   #members: readonly Member[] = []
 
   constructor(seed = 1) {
@@ -138,9 +139,13 @@ export class LinkWorld {
   list(name: string, status: MemberStatus, changes: Partial<Member> = {}): void {
     const port = [...this.hosts.keys()].indexOf(name)
     const member = { ...memberRecord(name), address: '127.0.0.1', port, status, ...changes }
+    const failed = this.#members.find((one) => one.name === name && one.status === 'failed')
+    const failures = new Map(failed || status === 'failed' ? [[name, failed]] : [])
     this.#members = [...this.#members.filter((one) => one.name !== name), member]
+    this.alive = this.#members.filter((one) => one.status === 'alive')
     for (const { processes } of this.hosts.values())
-      for (const one of processes) one.thread.run(() => one.links.membersChanged(() => []))
+      for (const one of processes)
+        one.thread.run(() => one.links.membersChanged({ joined: () => [], failures }))
   }
 
   /** Connects to a member. Returns undefined if nothing listens. */
@@ -381,7 +386,7 @@ export class LinkProcess {
   }
 
   publish(topic: string, payload?: unknown, name?: string): Promise<void> {
-    return this.links.sender.publish(topic, payload, name ?? this.host.world.members)
+    return this.links.sender.publish(topic, payload, name ?? this.host.world.alive)
   }
 
   request(name: string | undefined, topic: string, payload?: unknown, options?: RequestOptions) {

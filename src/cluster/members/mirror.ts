@@ -3,32 +3,30 @@
  * packed records. An object is created when the application asks for a member, and is cached until
  * the record changes.
  */
-import { EVENT, EventReader } from '../../mail/event-records.ts'
-import { type Member, memberOf } from '../../mail/member.ts'
+import { EVENT, EventReader, STATUS } from '../../mail/event-records.ts'
+import { type Member, type MemberChanges, memberOf } from '../../mail/member.ts'
 import { PackedMembers } from '../../mail/packed-members.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { copy, textOf } from '../../util/bytes.ts'
 import { RowSet } from '../../util/row-set.ts'
-
-/** With more new members than this, sorting all names again is faster than inserting each. */
-const MAX_INSERTED_ROWS = 256
+import { SortedMembers } from './sorted-members.ts'
 
 export class Mirror {
   #records = new PackedMembers()
   /** Objects that were made of records, by row. */
   readonly #members: (Member | undefined)[] = []
-  #sorted: readonly Member[] | undefined
-  /** Rows in the order of the names. An update of a member does not change it. */
-  #order: number[] | undefined
-  /** Rows of new members that `order` lacks. */
-  readonly #newRows: number[] = []
+  readonly #all = new SortedMembers((row) => this.memberAt(row))
+  readonly #alive = new SortedMembers((row) =>
+    this.#records.at(row)?.status === STATUS.alive ? this.memberAt(row) : undefined,
+  )
   readonly #rowOf = new Map<string, number>()
   /** Rows that `rowOf` lacks. Names are decoded on the first lookup by name. */
   readonly #unnamed = new RowSet()
   /** Counts the records that have changed a member. */
   changes = 0
-  /** The rows that have become alive since `takeJoined()` was last called. */
+  /** The rows that have become alive since `takeChanges()` was last called. */
   #joinedRows: number[] = []
+  #failures = new Map<string, Member | undefined>()
   #through = 0
   #isStale = false
   #waiting: { through: number; resolve: () => void }[] = []
@@ -97,11 +95,12 @@ export class Mirror {
     this.#reach(through)
   }
 
-  /** Returns a function that lists the members that have become alive since the last call. */
-  takeJoined(): () => string[] {
-    const rows = this.#joinedRows
+  /** The changes since the last call. */
+  takeChanges(): MemberChanges {
+    const [rows, failures] = [this.#joinedRows, this.#failures]
     this.#joinedRows = []
-    return () => rows.flatMap((row) => this.#nameOf(row) ?? [])
+    this.#failures = new Map()
+    return { joined: () => rows.flatMap((row) => this.#nameOf(row) ?? []), failures }
   }
 
   /** Resolves when the mirror holds all events up to this number. */
@@ -117,38 +116,12 @@ export class Mirror {
 
   /** All members by name, in the order of their UTF-16 units. */
   members(): readonly Member[] {
-    if (this.#sorted === undefined) {
-      this.#order ??= this.#rowsByName()
-      for (const row of this.#newRows.splice(0)) this.#insert(this.#order, row)
-      const members: Member[] = []
-      for (const row of this.#order) {
-        const member = this.memberAt(row)
-        if (member !== undefined) members.push(member)
-      }
-      this.#sorted = Object.freeze(members)
-    }
-    return this.#sorted
+    return this.#all.list
   }
 
-  #insert(order: number[], row: number): void {
-    const name = this.#nameOf(row) ?? ''
-    let low = 0
-    for (let high = order.length; low < high; ) {
-      const middle = (low + high) >> 1
-      if ((this.#nameOf(order[middle]) ?? '') < name) low = middle + 1
-      else high = middle
-    }
-    order.splice(low, 0, row)
-  }
-
-  #rowsByName(): number[] {
-    this.#newRows.length = 0
-    const named: { row: number; name: string }[] = []
-    for (let row = 0; row < this.#members.length; row++) {
-      const member = this.memberAt(row)
-      if (member !== undefined) named.push({ row, name: member.name })
-    }
-    return named.sort((a, b) => (a.name < b.name ? -1 : 1)).map(({ row }) => row)
+  /** The members in the status `alive`, in the same order. Other members cost nothing. */
+  alive(): readonly Member[] {
+    return this.#alive.list
   }
 
   /** The member of this name. The cost does not depend on the number of members. */
@@ -178,33 +151,45 @@ export class Mirror {
 
   #clear(): void {
     this.#isStale = false
+    this.#records.each((row, record) => this.#onOutdated(row, record))
     this.#records = new PackedMembers()
     this.#members.length = 0
     this.#rowOf.clear()
     this.#unnamed.clear()
-    this.#order = undefined
   }
 
   #put(reader: EventReader): void {
     const { row, instance } = reader
     this.#beforeChange(row, reader.kind)
-    this.#sorted = undefined
     this.changes += 1
+    const before = this.#records.at(row)
+    if (before !== undefined) this.#onOutdated(row, before)
     if (reader.kind === EVENT.memberJoin) this.#joinedRows.push(row)
     if (reader.kind === EVENT.memberReap) {
       this.#remove(row)
       return
     }
     // The name changes only when another member takes the row.
-    const isKnown = this.#records.has(row)
-    if (!isKnown || this.#records.at(row)?.instance !== instance) {
-      if (isKnown) this.#remove(row)
+    if (before?.instance !== instance) {
+      this.#remove(row)
       this.#unnamed.add(row)
-      if (this.#newRows.length >= MAX_INSERTED_ROWS) this.#order = undefined
-      else this.#newRows.push(row)
     }
     this.#members[row] = undefined
     this.#records.put(reader)
+    this.#all.onChange(row)
+    if (reader.status === STATUS.alive) this.#alive.onChange(row)
+    else if (reader.status === STATUS.failed) this.#noteFailure(textOf(reader.name), undefined)
+  }
+
+  /** The record of a row is about to be replaced or removed. */
+  #onOutdated(row: number, { status, name }: EventReader): void {
+    this.#all.onChange(row)
+    if (status === STATUS.alive) this.#alive.onChange(row)
+    else if (status === STATUS.failed) this.#noteFailure(textOf(name), this.memberAt(row))
+  }
+
+  #noteFailure(name: string, before: Member | undefined): void {
+    if (!this.#failures.has(name)) this.#failures.set(name, before)
   }
 
   #remove(row: number): void {
@@ -212,7 +197,6 @@ export class Mirror {
     if (name === undefined) return
     if (!this.#unnamed.delete(row) && this.#rowOf.get(name) === row) this.#rowOf.delete(name)
     this.#members[row] = undefined
-    this.#order = undefined
     this.#records.drop(row)
   }
 

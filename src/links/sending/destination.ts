@@ -1,9 +1,11 @@
 /** A member that this process sends to, or whose subscriptions it follows. */
 import type { Member } from '../../mail/member.ts'
+import { SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { supportsLinks } from '../frames/protocol.ts'
+import type { GapMark } from './absences.ts'
 import { Peer, type PeerGroup } from './peer.ts'
 import { Processes } from './processes.ts'
 import type { Request } from './request.ts'
@@ -12,6 +14,8 @@ import type { Request } from './request.ts'
 const HOLD_MS = 1_000
 /** Links that were not used for 5 minutes are closed. */
 const IDLE_TICKS = 600
+/** The ledgers of a failed member are kept for a minute. Then only a `GapMark` remains. */
+const FAILED_TICKS = 120
 
 export class Destination implements PeerGroup {
   readonly name: string
@@ -63,26 +67,43 @@ export class Destination implements PeerGroup {
     return this.#listed?.status === 'failed'
   }
 
-  /** Whether nothing is lost by forgetting it. */
+  /** Whether nothing is lost by forgetting it, except the `gapMark` of a failed member. */
   get isDisposable(): boolean {
     if (this.isHolding || this.#processes.staged !== undefined) return false
-    const isOver = this.member === undefined && !this.hasFailed
-    if (isOver) return this.#idleTicks > IDLE_TICKS || !this.peers.some((peer) => peer.hasLink)
+    if (this.hasFailed) return this.#idleTicks > FAILED_TICKS
+    if (this.member === undefined)
+      return this.#idleTicks > IDLE_TICKS || !this.peers.some((peer) => peer.hasLink)
     // Without a link, a peer could not have told of a subscription to a skipped topic.
     const isDone = ({ isGone, isOpen, ledger }: Peer) =>
       isGone || (ledger.isConfirmed && !ledger.hasUnsent && (ledger.skipped.isEmpty || isOpen))
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
   }
 
+  get gapMark(): GapMark {
+    const { peers } = this
+    return {
+      // No link can show any more that a skipped topic had no subscription.
+      hasGap: peers.some(({ ledger }) => !ledger.isConfirmed || !ledger.skipped.isEmpty),
+      processId: peers.find(({ receiverId }) => receiverId === SOLE_PROCESS)?.processId ?? SOLE_PROCESS,
+      lostAt: Math.max(...peers.filter(({ isGone }) => !isGone).map(({ ledger }) => ledger.lastLossAt)),
+    }
+  }
+
+  /** The member is no longer failed, and has missed messages. */
+  onReturned({ processId }: GapMark): void {
+    this.#idleTicks = 0
+    this.#hasFreshMessage = true
+    for (const peer of this.peers) {
+      if (peer.processId === SOLE_PROCESS) peer.processId = processId
+      peer.ledger.miss()
+      peer.advance()
+    }
+  }
+
   /** Adds the promises of long queues to `waits`. */
   publish(message: Outgoing, waits: Promise<void>[]): void {
     this.#idleTicks = 0
     this.#hasFreshMessage = true
-    if (this.member === undefined && message.isBroadcast) {
-      // The member may be alive behind a partition.
-      if (this.hasFailed) for (const { ledger } of this.peers) ledger.miss()
-      return
-    }
     if (this.member === undefined) this.#hold()
     this.#processes.publish(message, waits)
   }
@@ -102,8 +123,7 @@ export class Destination implements PeerGroup {
 
   reportLoss(): void {
     for (const peer of this.peers) {
-      if (this.member === undefined) peer.ledger.miss()
-      else peer.ledger.lose()
+      peer.ledger.lose()
       peer.advance()
     }
   }
@@ -124,6 +144,7 @@ export class Destination implements PeerGroup {
     if (this.member !== undefined || before === undefined) this.#holdEndsAt = undefined
     if (this.member === undefined) this.watchedSince = undefined
     const hasFailed = listed === undefined || listed.status === 'failed'
+    if (this.hasFailed) this.#idleTicks = 0
     const hasMoved =
       before !== undefined && (before.address !== listed?.address || before.port !== listed.port)
     if (hasFailed || hasMoved) this.#disconnect(hasFailed ? 'the member has failed' : 'the member has moved')
@@ -141,8 +162,8 @@ export class Destination implements PeerGroup {
   mayLackSince(time: number): boolean {
     return this.peers.some((peer) =>
       peer.mayReceive
-        ? !peer.isSettled || peer.ledger.hasLostSince(time)
-        : this.hasFailed && !peer.isGone && peer.ledger.hasLostSince(time),
+        ? !peer.isSettled || peer.ledger.lastLossAt >= time
+        : this.hasFailed && !peer.isGone && peer.ledger.lastLossAt >= time,
     )
   }
 

@@ -80,9 +80,9 @@ export class Ledger {
     return this.hasUnsent || this.#hasMissed || this.#owesGoodbye || this.#isOpening || !this.skipped.isEmpty
   }
 
-  /** Whether a message was lost at that time or later. Missed messages count once their process is back. */
-  hasLostSince(time: number): boolean {
-    return Math.max(this.#lostAt, this.#reportedAt) >= time
+  /** When a message was last lost, or its loss reported. Missed messages count once their process is back. */
+  get lastLossAt(): number {
+    return Math.max(this.#lostAt, this.#reportedAt)
   }
 
   /** A full queue loses the message. */

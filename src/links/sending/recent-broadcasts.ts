@@ -3,6 +3,7 @@
  * lists it, and must learn that it has missed those messages.
  */
 import type { Member } from '../../mail/member.ts'
+import { type Audience, EVERYONE } from './audience.ts'
 import { ANY_TOPIC } from './skipped-topics.ts'
 
 /** Two push/pulls, by which even a member that has missed all gossip lists the newcomer. */
@@ -11,14 +12,9 @@ const MAX_AGE_MS = 60_000
 const MAX_TOPICS = 1_024
 const MAX_FILTERS_PER_TOPIC = 8
 
-/** Whether the filter of a broadcast selects a member. */
-export type Selects = (name: string) => boolean
-
 interface Broadcast {
   at: number
-  /** The same list means the same receivers. */
-  to: readonly Member[]
-  selects: Selects | undefined
+  audience: Audience
 }
 
 export class RecentBroadcasts {
@@ -29,24 +25,25 @@ export class RecentBroadcasts {
     return this.#byTopic.size === 0
   }
 
-  add(topic: string, at: number, to: readonly Member[], selects: Selects | undefined): void {
+  add(topic: string, at: number, audience: Audience): void {
     const known = this.#byTopic.get(topic)
-    const newest = known?.[0]
-    if (newest?.to === to && (selects === undefined) === (newest.selects === undefined)) newest.at = at
+    if (known?.[0].audience.key === audience.key) known[0].at = at
     else if (known === undefined && this.#byTopic.size >= MAX_TOPICS && topic !== ANY_TOPIC)
-      this.add(ANY_TOPIC, at, to, selects)
-    else if (known === undefined || selects === undefined) this.#byTopic.set(topic, [{ at, to, selects }])
-    else if (known.unshift({ at, to, selects }) > MAX_FILTERS_PER_TOPIC) {
-      known.pop()
-      known[known.length - 1].selects = undefined
+      this.add(ANY_TOPIC, at, audience)
+    else if (known === undefined || audience === EVERYONE) this.#byTopic.set(topic, [{ at, audience }])
+    else {
+      const broadcasts = [{ at, audience }, ...known.filter((one) => one.audience.key !== audience.key)]
+      if (broadcasts.splice(MAX_FILTERS_PER_TOPIC).length > 0)
+        broadcasts[MAX_FILTERS_PER_TOPIC - 1].audience = EVERYONE
+      this.#byTopic.set(topic, broadcasts)
     }
   }
 
   /** When a member would last have received each topic, if that was after `since`. */
-  missedBy(name: string, since: number): Map<string, number> {
+  missedBy(member: Member, since: number): Map<string, number> {
     const missed = new Map<string, number>()
     for (const [topic, broadcasts] of this.#byTopic) {
-      const last = broadcasts.find(({ at, selects }) => at >= since && selects?.(name) !== false)
+      const last = broadcasts.find(({ at, audience }) => at >= since && audience.includes(member))
       if (last !== undefined) missed.set(topic, last.at)
     }
     return missed

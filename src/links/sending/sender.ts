@@ -2,7 +2,7 @@
 
 import { InvalidArgument } from '../../errors/errors.ts'
 import { RequestFailed } from '../../errors/links.ts'
-import type { Member } from '../../mail/member.ts'
+import type { Member, MemberChanges } from '../../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
 import { IdMap, nextId } from '../../util/id-map.ts'
 import type { Dialer } from '../connection/dialer.ts'
@@ -12,9 +12,11 @@ import { allocatorFor } from '../frames/frame-memory.ts'
 import { encodeHeaders } from '../frames/headers.ts'
 import { checkTopic, encodeChecked, FRAME, supportsLinks } from '../frames/protocol.ts'
 import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from '../types.ts'
+import { Absences } from './absences.ts'
+import { type Audience, EVERYONE } from './audience.ts'
 import { Destination } from './destination.ts'
 import type { Peer } from './peer.ts'
-import { RecentBroadcasts, type Selects } from './recent-broadcasts.ts'
+import { RecentBroadcasts } from './recent-broadcasts.ts'
 import { Request } from './request.ts'
 
 const DEFAULT_TIMEOUT_MS = 5_000
@@ -28,8 +30,8 @@ export interface PublishDetails {
   /** With the name of a member: the only process that gets the message. */
   readonly process?: number | undefined
   readonly headers?: MessageHeaders | undefined
-  /** The filter that has selected the members. */
-  readonly selects?: Selects | undefined
+  /** The filter that has selected the members. Default: none. */
+  readonly audience?: Audience | undefined
 }
 
 export class Sender {
@@ -45,6 +47,7 @@ export class Sender {
   /** The destinations of the member lists that were published to. */
   #routes = new WeakMap<readonly Member[], readonly Destination[]>()
   readonly #recent = new RecentBroadcasts()
+  readonly #absences = new Absences()
   #lastId = 0
   /** What was published since `publish()` has last yielded. */
   #messages = 0
@@ -71,7 +74,7 @@ export class Sender {
   }
 
   /**
-   * `to`: the members that get the message if they subscribe. Or the name of one member, which gets
+   * `to`: the live members that get the message if they subscribe. Or the name of one member, which gets
    * it without waiting for its subscription to propagate.
    */
   publish(
@@ -87,7 +90,11 @@ export class Sender {
     const processId = checkProcess('publish', details?.process)
     const headers = encodeHeaders('publish', details?.headers)
     const message = new Outgoing(frame, topic, { isBroadcast, process: processId, headers })
-    if (isBroadcast) this.#recent.add(topic, environment.now(), to, details?.selects)
+    if (isBroadcast) {
+      const audience = details?.audience ?? EVERYONE
+      this.#recent.add(topic, environment.now(), audience)
+      this.#absences.onBroadcast(audience)
+    }
     const waits: Promise<void>[] = []
     counters.add('links.messages.published')
     this.hasPublished = true
@@ -147,27 +154,37 @@ export class Sender {
 
   /** Whether a subscriber may lack a message that was open at that time or later. */
   mayLackSince(time: number): boolean {
+    if (this.#absences.hasLostSince(time)) return true
     return [...this.#destinations.values()].some((destination) => destination.mayLackSince(time))
   }
 
   /** Tells all processes that messages of this member may be missing. */
-  reportLoss(members: readonly Member[]): void {
-    for (const destination of this.#routeTo(members)) destination.reportLoss()
+  reportLoss(alive: readonly Member[]): void {
+    this.#absences.onBroadcast(EVERYONE)
+    for (const destination of this.#routeTo(alive)) destination.reportLoss()
   }
 
-  /** `joined` returns the names of the members that have become alive. */
-  membersChanged(joined: () => Iterable<string>): void {
+  membersChanged({ joined, failures }: MemberChanges): void {
     const { environment } = this.#context
     if (!this.#recent.isEmpty) this.#recent.expire(environment.now())
-    // A member that returns after a failure has been told of its gap already.
-    const newcomers = this.#recent.isEmpty
-      ? []
-      : [...joined()].filter((name) => !this.#destinations.get(name)?.hasFailed)
+    const newcomers = new Set(this.#recent.isEmpty ? [] : joined())
+    // The ledgers of a member that returns after a short failure show what it lacks.
+    for (const name of newcomers) if (this.#destinations.get(name)?.hasFailed) newcomers.delete(name)
     for (const destination of this.#destinations.values()) destination.update()
+    for (const [name, before] of failures) {
+      const mark = before !== undefined && supportsLinks(before) ? this.#absences.end(before) : undefined
+      const member = environment.member(name)
+      if (member === undefined || !supportsLinks(member)) continue
+      if (member.status === 'failed') this.#absences.begin(name, mark)
+      else if (mark?.hasGap) {
+        this.destination(name).onReturned(mark)
+        newcomers.delete(name)
+      }
+    }
     for (const name of newcomers) {
       const member = environment.member(name)
       if (member?.status !== 'alive' || !supportsLinks(member) || name === environment.nodeName) continue
-      const missed = this.#recent.missedBy(name, environment.joinedAt())
+      const missed = this.#recent.missedBy(member, environment.joinedAt())
       if (missed.size > 0) this.destination(name).onMissed(missed)
     }
   }
@@ -196,6 +213,7 @@ export class Sender {
     for (const [name, destination] of this.#destinations) {
       destination.tick()
       if (awaited.has(name) || !destination.isDisposable) continue
+      if (destination.hasFailed) this.#absences.keep(name, destination.gapMark)
       destination.close('the link was idle')
       this.#destinations.delete(name)
       this.#routes = new WeakMap()
@@ -215,12 +233,7 @@ export class Sender {
   #routeTo(members: readonly Member[]): readonly Destination[] {
     let route = this.#routes.get(members)
     if (route === undefined) {
-      // A failed member may be alive behind a partition, and is told of its gap when it returns.
-      route = members
-        .filter(
-          (member) => supportsLinks(member) && (member.status === 'alive' || member.status === 'failed'),
-        )
-        .map(({ name }) => this.destination(name))
+      route = members.filter(supportsLinks).map(({ name }) => this.destination(name))
       this.#routes.set(members, route)
     }
     return route

@@ -1,6 +1,5 @@
 /** `subscribers()`: which processes subscribe to a topic, and when that changes. */
 import type { Member } from '../../mail/member.ts'
-import { BoundedMap } from '../../util/bounded-map.ts'
 import type { LinkContext } from '../context.ts'
 import { checkTopic, supportsLinks } from '../frames/protocol.ts'
 import type { Subscriber, Subscribers } from '../types.ts'
@@ -8,8 +7,10 @@ import type { Destination } from './destination.ts'
 
 /** How long calls wait for the topics of a member, from the first call that has needed them. */
 const TOPICS_TIMEOUT_MS = 2_000
-/** Beyond these limits, changes are no longer reported for the topic or filter that was asked for first. */
+/** Beyond these limits, the topic or filter that was asked for first is evicted, and reported as changed. */
 const MAX_WATCHED = { topics: 10_000, filtersPerTopic: 16 } as const
+/** This many evicted topics are reported at once, or forgotten if there is no listener. */
+const MAX_EVICTED_TOPICS = 100_000
 /** While there is a listener, idle links are checked every 10 s, since a dead one would report nothing. */
 const REFRESH_TICKS = 20
 
@@ -17,13 +18,14 @@ const REFRESH_TICKS = 20
 export interface MemberQuery {
   /** The same for equal filters. */
   readonly key: string
+  /** Only live ones. */
   members(): readonly Member[]
 }
 
 interface Watch {
   readonly query: MemberQuery
-  /** The result that the application has last been given or told of. */
-  signature: string
+  /** The result that the application has last been given or told of. Undefined if an event is due. */
+  signature: string | undefined
 }
 
 interface PendingCall {
@@ -43,10 +45,16 @@ export interface TopicSources {
 export class SubscriberLists {
   readonly #context: LinkContext
   readonly #sources: TopicSources
-  readonly #watches = new BoundedMap<string, Map<string, Watch>>(MAX_WATCHED.topics)
+  readonly #watches = new Map<string, Map<string, Watch>>()
+  /**
+   * Their event waits for the next change or refresh. An immediate one would make a listener that
+   * calls `subscribers()` again evict topics in an endless loop.
+   */
+  readonly #evicted = new Set<string>()
   readonly #pending = new Set<PendingCall>()
   #changed: Set<string> | 'all' | undefined
   #ticks = 0
+  #hadListener = false
 
   constructor(context: LinkContext, sources: TopicSources) {
     this.#context = context
@@ -64,8 +72,9 @@ export class SubscriberLists {
 
   /** Without a topic, the result may have changed for any. */
   onChange(topic?: string): void {
-    if (this.#pending.size === 0 && !(topic === undefined ? this.#watches.size : this.#watches.has(topic)))
-      return
+    const isWatched =
+      topic === undefined ? this.#watches.size > 0 : this.#watches.has(topic) || this.#evicted.has(topic)
+    if (this.#pending.size === 0 && !isWatched) return
     if (this.#changed === undefined) this.#context.environment.defer(() => this.#reportChanges())
     this.#changed ??= new Set()
     if (topic === undefined) this.#changed = 'all'
@@ -77,13 +86,19 @@ export class SubscriberLists {
   }
 
   tick(): void {
-    if (++this.#ticks % REFRESH_TICKS === 0) this.onChange()
+    if (this.#watches.size === 0) return
+    // A listener can be added at any time, also after the idle links have closed.
+    this.#context.keepTicking()
+    const hasListener = this.#context.environment.hasSubscribersListener()
+    if (hasListener && (++this.#ticks % REFRESH_TICKS === 0 || !this.#hadListener)) this.onChange()
+    this.#hadListener = hasListener
   }
 
   close(error: Error): void {
     for (const { reject } of this.#pending) reject(error)
     this.#pending.clear()
     this.#watches.clear()
+    this.#evicted.clear()
   }
 
   #settle({ topic, query, deadline, resolve }: PendingCall): boolean {
@@ -94,24 +109,44 @@ export class SubscriberLists {
       return false
     }
     const result = this.#resultOf(topic, destinations)
-    const watches = this.#watches.get(topic) ?? new BoundedMap<string, Watch>(MAX_WATCHED.filtersPerTopic)
-    // A change that is not reported yet stays due, since other callers may rely on the event.
-    watches.set(query.key, watches.get(query.key) ?? { query, signature: signatureOf(result) })
-    this.#watches.set(topic, watches)
+    this.#remember(topic, query, signatureOf(result))
     resolve(result)
     return true
   }
 
+  #remember(topic: string, query: MemberQuery, signature: string): void {
+    const watches = this.#watches.get(topic) ?? new Map<string, Watch>()
+    const known = watches.get(query.key)
+    // Other callers rely on the event for the earlier result, even if that returns before the report.
+    const isDue =
+      known !== undefined &&
+      known.signature !== signature &&
+      this.#context.environment.hasSubscribersListener()
+    const watch = { query, signature: isDue ? undefined : signature }
+    if (setNewest(watches, query.key, watch, MAX_WATCHED.filtersPerTopic) !== undefined)
+      this.#evicted.add(topic)
+    const evicted = setNewest(this.#watches, topic, watches, MAX_WATCHED.topics)
+    if (evicted !== undefined) this.#evicted.add(evicted)
+    if (isDue) this.onChange(topic)
+    if (this.#evicted.size >= MAX_EVICTED_TOPICS) this.onChange()
+    this.#context.keepTicking()
+  }
+
   #reportChanges(): void {
     const { environment } = this.#context
-    const changed = this.#changed === 'all' ? this.#watches.keys() : (this.#changed ?? [])
-    const topics = [...changed]
+    const changed = this.#changed
     this.#changed = undefined
     this.settleCalls()
-    if (!environment.hasSubscribersListener()) return
+    if (!environment.hasSubscribersListener()) {
+      if (this.#evicted.size >= MAX_EVICTED_TOPICS) this.#evicted.clear()
+      return
+    }
+    const topics = [
+      ...(changed === 'all' ? new Set([...this.#watches.keys(), ...this.#evicted]) : (changed ?? [])),
+    ]
     const selected = new Map<string, Destination[]>()
     const reported = topics.filter((topic) => {
-      let hasChanged = false
+      let hasChanged = this.#evicted.delete(topic)
       for (const [key, watch] of this.#watches.get(topic) ?? []) {
         const destinations = selected.get(key) ?? this.#watch(watch.query)
         const signature = signatureOf(this.#resultOf(topic, destinations))
@@ -125,7 +160,7 @@ export class SubscriberLists {
   }
 
   #watch(query: MemberQuery): Destination[] {
-    const members = query.members().filter((member) => member.status === 'alive' && supportsLinks(member))
+    const members = query.members().filter(supportsLinks)
     const destinations = members.map(({ name }) => this.#sources.destination(name))
     for (const destination of destinations) if (!destination.isLocal) destination.watch()
     return destinations
@@ -153,6 +188,20 @@ export class SubscriberLists {
     const result = Object.assign([...reachable, ...others], { unreachable })
     return Object.defineProperty(result, 'unreachable', { enumerable: false })
   }
+}
+
+/** Returns the oldest key, if that had to be removed. */
+function setNewest<Value>(
+  map: Map<string, Value>,
+  key: string,
+  value: Value,
+  limit: number,
+): string | undefined {
+  map.delete(key)
+  if (map.set(key, value).size <= limit) return undefined
+  const [oldest] = map.keys()
+  map.delete(oldest)
+  return oldest
 }
 
 /** The time until which topics are worth waiting for. */

@@ -418,7 +418,7 @@ test('drops a killed host process as soon as its successor reports the crash', a
   killed.kill()
   await world.run(800)
   host.start()
-  successor.links.sender.reportLoss(world.members)
+  successor.links.sender.reportLoss(world.alive)
   await world.run(100)
   const { listedPeers } = a.links.sender.destination('b')
   assert.deepEqual(

@@ -11,10 +11,10 @@ export interface PlantedBug extends Bug {
 
 const MESSAGING = 'src/cluster/messaging.ts'
 const LIFECYCLE = 'src/cluster/lifecycle.ts'
-const PUBLISH = 'return sender.publish(topic, payload, to, { process: processId, headers, selects })'
+const PUBLISH = 'return sender.publish(topic, payload, to, { process: processId, headers, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
 const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending())', 'done'] as const
-const MEMBERS_CHANGED = 'this.links.membersChanged(this.mirror.takeJoined())'
+const MEMBERS_CHANGED = 'this.links.membersChanged(this.mirror.takeChanges())'
 
 /** `wrong` takes the place of every 20th call. */
 const everyTwentieth = (wrong: string): Bug['changes'] => [
