@@ -43,6 +43,8 @@ export interface WorldOptions {
    * memory. Default: all.
    */
   keep?(transition: Transition, observer: SimulatedNode): boolean
+  /** Whether member tables are checked after each turn, unless `handling` is `share`. Default true. */
+  checksTables?: boolean
   /** Wraps the gossip actor of a node, to plant a bug. */
   tamper?(actor: Actor<ToGossip>, node: SimulatedNode): Actor<ToGossip>
 }
@@ -71,6 +73,7 @@ export class World {
   readonly faults: SeededRandom
   #hash = 0x811c9dc5
   #starts = 0
+  #added = 0
 
   constructor(options: WorldOptions) {
     this.#options = options
@@ -102,7 +105,7 @@ export class World {
 
   /** Creates a node without starting it. */
   add(options: ClusterOptions = {}): SimulatedNode {
-    const number = this.nodes.length + 1
+    const number = ++this.#added
     const name = options.nodeName ?? `n${number}`
     const ip = ipOf(number)
     const settings = checkOptions(
@@ -119,7 +122,8 @@ export class World {
       rowsKnownTo: (table, peer) => this.#rowsKnownTo(table, peer),
       onTransition: (transition) => this.#onTransition(node, transition),
       onTurn: (turned) => {
-        if (this.#options.handling !== 'share') this.checks.onTurn(turned)
+        if (this.#options.handling !== 'share' && this.#options.checksTables !== false)
+          this.checks.onTurn(turned)
       },
       resolve: (host) => this.#resolve(host),
       tamper: (actor, tampered) => this.#options.tamper?.(actor, tampered) ?? actor,
@@ -127,6 +131,12 @@ export class World {
     this.nodes.push(node)
     this.network.attach(node)
     return node
+  }
+
+  /** Frees the memory of a node that will not run again. */
+  forget(node: SimulatedNode): void {
+    this.nodes.splice(this.nodes.indexOf(node), 1)
+    this.network.detach(node)
   }
 
   /** Starts a node again after a kill. The new process has the same name and address. */
@@ -140,7 +150,7 @@ export class World {
     }
     // A `Cluster` brings its own ID.
     if (node.facade === undefined) node.settings = { ...node.settings, processId: idOf(++this.#starts) }
-    this.checks.onStart(node)
+    if (this.#options.checksTables !== false) this.checks.onStart(node)
     node.start()
   }
 

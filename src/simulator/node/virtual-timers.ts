@@ -110,6 +110,8 @@ export class VirtualTimers {
     this.#running.set(timer.number, timer)
     this.#schedule.at(this.#schedule.now + after, () => {
       if (timer.turn !== turn) return
+      // The timer would keep a killed process in memory.
+      if (thread.isOver) this.#running.delete(timer.number)
       thread.run(() => {
         // The timer may have been stopped while the thread was held.
         if (timer.turn !== turn) return

@@ -45,6 +45,8 @@ export interface SimulationOptions {
   weather?: Optional<Weather> | undefined
   /** The time that `Date` shows at the start. Default: the first of January 2026, UTC. */
   startAt?: Date | number | undefined
+  /** @internal For benchmarks: no checks, whose cost grows with the members, and no `isOneView`. */
+  isLight?: boolean | undefined
 }
 
 const DEFAULT_START = Date.UTC(2026, 0, 1)
@@ -75,7 +77,7 @@ export async function simulate(options: SimulationOptions = {}): Promise<Simulat
   running = simulation
   try {
     await simulation.start(nodes)
-    if (options.pool !== 'apart') await simulation.until(() => simulation.isOneView)
+    if (options.pool !== 'apart' && !options.isLight) await simulation.until(() => simulation.isOneView)
     return simulation
   } catch (error) {
     await simulation.end()
@@ -118,6 +120,7 @@ export class Simulation {
     this.#world = new World({
       seed,
       weather: weatherOf(weather),
+      ...(options.isLight && { handling: 'pass', applications: 'light', checksTables: false }),
       keep: (transition) => {
         this.#timeline.seen(transition)
         return false
@@ -215,6 +218,13 @@ export class Simulation {
     await this.#pass(this.now + millisecondsOf(limit), () => isSettled)
     if (isSettled) return promise
     throw this.#timeout('settled', limit)
+  }
+
+  /** @internal Kills a process for good, and frees its memory. */
+  forget(process: SimulatedProcess): void {
+    process.kill()
+    this.#processes = this.#processes.filter((other) => other !== process)
+    this.#world.forget(nodeOf(process))
   }
 
   /** Partitions the network into groups of processes. Processes in no group form another one. */

@@ -1,0 +1,100 @@
+/** Whether an old cluster costs more than a fresh one. Each trial has a process of its own. */
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import { formatNumber, median } from '../../test/harness/report/statistics.ts'
+import type { Costs } from '../ageing/failed-members.ts'
+import type { JoinCost } from '../ageing/many-seeds.ts'
+import { BATCH, type Checkpoint, MEMBERS, OLD_MEMBERS } from '../ageing/replacements.ts'
+
+const SIZES = {
+  full: { replacements: 10_000, failed: 3_000, idleMs: 60_000, seeds: 1_000 },
+  quick: { replacements: 40, failed: 300, idleMs: 1_000, seeds: 50 },
+} as const
+const MAX_RATIO = { cpu: 1.5, heap: 1.1 } as const
+const MAX_EXCHANGES = 10
+const MEGABYTE = 1_000_000
+
+async function trial<Line>(context: Context, ...args: (string | number)[]): Promise<Line[]> {
+  context.log(`ageing: ${args.join(' ')}`)
+  const program = join(import.meta.dirname, '..', 'ageing', 'program.js')
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    '--expose-gc',
+    program,
+    ...args.map(String),
+  ])
+  return stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+}
+
+function ratioAim(what: string, ratio: number, most: number) {
+  return aim(`${what}: at most ${most} times`, `${formatNumber(ratio)} times`, ratio <= most)
+}
+
+async function run(context: Context): Promise<Result> {
+  const { replacements, failed, idleMs, seeds } = SIZES[context.size]
+  const [{ fresh, aged }] = await trial<{ fresh: Costs; aged: Costs }>(context, 'failed', failed, idleMs)
+  const [joined] = await trial<JoinCost>(context, 'seeds', seeds)
+  const checkpoints = await trial<Checkpoint>(context, 'replacements', replacements)
+  const growth = (what: keyof Checkpoint, from: number) =>
+    median(checkpoints.slice(-3).map((one) => one[what])) /
+    median(checkpoints.slice(from, from + 3).map((one) => one[what]))
+  const withFailed = `with ${formatNumber(failed)} failed members`
+  return {
+    name: 'ageing',
+    title: 'Old clusters',
+    method: `In virtual time, ${MEMBERS} members publish and have presence entries. ${OLD_MEMBERS} stay, and ${BATCH.members} of the others are replaced under new names every ${BATCH.intervalMs} ms, a third of them by a kill. Departed members are reaped after half of the run. The calls are measured on real sockets.`,
+    tables: [
+      {
+        title: 'An ageing cluster',
+        rows: checkpoints.map((one) => ({
+          replacements: one.replacements,
+          'departed members listed': one.departed,
+          'µs for a message to all': one.usPerMessage,
+          'ms for a replacement': one.replacements === 0 ? '' : one.msPerReplacement,
+          'heap, MB': one.heapBytes / MEGABYTE,
+        })),
+        note: 'CPU time and heap are those of all members and the simulator together.',
+      },
+      {
+        title: 'CPU time with failed members',
+        rows: Object.keys(fresh).map((operation) => ({
+          operation,
+          'µs, fresh': fresh[operation],
+          [`µs ${withFailed}`]: aged[operation],
+        })),
+        note: "Both members run in one process, with `threads: 'none'`. Calls are the least of ten rounds.",
+      },
+      {
+        title: 'A join with a DNS name for all members',
+        rows: [{ members: seeds, 'state exchanges': joined.exchanges, MB: joined.bytes / MEGABYTE }],
+        note: 'Simulated, with compression and without tags.',
+      },
+    ],
+    plots: [],
+    aims: [
+      ratioAim(
+        'CPU time of a message at the end, against the start',
+        growth('usPerMessage', 0),
+        MAX_RATIO.cpu,
+      ),
+      ratioAim(
+        'CPU time of a replacement at the end, against the start',
+        growth('msPerReplacement', 1),
+        MAX_RATIO.cpu,
+      ),
+      ratioAim('heap at the end, against the first reaping', growth('heapBytes', 5), MAX_RATIO.heap),
+      ratioAim(`publish() ${withFailed}`, aged['publish()'] / fresh['publish()'], MAX_RATIO.cpu),
+      aim(
+        `a join with ${formatNumber(seeds)} addresses: at most ${MAX_EXCHANGES} exchanges`,
+        String(joined.exchanges),
+        joined.exchanges <= MAX_EXCHANGES,
+      ),
+    ],
+  }
+}
+
+export const ageing: Section = { name: 'ageing', run }
