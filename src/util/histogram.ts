@@ -13,6 +13,11 @@ const MAX_OCTAVE = 20
 const OFFSET = -MIN_OCTAVE * BUCKETS_PER_OCTAVE
 const OVERFLOW_BUCKET = (MAX_OCTAVE - MIN_OCTAVE) * BUCKETS_PER_OCTAVE + 1
 
+const MAX_UINT32 = 2 ** 32 - 1
+
+/** Buckets take 32 bits until one is full. Older processes of a share accept only those. */
+type Counts = Uint32Array | Float64Array
+
 /** A snapshot of a histogram. Survives structured clone. */
 export interface HistogramState {
   count: number
@@ -21,7 +26,7 @@ export interface HistogramState {
   min: number
   max: number
   /** By bucket. */
-  counts: Uint32Array
+  counts: Counts
 }
 
 /** The upper bound of a bucket. The last bucket is unbounded. */
@@ -30,11 +35,15 @@ export function bucketBound(bucket: number): number {
 }
 
 export class Histogram {
-  readonly #counts = new Uint32Array(OVERFLOW_BUCKET + 1)
+  #counts: Counts
   #count = 0
   #sum = 0
   #min = 0
   #max = 0
+
+  constructor(counts: Counts = new Uint32Array(OVERFLOW_BUCKET + 1)) {
+    this.#counts = counts
+  }
 
   get count(): number {
     return this.#count
@@ -48,7 +57,9 @@ export class Histogram {
     this.#count += 1
     this.#sum += kept
     const bucket = kept === 0 ? 0 : Math.ceil(Math.log2(kept) * BUCKETS_PER_OCTAVE) + OFFSET
-    this.#counts[Math.min(OVERFLOW_BUCKET, Math.max(0, bucket))] += 1
+    const at = Math.min(OVERFLOW_BUCKET, Math.max(0, bucket))
+    if (this.#counts[at] === MAX_UINT32) this.#counts = Float64Array.from(this.#counts)
+    this.#counts[at] += 1
   }
 
   reset(): void {
@@ -82,11 +93,12 @@ export function quantile(state: HistogramState, q: number): number {
 export function merged(one: HistogramState, other: HistogramState): HistogramState {
   if (one.count === 0) return other
   if (other.count === 0) return one
+  const sums = Float64Array.from(one.counts, (count, bucket) => count + other.counts[bucket])
   return {
     count: one.count + other.count,
     sum: one.sum + other.sum,
     min: Math.min(one.min, other.min),
     max: Math.max(one.max, other.max),
-    counts: one.counts.map((count, bucket) => count + other.counts[bucket]),
+    counts: sums.some((sum) => sum > MAX_UINT32) ? sums : Uint32Array.from(sums),
   }
 }

@@ -4,6 +4,10 @@
  * survive until a full garbage collection.
  */
 
+const ID_RANGE = 2 ** 30
+/** From here the IDs wrap at the third, so that a fault there shows at once and not after hours. */
+export const ID_BEFORE_FIRST = ID_RANGE - 3
+
 const MIN_BUCKETS = 8
 const MAX_IDLE_BUCKETS = 4_096
 
@@ -47,6 +51,13 @@ export class IdMap<Value> {
     }
   }
 
+  /** The next ID that is not in use. A value can outlive a whole lap of the IDs. */
+  freeIdAfter(id: number): number {
+    let next = nextId(id)
+    while (this.get(next) !== undefined) next = nextId(next)
+    return next
+  }
+
   /** A copy, in no particular order. */
   values(): Value[] {
     return this.size === 0 ? [] : this.#entries().map(({ value }) => value)
@@ -72,5 +83,5 @@ function newBuckets(length: number): undefined[] {
 
 /** IDs wrap around within the integers that V8 stores without an allocation. */
 export function nextId(id: number): number {
-  return (id + 1) % 2 ** 30
+  return (id + 1) % ID_RANGE
 }

@@ -6,6 +6,7 @@ import { onAbort } from '../../util/abort-signals.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
 import type { LinkContext } from '../context.ts'
 import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
+import { echoedSerial, FIRST_SERIAL } from '../frames/serial-numbers.ts'
 import type { MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
 import type { Subscriber } from './call.ts'
 import type { InboundLink } from './inbound-link.ts'
@@ -41,7 +42,7 @@ export class Subscriptions implements HandlerTable {
   /** The links whose senders skip the messages of topics that they have not been told of. */
   readonly #watchers = new Map<InboundLink, TopicAnnouncer>()
   /** The version of the subscriptions, and the `ready` promises that wait for a version. */
-  #version = 0
+  #version = FIRST_SERIAL
   #nextReady: Promise<void> | undefined
   readonly #readies = new Map<number, () => void>()
   /** With `share`: senders that have links to other processes of the member, but not yet to this one. */
@@ -137,8 +138,9 @@ export class Subscriptions implements HandlerTable {
     link.flushSoon()
   }
 
-  onConfirmed(link: InboundLink, version: number): void {
-    if (version > this.#version) return link.onViolation('the peer has confirmed an unknown version')
+  onConfirmed(link: InboundLink, echo: number): void {
+    const version = echoedSerial(echo, this.#version)
+    if (version === undefined) return link.onViolation('the peer has confirmed an unknown version')
     link.confirmedVersion = version
     this.#silentLinks.delete(link)
     this.#silentSenders.delete(link.origin.id)

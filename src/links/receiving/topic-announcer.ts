@@ -4,6 +4,7 @@
  */
 import type { Batch } from '../connection/outbox.ts'
 import { FRAME } from '../frames/protocol.ts'
+import { serialOnWire } from '../frames/serial-numbers.ts'
 
 export class TopicAnnouncer {
   /** The topics that were not sent yet. The iterator of a Map also visits those that are added later. */
@@ -65,7 +66,7 @@ export class TopicAnnouncer {
       else batch.addControl(FRAME.subscribe, 0, next.value)
     }
     // These frames refer to all subscriptions before them.
-    if (this.#version !== undefined) batch.addControl(FRAME.topics, this.#version)
+    if (this.#version !== undefined) batch.addControl(FRAME.topics, serialOnWire(this.#version))
     if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
     if (this.#check > 0) batch.addControl(FRAME.checked, this.#check)
     if (this.#isOverdue) this.#overdueFrames += 1

@@ -4,7 +4,7 @@ import { InvalidArgument } from '../../errors/errors.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import type { Member, MemberChanges } from '../../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
-import { IdMap, nextId } from '../../util/id-map.ts'
+import { ID_BEFORE_FIRST, IdMap } from '../../util/id-map.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
@@ -48,7 +48,7 @@ export class Sender {
   #routes = new WeakMap<readonly Member[], readonly Destination[]>()
   readonly #recent = new RecentBroadcasts()
   readonly #absences = new Absences()
-  #lastId = 0
+  #lastId = ID_BEFORE_FIRST
   /** What was published since `publish()` has last yielded. */
   #messages = 0
   #bytes = 0
@@ -123,7 +123,7 @@ export class Sender {
         throw new InvalidArgument('request: the first argument must be a member or a name')
       const processId = checkProcess('request', typeof to === 'object' ? to.process : undefined)
       const headers = encodeHeaders('request', options?.headers)
-      this.#lastId = nextId(this.#lastId)
+      this.#lastId = this.requests.freeIdAfter(this.#lastId)
       const allocate = allocatorFor(this.#context.memory)
       const frame = encodeChecked('request', allocate, FRAME.request, this.#lastId, topic, payload)
       this.#context.counters.add('links.requests.sent')

@@ -2,6 +2,7 @@
  * The topics on which messages were withheld from a peer because it did not subscribe. That may have
  * been outdated, so they are remembered until a check shows that no subscription was on its way.
  */
+import { echoedSerial, FIRST_SERIAL, serialOnWire } from '../frames/serial-numbers.ts'
 
 /** Beyond this, every topic counts as skipped until the next check. */
 const MAX_TOPICS = 1_024
@@ -14,7 +15,7 @@ export class SkippedTopics {
   readonly #checkOf = new Map<string | typeof BEFORE_FIRST_LINK, number>()
   /** The topics that were skipped after their last `skipped` frame on the current link. */
   readonly #unannounced = new Set<string>()
-  #nextCheck = 1
+  #nextCheck = FIRST_SERIAL
   #pendingCheck = 0
 
   get isEmpty(): boolean {
@@ -57,10 +58,11 @@ export class SkippedTopics {
     this.#unannounced.clear()
   }
 
-  /** Returns the number of the check. */
+  /** Returns the number of the check for a frame, in which 0 means none. */
   startCheck(): number {
     this.#pendingCheck = this.#nextCheck
-    return this.#nextCheck++
+    this.#nextCheck += serialOnWire(this.#nextCheck + 1) === 0 ? 2 : 1
+    return serialOnWire(this.#pendingCheck)
   }
 
   onLinkEnded(): void {
@@ -68,7 +70,8 @@ export class SkippedTopics {
     this.#unannounced.clear()
   }
 
-  onChecked(check: number): void {
+  onChecked(echo: number): void {
+    const check = echoedSerial(echo, this.#nextCheck) ?? 0
     for (const [topic, first] of this.#checkOf) {
       if (first > check) continue
       this.#checkOf.delete(topic)

@@ -39,6 +39,12 @@ test('finds a stall, and its end after half a second of heartbeats', () => {
   assert.deepEqual(watching(watch, beats, 10_000), ['stalled at 3000', 'recovered at 6600'])
 })
 
+test('finds no stall when the count of heartbeats wraps', () => {
+  const watch = new MainThreadWatchdog({ after: AFTER }, 'beside')
+  const beats = (now: number) => (2 ** 31 - 20 + Math.floor(now / 50)) | 0
+  assert.deepEqual(watching(watch, beats, 10_000), [])
+})
+
 test('keeps a main thread stalled that has few heartbeats', () => {
   const watch = new MainThreadWatchdog({ after: AFTER }, 'beside')
   // After 1,000 there is one heartbeat in 1,500 ms.

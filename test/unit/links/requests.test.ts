@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { RequestFailed } from '../../../src/errors/links.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import type { Message } from '../../../src/links/types.ts'
+import { ID_BEFORE_FIRST } from '../../../src/util/id-map.ts'
 import { MiB, never, numbers, pair, tally, WITH_KEY } from './scene.ts'
 
 test('passes a request to the first handler, and its return value back', async () => {
@@ -98,7 +99,9 @@ test('escapes and truncates the error text of a peer', async () => {
   const request = a.request('b', 'hang')
   await world.run(10)
   const sent = { message: `one\ntwo \x1b[2J${'x'.repeat(5_000)}`, code: '\r\u202e' }
-  world.connections[0].other.write(encodeFrame(FRAME.failure, 2, 'threw', JSON.stringify(sent)))
+  world.connections[0].other.write(
+    encodeFrame(FRAME.failure, ID_BEFORE_FIRST + 2, 'threw', JSON.stringify(sent)),
+  )
   const error = await world.outcome(request)
   assert.ok(error instanceof RequestFailed)
   assert.ok(error.message.includes('one\\ntwo \\x1b[2Jxxx') && error.message.length < 1_100)

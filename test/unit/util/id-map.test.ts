@@ -15,3 +15,9 @@ test('behaves like a Map, also for IDs that collide', () => {
   assert.deepEqual(new Set(ours.values()), new Set(model.values()))
   assert.equal(nextId(2 ** 30 - 1), 0)
 })
+
+test('skips the IDs that are still in use after a wrap', () => {
+  const map = new IdMap<string>()
+  for (const id of [2 ** 30 - 1, 0]) map.set(id, 'pending')
+  assert.equal(map.freeIdAfter(2 ** 30 - 2), 1)
+})

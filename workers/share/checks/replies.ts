@@ -91,7 +91,8 @@ const histogram = object<HistogramState>({
   sum: float,
   min: float,
   max: float,
-  counts: (value): value is Uint32Array => value instanceof Uint32Array && value.length <= MAX_ITEMS,
+  counts: (value): value is HistogramState['counts'] =>
+    (value instanceof Uint32Array || value instanceof Float64Array) && value.length <= MAX_ITEMS,
 })
 
 type Answers = { [Type in Exclude<CommandType, 'set-tags'>]: Shape<Answer<Type>> } & {

@@ -1,0 +1,16 @@
+/** Counters that a peer echoes. A frame has only their low 32 bits. */
+
+const RANGE = 2 ** 32
+
+/** They wrap at their third step, so that a fault there shows at once and not after days. */
+export const FIRST_SERIAL = RANGE - 3
+
+export function serialOnWire(serial: number): number {
+  return serial % RANGE
+}
+
+/** The counter's value for an echo. Undefined if it is ahead of `newest`. */
+export function echoedSerial(echo: number, newest: number): number | undefined {
+  const age = (newest - echo) | 0
+  return age < 0 ? undefined : newest - age
+}
