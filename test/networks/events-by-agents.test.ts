@@ -3,7 +3,8 @@
  * other's user events once and in order.
  */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import {
   type NetworkNamespace,
@@ -14,13 +15,16 @@ import { MemberHost } from '../helpers/processes/member-process.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
 
 const EVENTS = 200
+const skip = withoutNamespaces || withoutSerf
 
-test('user events pass agents that stand between two members, once and in order', {
-  skip: withoutNamespaces || withoutSerf,
-}, async (t) => {
+async function startApart(t: TestContext, options: ClusterOptions = {}) {
   const network = new VirtualNetwork(t)
   const [one, other, ...between] = Array.from({ length: 4 }, () => network.add())
-  network.drop({ from: one, to: other }, { from: other, to: one })
+  const firewall = [
+    { from: one, to: other },
+    { from: other, to: one },
+  ]
+  network.drop(...firewall)
   const agents = [await SerfAgent.run(t, { name: 'agent0', namespace: between[0].namespace })]
   const flags = [`-join=${between[0].ip}`]
   agents.push(await SerfAgent.run(t, { name: 'agent1', namespace: between[1].namespace, flags }))
@@ -31,8 +35,7 @@ test('user events pass agents that stand between two members, once and in order'
       namespace,
     )
     t.after(() => host.kill())
-    // If gossip misses the last events, a push/pull reveals them. One with the other member fails.
-    await host.call('start', { nodeName, threads: 'none', suspicionMult: 100, pushPullInterval: 1_000 })
+    await host.call('start', { nodeName, threads: 'none', suspicionMult: 100, ...options })
     await host.call('join', nodeName, [between[0].ip])
     return { nodeName, host, heard }
   }
@@ -53,6 +56,11 @@ test('user events pass agents that stand between two members, once and in order'
       },
       { within: 60_000 },
     )
+  return { network, firewall, members, agents }
+}
+
+test('user events pass agents that stand between two members, once and in order', { skip }, async (t) => {
+  const { members, agents } = await startApart(t)
   await Promise.all(
     members.map(async ({ nodeName, host }) => {
       for (let i = 0; i < EVENTS; i++) await host.call('userEvent', nodeName, `${nodeName}-${i}`, '')
@@ -68,4 +76,24 @@ test('user events pass agents that stand between two members, once and in order'
       assert.deepEqual(ofSender(), sent)
     }
   for (const { output } of agents) assert.doesNotMatch(output, /EventMemberFailed/)
+})
+
+test('the last event arrives without a push/pull after gossip has missed it', { skip }, async (t) => {
+  const { network, firewall, members, agents } = await startApart(t, { pushPullInterval: 0 })
+  const [a, b] = members
+  network.drop(...firewall, { from: firewall[0].from })
+  await a.host.call('userEvent', 'a', 'last', '')
+  await eventually('gossip has sent the event for the last time', async () => {
+    const { event_time, event_queue } = (await a.host.call('stats', 'a')).gossip
+    return event_time === 2 && event_queue === 0
+  })
+  // The detector keeps a copy for the pings of the next second.
+  const probes = async () => (await a.host.call('stats', 'a')).detector['probe.started']
+  const before = await probes()
+  await eventually('two further probes', async () => (await probes()) > before + 1)
+  network.drop(...firewall)
+  await eventually('b has the event', () => b.heard.includes('last'))
+  // Otherwise it was a copy from the state of an agent.
+  assert.equal((await b.host.call('stats', 'b')).gossip['events.missed'], 1)
+  for (const { output } of agents) assert.doesNotMatch(output, /unknown type/)
 })

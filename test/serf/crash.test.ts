@@ -136,9 +136,7 @@ describe('crashes in a cluster with real agents', { skip: withoutSerf }, () => {
         ACTORS.map((actor) => `after-${actor}`),
       )
     }
-    // A query that was lost in a crash leaves the query clocks unequal, and a restarted member ignores
-    // queries below its own. A join exchanges the clocks.
-    for (const other of subjects.slice(1)) await cluster.join([addressOf(other.cluster)])
+    // A query that was lost in a crash leaves the query clocks unequal.
     assert.deepEqual({ ...(await cluster.keys.list()).keys }, { [key]: CASES.length + 2 })
     for (const { name } of CASES) {
       const lines = [/^alive: agent-one /m, /^alive: agent-two /m, /^event-clock: [1-9]/m]

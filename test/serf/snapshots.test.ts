@@ -3,7 +3,7 @@
  * are found, and no event comes twice.
  */
 import assert from 'node:assert/strict'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { eventually } from '../helpers/eventually.ts'
@@ -143,4 +143,26 @@ describe('snapshots', WITH_SERF, () => {
     await one.sees('back', 'alive')
     assert.equal(away.memberCount, 1)
   })
+})
+
+test('a restarted member brings the query clock of an agent up to date', {
+  skip: WITH_SERF.skip,
+}, async (t) => {
+  const agent = await SerfAgent.start(t, { name: 'agent', profile: 'wan' })
+  const first = await lightMember(t, { nodeName: 'web' })
+  await joinAgents(first, [agent])
+  const bind = addressOf(first)
+  await first.shutdown()
+  // The snapshot lists no member, so no rejoin exchanges the clocks.
+  const snapshotPath = join(folderOf(t), 'snapshot')
+  writeFileSync(snapshotPath, 'query-clock: 500\n')
+  const web = await lightMember(t, { nodeName: 'web', bind, snapshotPath, pushPullInterval: 0 })
+  const times: number[] = []
+  web.on('query', ({ lamportTime }) => times.push(lamportTime))
+  await eventually('a query of the agent is handled', async () => {
+    await agent.query('-timeout=1s', 'uptime')
+    return times.length > 0
+  })
+  assert.equal(times[0], 501)
+  assert.doesNotMatch(agent.output, /\[(WARN|ERR)\] serf/)
 })

@@ -18,6 +18,7 @@ import { FAN_OUT_MARK } from '../../wire/messages/fan-out-mark.ts'
 import { hasLinksMark } from '../../wire/messages/link-opener.ts'
 import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
+import type { MemberTable } from '../table/member-table.ts'
 
 /** A packet that is not full waits this long per receiver, which bounds the datagram rate. */
 const BATCH_MS_PER_RECEIVER = 0.7
@@ -30,6 +31,12 @@ const LOSS_TTL_PROBES = 3
 /** Positions of the lowest and highest Serf protocol among a member's versions. */
 const DELEGATE_MIN = 3
 const DELEGATE_MAX = 4
+
+/** Only members that can request missing events have this mark. */
+export function hasLinks(members: MemberTable, row: number): boolean {
+  const versions = members.versions.bytes(members.versionSet.get(row))
+  return hasLinksMark(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
+}
 
 export class DirectEvents implements TimedPart {
   readonly #context: GossipContext
@@ -111,11 +118,7 @@ export class DirectEvents implements TimedPart {
     const isSmall = members.aliveCount - 1 <= MAX_FAN_OUT
     if (!isSmall || settings.extraGossipRounds === 0 || clock.now < this.#lossyUntil) return []
     const rows = members.activeRowsExcept(self.row)
-    const isMarked = (row: number) => {
-      const versions = members.versions.bytes(members.versionSet.get(row))
-      return hasLinksMark(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
-    }
-    return rows.every(isMarked) ? rows : []
+    return rows.every((row) => hasLinks(members, row)) ? rows : []
   }
 
   /** The newest event comes first, because a Serf agent reads a packet from its end. */

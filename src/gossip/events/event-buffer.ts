@@ -198,8 +198,6 @@ export class SeenQueries {
   /** Only as long as the highest slot in use, since most buffers are never full. */
   readonly #slots: (QuerySlot | undefined)[] = []
   #held = 0
-  /** Queries before this time are rejected. Set by snapshots. */
-  minTime = 0
 
   constructor(length: number) {
     this.#length = length
@@ -211,7 +209,6 @@ export class SeenQueries {
    */
   add(lamportTime: number, clock: number, id: number): SeenStatus {
     const length = this.#length
-    if (lamportTime < this.minTime) return 'old'
     if (clock > length && lamportTime < clock - length) return 'old'
     const slot = this.#slots[lamportTime % length]
     const isSameTime = slot !== undefined && slot.lamportTime === lamportTime

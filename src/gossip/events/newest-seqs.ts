@@ -4,12 +4,14 @@
  * last event. A process that took over a member also lists the sequences of its predecessors.
  *
  * A ping may be all that a new member ever receives about a sender, so it also has a few marks.
+ * A member that pings do not reach gets the list through the relay of the probe.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
-import { type NewestEvent, writeNewest } from '../../wire/messages/event-repair.ts'
+import { type NewestEvent, newestEventsOf, writeNewest } from '../../wire/messages/event-repair.ts'
 import type { GossipContext } from '../context.ts'
 import type { EventOrder } from './event-order.ts'
+import type { RepairRoutes } from './repair-routes.ts'
 
 /** The time from an event to the next update of the list, and between further updates. */
 const FIRST_UPDATE_MS = 250
@@ -31,11 +33,14 @@ export class NewestSeqs implements TimedPart {
   wakeAt = Number.POSITIVE_INFINITY
   readonly #context: GossipContext
   readonly #order: EventOrder
+  readonly #routes: RepairRoutes
+  #list: Uint8Array = EMPTY
   #isContinuing = false
 
-  constructor(context: GossipContext, order: EventOrder) {
+  constructor(context: GossipContext, order: EventOrder, routes: RepairRoutes) {
     this.#context = context
     this.#order = order
+    this.#routes = routes
   }
 
   /** Other members may not know how far the sequence of the previous process went. */
@@ -47,6 +52,11 @@ export class NewestSeqs implements TimedPart {
   /** An event was received or sent. */
   onEvent(): void {
     this.wakeAt = Math.min(this.wakeAt, this.#context.clock.now + FIRST_UPDATE_MS)
+  }
+
+  relayTo(name: Uint8Array, relay: { ip: string; port: number }): void {
+    if (this.#list.length > 0)
+      this.#routes.sendThrough(relay, name, newestEventsOf(this.#context.self.name, this.#list))
   }
 
   /** Sends the list to the detector. With many senders, it sends a different part each time. */
@@ -79,6 +89,7 @@ export class NewestSeqs implements TimedPart {
       markCount += marks.length
       list.push({ source, processNumber, seq: announced, ...(markCount <= MAX_LIST_MARKS && { marks }) })
     }
-    outbox.toDetector({ type: 'newest-events', bytes: list.length === 0 ? EMPTY : writeNewest(list) })
+    this.#list = list.length === 0 ? EMPTY : writeNewest(list)
+    outbox.toDetector({ type: 'newest-events', bytes: this.#list.slice() })
   }
 }

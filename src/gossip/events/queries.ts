@@ -19,18 +19,20 @@ import {
   readResponse,
   writeQuery,
 } from '../../wire/messages/queries.ts'
+import type { RestartCheck } from '../../wire/messages/restart-check.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
+import type { DirectMessages } from './direct-messages.ts'
 import { SeenQueries } from './event-buffer.ts'
+import { QUERY_ID_RANGE, RestartChecks, restartCheckIn } from './restart-checks.ts'
 
-/** Serf's IDs have 31 bits. */
-const ID_RANGE = 2 ** 31
 /** Local queries that accept responses. Beyond this, the oldest is closed. */
 const MAX_OPEN_QUERIES = 4_096
 const EMPTY = new Uint8Array(0)
 
 interface OpenQuery {
   id: number
+  startedAt: number
   endsAt: number
   message: Uint8Array
 }
@@ -38,6 +40,7 @@ interface OpenQuery {
 export class Queries {
   readonly #context: GossipContext
   readonly #seen: SeenQueries
+  readonly #restartChecks: RestartChecks
   readonly #cursor = new QueryCursor()
   readonly #response = new ResponseCursor()
   readonly #writer = new Writer()
@@ -45,8 +48,9 @@ export class Queries {
   /** Local queries that accept responses, by Lamport time, oldest first. */
   readonly #open = new Map<number, OpenQuery>()
 
-  constructor(context: GossipContext) {
+  constructor(context: GossipContext, direct: DirectMessages) {
     this.#context = context
+    this.#restartChecks = new RestartChecks(context, direct)
     this.#names = new CappedNames(context.counters, 'serf.queries.name')
     this.#seen = new SeenQueries(context.settings.queryBuffer)
   }
@@ -69,22 +73,27 @@ export class Queries {
     return this.#open.get(lamportTime)?.message
   }
 
-  /** Rejects queries before this Lamport time. */
-  ignoreBefore(lamportTime: number): void {
-    this.#seen.minTime = Math.max(this.#seen.minTime, lamportTime)
+  /** The previous process may have handled the queries up to this Lamport time. */
+  continueAfter(lamportTime: number): void {
+    this.#restartChecks.begin(lamportTime)
   }
 
   /** A message with a query: memberlist's type byte, Serf's type byte, body. */
   apply(bytes: Uint8Array, start: number, end: number): void {
-    const { broadcasts, counters, outbox } = this.#context
+    const { broadcasts, counters, lamport } = this.#context
     const query = this.#cursor
-    if (!readQuery(query, bytes, start + 2, end) || !isAnswerable(query)) {
-      counters.add('drop.query')
-      return
+    if (!readQuery(query, bytes, start + 2, end) || !isAnswerable(query)) return counters.add('drop.query')
+    if (!lamport.queries.admits(query.lamportTime)) return counters.add('drop.lamport-time')
+    lamport.queries.witness(query.lamportTime)
+    const check = restartCheckIn(query)
+    if (check !== undefined) return this.#onRestartCheck(check)
+    if (this.#restartChecks.isInDoubt(query.lamportTime)) {
+      counters.add('drop.query-old')
+      return this.#restartChecks.ask(query, bytes.subarray(start, end))
     }
     if (!this.#isNew(query)) return
     if ((query.flags & QUERY_FLAG.noBroadcast) === 0) broadcasts.add('queries', bytes.slice(start, end))
-    if (!outbox.query(query)) counters.add('drop.query-dispatch')
+    this.#deliver(query)
   }
 
   /** A message with a response or an ack: memberlist's type byte, Serf's type byte, body. */
@@ -95,6 +104,7 @@ export class Queries {
       counters.add('drop.query-response')
       return
     }
+    if (this.#restartChecks.isInDoubt(response.lamportTime)) return this.#onConfirmation(response)
     const open = this.#open.get(response.lamportTime)
     if (open === undefined || open.id !== response.id) counters.add('drop.query-response-unknown')
     else if (clock.now > open.endsAt) counters.add('drop.query-response-late')
@@ -104,7 +114,7 @@ export class Queries {
   #send(request: NewQuery): StartedQuery | Error {
     const { lamport, broadcasts, random, self, settings, clock } = this.#context
     const lamportTime = lamport.queries.time
-    const id = random.below(ID_RANGE)
+    const id = random.below(QUERY_ID_RANGE)
     const { filters, flags, relayFactor, timeout, payload } = request
     this.#writer.reset().byte(MESSAGE.user)
     writeQuery(this.#writer, {
@@ -126,7 +136,12 @@ export class Queries {
     if (bytes.length - 1 > querySizeLimit) return new QueryTooLarge(bytes.length - 1, querySizeLimit)
     if (!broadcasts.fits(bytes.length))
       return new QueryTooLarge(bytes.length, broadcasts.longest, 'in a packet')
-    this.#addOpen(lamportTime, { id, endsAt: clock.now + timeout, message: bytes.slice() })
+    this.#addOpen(lamportTime, {
+      id,
+      startedAt: clock.now,
+      endsAt: clock.now + timeout,
+      message: bytes.slice(),
+    })
     broadcasts.noteOwnBroadcast()
     this.apply(bytes, 0, bytes.length)
     return { id, lamportTime }
@@ -140,22 +155,34 @@ export class Queries {
     this.#open.set(lamportTime, query)
   }
 
-  #isNew(query: QueryCursor): boolean {
+  /** The cursor has a check. Latency only makes a query look older, so a confirmation is certain. */
+  #onRestartCheck({ lamportTime, id, uptimeMs }: RestartCheck): void {
+    const { now } = this.#context.clock
+    const open = this.#open.get(lamportTime)
+    if (open?.id === id && now < open.endsAt && now - open.startedAt < uptimeMs)
+      this.#restartChecks.confirm(this.#cursor)
+  }
+
+  #onConfirmation(response: ResponseCursor): void {
+    const message = this.#restartChecks.takeConfirmed(response)
+    if (message === undefined) return this.#context.counters.add('drop.query-response-unknown')
+    readQuery(this.#cursor, message, 2, message.length)
+    this.#deliver(this.#cursor)
+  }
+
+  #isNew({ lamportTime, id }: QueryCursor): boolean {
     const { lamport, counters } = this.#context
-    const clock = lamport.queries
-    if (!clock.admits(query.lamportTime)) {
-      counters.add('drop.lamport-time')
-      return false
-    }
-    clock.witness(query.lamportTime)
-    const status = this.#seen.add(query.lamportTime, clock.time, query.id)
-    if (status === 'new') {
-      counters.add('serf.queries')
-      this.#names.count(query.bytes, query.nameStart, query.nameEnd)
-      return true
-    }
-    if (status !== 'seen') counters.add(status === 'old' ? 'drop.query-old' : 'drop.query-ring-full')
-    return false
+    const status = this.#seen.add(lamportTime, lamport.queries.time, id)
+    if (status === 'old') counters.add('drop.query-old')
+    else if (status === 'full') counters.add('drop.query-ring-full')
+    return status === 'new'
+  }
+
+  #deliver(query: QueryCursor): void {
+    const { counters, outbox } = this.#context
+    counters.add('serf.queries')
+    this.#names.count(query.bytes, query.nameStart, query.nameEnd)
+    if (!outbox.query(query)) counters.add('drop.query-dispatch')
   }
 }
 

@@ -8,6 +8,7 @@ import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive } from '../table/protocol-rules.ts'
+import { hasLinks } from './direct-events.ts'
 
 /** Members that are known to run Folkmoot. Beyond this, the oldest entry is evicted. */
 const MAX_PEERS = 1_024
@@ -71,15 +72,26 @@ export class RepairRoutes {
     const isRelay = (row: number) => row !== to && row !== self.row && isActive(members.state[row])
     const [relay] = chooseRows(members.list, random, 1, isRelay)
     if (relay === undefined) return this.#sendTo(to, message)
+    this.#sendTo(relay, this.#relayed(to, message))
+  }
+
+  /** Sends a message through a relay that is known to work, unless the member may be a Serf agent. */
+  sendThrough({ ip, port }: { ip: string; port: number }, name: Uint8Array, message: Uint8Array): void {
+    const { members, outbox } = this.#context
+    const to = this.rowOf(name)
+    if (to < 0) return
+    if (!this.#peers.has(toLatin(name)) && !hasLinks(members, to) && members.mark(to) === undefined) return
+    outbox.addPlainPacket(ip, port, this.#relayed(to, message))
+    outbox.sendPackets()
+  }
+
+  #relayed(to: number, message: Uint8Array): Uint8Array {
+    const { members } = this.#context
     const writer = new Writer()
     writer.byte(MESSAGE.user)
-    writeRelay(writer, {
-      address: members.address(to),
-      port: members.port[to],
-      name,
-      inner: message.subarray(1),
-    })
-    this.#sendTo(relay, writer.copy())
+    const destination = { address: members.address(to), port: members.port[to], name: members.name(to) }
+    writeRelay(writer, { ...destination, inner: message.subarray(1) })
+    return writer.copy()
   }
 
   #sendTo(row: number, message: Uint8Array): void {

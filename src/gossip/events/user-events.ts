@@ -77,10 +77,10 @@ export class UserEvents implements TimedPart {
   readonly starts: SequenceStarts
   readonly sender: EventSender
   readonly direct: DirectEvents
+  readonly newest: NewestSeqs
   readonly #repair: EventRepair
   readonly #responder: EventResponder
   readonly #routes: RepairRoutes
-  readonly #newest: NewestSeqs
   readonly #waiting: WaitingEvent
   readonly #timed: readonly TimedPart[]
   readonly #kept = new KeptEvents()
@@ -122,7 +122,7 @@ export class UserEvents implements TimedPart {
     this.direct = direct
     this.#routes = routes
     this.#copies = new EventCopies(order)
-    this.#newest = new NewestSeqs(context, order)
+    this.newest = new NewestSeqs(context, order, routes)
     this.#waiting = new WaitingEvent(context)
     this.#responder = new EventResponder(context, order, this.#kept, routes, (first) =>
       sender.onRequest(first),
@@ -132,7 +132,7 @@ export class UserEvents implements TimedPart {
       confirm: (poll) => window.onResponse(poll, order.own),
       meet: (name, ip, port) => this.onUnlisted(name, ip, port),
     })
-    this.#timed = [this.#repair, this.#newest, this.#waiting, sender, direct]
+    this.#timed = [this.#repair, this.newest, this.#waiting, sender, direct]
   }
 
   /** The process starts, possibly from a snapshot or after a crash. */
@@ -147,7 +147,7 @@ export class UserEvents implements TimedPart {
     this.order.hasUsedProcessId = crash !== undefined && crash.shared === undefined
     this.old.begin(eventTime, position)
     this.starts.begin(position)
-    if (position !== undefined) this.#newest.onContinue()
+    if (position !== undefined) this.newest.onContinue()
   }
 
   get wakeAt(): number {
@@ -302,7 +302,7 @@ export class UserEvents implements TimedPart {
     const kept = this.order.isOwn(sequence) ? this.#kept.own : this.#kept.others
     kept.add(sequenced)
     this.order.take(sequenced)
-    this.#newest.onEvent()
+    this.newest.onEvent()
   }
 
   #forward(sequence: SenderSequence, message: Uint8Array): void {

@@ -14,7 +14,7 @@ import {
   numbered,
   sequence,
 } from '../../../helpers/actors/event-member.ts'
-import { dead } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, OLD_VERSIONS } from '../../../helpers/actors/gossip-alone.ts'
 
 /** A member that has these events of `a`. */
 function withEvents(...numbers: number[]): EventMember {
@@ -475,4 +475,25 @@ test('has pings carry at most eight marks', () => {
   assert.ok(mail?.type === 'newest-events')
   const listed = readNewest(new Reader().reset(mail.bytes, 0))
   assert.deepEqual([listed.length, listed.flatMap(({ marks = [] }) => marks).length], [12, 8])
+})
+
+test('relays the newest numbers to a member that acknowledges indirectly, unless it may be an agent', () => {
+  const member = new EventMember()
+  const mark = { id: 5, generation: 1, since: 1, incarnation: 1, isShared: false }
+  member.receive(
+    alive({ incarnation: 1, name: 'linked', port: 9_000 }),
+    alive({ incarnation: 1, name: 'marked', port: 9_001, versions: OLD_VERSIONS, mark }),
+    newest('c', 'c', 0),
+  )
+  const relayed = () => {
+    for (const name of ['a', 'c', 'linked', 'marked', 'unknown']) {
+      const relay = { ip: '127.0.0.2', port: 8_001 }
+      member.gossip.receive({ type: 'acked-indirectly', name: utf8(name), relay }, member.now)
+    }
+    return member.messages(SERF.newestEvents).map(({ to, via }) => `${to} via ${via}`)
+  }
+  assert.deepEqual(relayed(), [])
+  member.send()
+  member.advance(300)
+  assert.deepEqual(relayed(), ['c via b', 'linked via b', 'marked via b'])
 })

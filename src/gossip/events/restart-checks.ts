@@ -1,0 +1,128 @@
+/**
+ * After a restart, a query up to the last known Lamport time may have been handled already. It may
+ * also be new, from a member whose clock is behind. Only its origin can tell, so it is asked:
+ *
+ *     origin --- query ----------------------------> restarted member, which keeps it
+ *            <-- check, with the clock and uptime --
+ *            --- response, if the query is younger ->  handles the query
+ *
+ * Serf agents and members up to 0.5 do not respond, but their next query has a later time.
+ */
+import { isEqualRange } from '../../util/bytes.ts'
+import { formatIp } from '../../wire/address.ts'
+import { MESSAGE } from '../../wire/message-types.ts'
+import {
+  QUERY_FLAG,
+  type QueryCursor,
+  type ResponseCursor,
+  writeQuery,
+  writeResponse,
+} from '../../wire/messages/queries.ts'
+import { type RestartCheck, readRestartCheck, writeRestartCheck } from '../../wire/messages/restart-check.ts'
+import { Writer } from '../../wire/msgpack/writer.ts'
+import type { GossipContext } from '../context.ts'
+import type { DirectMessages } from './direct-messages.ts'
+
+/** Serf's IDs have 31 bits. */
+export const QUERY_ID_RANGE = 2 ** 31
+/** Further queries are ignored until one of these has timed out. */
+const MAX_KEPT_QUERIES = 256
+const CHECK_NAME = new TextEncoder().encode('_serf_ping')
+
+interface KeptQuery {
+  readonly lamportTime: number
+  readonly id: number
+  readonly checkId: number
+  /** Its origin confirms it no longer, so a duplicate cannot be handled again. */
+  readonly endsAt: number
+  /** Undefined once it was handled. */
+  message: Uint8Array | undefined
+}
+
+/** The check in a query, if it is one. */
+export function restartCheckIn(query: QueryCursor): RestartCheck | undefined {
+  const { bytes, flags, nameStart, nameEnd, payloadStart, payloadEnd } = query
+  if (flags !== QUERY_FLAG.noBroadcast) return undefined
+  const isPing = isEqualRange(CHECK_NAME, 0, CHECK_NAME.length, bytes, nameStart, nameEnd)
+  return isPing ? readRestartCheck(bytes, payloadStart, payloadEnd) : undefined
+}
+
+export class RestartChecks {
+  /** The last Lamport time from before the restart. */
+  #lastTime = Number.NEGATIVE_INFINITY
+  #restartedAt = 0
+  #kept: KeptQuery[] = []
+  readonly #context: GossipContext
+  readonly #direct: DirectMessages
+  readonly #writer = new Writer()
+
+  constructor(context: GossipContext, direct: DirectMessages) {
+    this.#context = context
+    this.#direct = direct
+  }
+
+  begin(lastTime: number): void {
+    this.#lastTime = lastTime
+    this.#restartedAt = this.#context.clock.now
+  }
+
+  /** Whether the previous process may have handled a query with this Lamport time. */
+  isInDoubt(lamportTime: number): boolean {
+    return lamportTime <= this.#lastTime
+  }
+
+  /** Asks the origin of a query. Each duplicate asks again, which makes up for packet loss. */
+  ask(query: QueryCursor, message: Uint8Array): void {
+    const { clock, self } = this.#context
+    const kept = this.#keep(query, message)
+    if (kept?.message === undefined || self.address === undefined) return
+    this.#writer.reset().byte(MESSAGE.user)
+    writeQuery(this.#writer, {
+      lamportTime: this.#lastTime,
+      id: kept.checkId,
+      address: self.address,
+      port: self.port,
+      source: self.name,
+      filters: null,
+      flags: QUERY_FLAG.noBroadcast,
+      relayFactor: 0,
+      timeout: 0,
+      name: CHECK_NAME,
+      payload: writeRestartCheck({ ...kept, uptimeMs: clock.now - this.#restartedAt }),
+    })
+    this.#sendToOrigin(query)
+  }
+
+  /** Responds to the check of another member: the query is newer than its restart. */
+  confirm(check: QueryCursor): void {
+    const { lamportTime, id } = check
+    const response = { lamportTime, id, flags: 0, from: this.#context.self.name, payload: null }
+    this.#writer.reset().byte(MESSAGE.user)
+    writeResponse(this.#writer, response)
+    this.#sendToOrigin(check)
+  }
+
+  /** Returns the query that a response confirms, once. */
+  takeConfirmed({ id }: ResponseCursor): Uint8Array | undefined {
+    const kept = this.#kept.find(({ checkId }) => checkId === id)
+    const message = kept?.message
+    if (kept !== undefined) kept.message = undefined
+    return message
+  }
+
+  #keep({ lamportTime, id, timeout }: QueryCursor, message: Uint8Array): KeptQuery | undefined {
+    const { broadcasts, clock, random } = this.#context
+    this.#kept = this.#kept.filter(({ endsAt }) => endsAt >= clock.now)
+    const known = this.#kept.find((one) => one.lamportTime === lamportTime && one.id === id)
+    if (known !== undefined || this.#kept.length === MAX_KEPT_QUERIES || !broadcasts.fits(message.length))
+      return known
+    const checkId = random.below(QUERY_ID_RANGE)
+    const kept = { lamportTime, id, checkId, endsAt: clock.now + timeout, message: message.slice() }
+    this.#kept.push(kept)
+    return kept
+  }
+
+  #sendToOrigin({ bytes, addressStart, addressEnd, port }: QueryCursor): void {
+    this.#direct.send(formatIp(bytes, addressStart, addressEnd), port, this.#writer.copy())
+  }
+}
