@@ -11,6 +11,7 @@ export const TARGETS: readonly Target[] = [
       ...['exits', 'final-check', 'dead-messages', 'probe'].map(
         (name) => `${TESTS}/suspects.${name}.test.ts`,
       ),
+      `${TESTS}/roll-call.test.ts`,
       'test/unit/gossip/membership/successors.test.ts',
     ],
     accepted: {
@@ -19,7 +20,11 @@ export const TARGETS: readonly Target[] = [
         'the detector does not check a dead member',
     },
   },
-  ...['mass-failure', 'verdict', 'watchers'].map((name) => ({
+  {
+    source: `${SOURCE}/mass-failure.ts`,
+    tests: [`${TESTS}/mass-failure.test.ts`, `${TESTS}/roll-call.test.ts`],
+  },
+  ...['verdict', 'watchers'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),

@@ -19,7 +19,7 @@ function setUp() {
     massFailure.onEvidence(row)
     return checked.splice(0).sort()
   }
-  return { massFailure, evidenceAt, clock: context.clock }
+  return { massFailure, evidenceAt, clock: context.clock, lone }
 }
 
 test('checks all live members at evidence against a second member within five seconds', () => {
@@ -37,6 +37,18 @@ test('doubles the pause between rounds until a member fails a check', () => {
   assert.deepEqual(rounds(0, 10), [1, 2, 4, 8])
   massFailure.onNewFailure()
   assert.deepEqual(rounds(10, 4), [10, 11, 13])
+})
+
+test('takes any exit for likely for five seconds after evidence, up to 64 members', () => {
+  const { massFailure, evidenceAt, clock, lone } = setUp()
+  evidenceAt(0, 1)
+  clock.now = 5_000
+  assert.ok(massFailure.isExitLikely)
+  clock.now += 1
+  assert.ok(!massFailure.isExitLikely)
+  lone.receive(...Array.from({ length: 60 }, (_, i) => alive({ incarnation: 1, name: `m${i}` })))
+  evidenceAt(20_000, 1)
+  assert.ok(!massFailure.isExitLikely)
 })
 
 test('lasts for five seconds after three members were failing', () => {

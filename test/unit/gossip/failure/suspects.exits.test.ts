@@ -691,3 +691,16 @@ test('checks again if an ack is from before the connection closed', () => {
   watcherSays(lone, 'a')
   assert.ok(hasFailed(lone))
 })
+
+test('takes an exit for likely after a closed connection, and for others while evidence is recent', () => {
+  const likely = (lone: LoneGossip) =>
+    lone.toDetector.splice(0).flatMap((mail) => (mail.type === 'check' ? [mail.isExitLikely] : []))
+  const lone = cluster()
+  lone.command({ type: 'probe', name: 'a' })
+  assert.deepEqual(likely(lone), [false])
+  hold(lone)
+  likely(lone)
+  end(lone)
+  lone.command({ type: 'probe', name: 'b' })
+  assert.deepEqual(likely(lone), [true, true])
+})

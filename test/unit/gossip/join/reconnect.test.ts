@@ -39,3 +39,20 @@ test('reconnects if live members share only the host or only the port', () => {
 test('does not reconnect to its own address under a former name', () => {
   assert.deepEqual(reconnects(withFailedMember([127, 0, 0, 1], 7946)), [])
 })
+
+test('dials the most recent failure in each interval, and at most two older ones', () => {
+  const lone = new LoneGossip({ reconnectInterval: 1_000, pushPullInterval: 0 })
+  for (let port = 8_001; port <= 8_200; port++) {
+    lone.receive(alive({ incarnation: 1, name: `m${port}`, port }))
+    lone.receive(dead(`m${port}`, 1, 'other'))
+  }
+  lone.answerPings()
+  const all = new Set<number>()
+  for (let i = 0; i < 20; i++) {
+    lone.advance(1_000)
+    const ports = lone.answerPings()
+    assert.ok(ports.includes(8_200) && ports.length <= 3, `${ports}`)
+    for (const port of ports) all.add(port)
+  }
+  assert.ok([...all].some((port) => port < 8_100))
+})
