@@ -1,56 +1,15 @@
 /** `folkmoot/postgres` with the pools, settings and accidents of real installations. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { before, describe, test } from 'node:test'
 import { type Postgres, type PostgresTerm, postgres } from 'folkmoot/postgres'
 import pg from 'pg'
 import { eventually } from '../helpers/eventually.ts'
 import { testMemberEndings } from '../helpers/servers/member-endings.ts'
 import { PostgresServer, sql, WITHOUT_POSTGRES } from '../helpers/servers/postgres-server.ts'
-import type { Scope } from '../helpers/servers/programs.ts'
 import { relayTo } from '../helpers/servers/relay.ts'
 import { suiteScope } from '../helpers/suite-scope.ts'
 import { MIGRATION } from './migration.ts'
-
-const SHORT = { ttl: 2_000 }
-/** No stall of a busy machine ends such a term. */
-const LONG = { ttl: 600_000 }
-const OVER = { code: 'ERR_TERM_OVER' }
-const INVALID = { code: 'ERR_INVALID_ARGUMENT' }
-const EXPIRE = 'UPDATE folkmoot_leases SET expires_at = now()'
-
-function open(t: Scope, connectionString: string, config: pg.PoolConfig = {}) {
-  const pool = new pg.Pool({ connectionString, ...config })
-  const warnings: string[] = []
-  const ignore = () => undefined
-  const logger = { debug: ignore, info: ignore, error: ignore, warn: (text: string) => warnings.push(text) }
-  const store = postgres(pool, { logger })
-  const clients: pg.PoolClient[] = []
-  t.after(async () => {
-    for (const client of clients) client.release(true)
-    await store[Symbol.asyncDispose]()
-    if (!pool.ending) void pool.end()
-  })
-  /** A connection with an open transaction, until the test ends. */
-  const begin = async (mode = '') => {
-    const client = await pool.connect()
-    clients.push(client)
-    await client.query(`BEGIN ${mode}`)
-    return client
-  }
-  return { pool, store, warnings, begin }
-}
-
-/** Leads until the store is disposed. The function waits for the term with this index. */
-function campaign(store: Postgres, options: { ttl: number }): (index: number) => Promise<PostgresTerm> {
-  const terms: PostgresTerm[] = []
-  const work = async (term: PostgresTerm) => {
-    terms.push(term)
-    await once(term.signal, 'abort')
-  }
-  store.lead('job', work, options).catch(() => undefined)
-  return (index) => eventually(`term ${index} begins`, () => terms.at(index), { every: 20 })
-}
+import { campaign, EXPIRE, INVALID, LONG, OVER, open, SHORT } from './stores.ts'
 
 /** Waits until the lease has been extended. */
 async function renewal(url: string): Promise<void> {
@@ -171,7 +130,7 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 3 }, () => 
       const relay = await relayTo(t, url)
       let attempts = 0
       relay.losesResponse = (request) => {
-        if (request.includes('SKIP LOCKED')) attempts += 1
+        if (request.includes('greatest(token')) attempts += 1
         return false
       }
       const next = campaign(open(t, relay.url).store, LONG)
@@ -224,7 +183,7 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 3 }, () => 
     const url = await fresh()
     await sql(url, MIGRATION)
     const relay = await relayTo(t, url)
-    const toLose = new Set(['SKIP LOCKED', 'jsonb_strip_nulls'])
+    const toLose = new Set(['greatest(token', 'jsonb_strip_nulls'])
     let statement = ''
     relay.losesResponse = (request) => {
       if (request.includes('folkmoot_leases')) statement = request

@@ -13,6 +13,7 @@ import { messageOf } from '../../util/error-text.ts'
 import { type Credentials, withCredentials } from '../lead/credentials.ts'
 import { type Certificates, HttpClient } from '../lead/http-client.ts'
 import type { Authorization } from '../lead/requests.ts'
+import { storeLogger } from '../lead/store-log.ts'
 import { CONSUL } from './answers.ts'
 import type { ConsulService } from './catalog.ts'
 import { ConsulNode } from './consul-node.ts'
@@ -88,7 +89,8 @@ export function consulPool(options: ConsulPoolOptions): ClusterOptions {
  */
 export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNode {
   assertKnownOptions('consul', options, ['url', 'token', 'tls', 'services', 'coordinates', 'logger'])
-  const { url, services = [], coordinates = true, logger } = options
+  const { url, services = [], coordinates = true } = options
+  const logger = storeLogger(options.logger)
   const access = consulAccess(process.env, typeof url === 'string' ? [url] : url)
   const credentials = credentialsOf(options.token, access)
   const client = new HttpClient({

@@ -12,6 +12,7 @@
 import { ClusterLeft } from '../../errors/errors.ts'
 import { NotListed, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
+import { warn } from '../../system/event-loop.ts'
 import { backoffDelay } from '../../util/backoff.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { serverMessageOf } from '../lead/answers.ts'
@@ -54,6 +55,8 @@ const CATALOG_TIMEOUT_MS = 10_000
  * after 40 s.
  */
 const POOL_TIMEOUT_MS = 60_000
+/** A node that is missing for this long causes a warning, since it may never appear. */
+const MAX_QUIET_WAIT_MS = 5_000
 /** Operations in one transaction of Consul. */
 const MAX_TXN_OPERATIONS = 64
 const STATUS_ALIVE = 1n
@@ -76,6 +79,7 @@ export class Registration {
    * The time since which the servers are in the list of this member, and do not show it in theirs.
    */
   #unshownSince = Number.POSITIVE_INFINITY
+  #missingSince = Number.POSITIVE_INFINITY
   #logged = ''
 
   constructor(options: RegistrationOptions) {
@@ -165,7 +169,8 @@ export class Registration {
         return 'unreachable'
       }
       for (const { reject } of waiting) reject(error)
-      if (!this.#isOver) this.#log(error)
+      // The callers get the error, so it needs no process warning.
+      if (waiting.length === 0 || this.#options.logger !== undefined) this.#log(messageOf(error))
       return error instanceof StoreRefused ? 'refused' : 'waiting'
     }
   }
@@ -185,6 +190,7 @@ export class Registration {
       await this.#findReason()
       return false
     }
+    this.#missingSince = Number.POSITIVE_INFINITY
     this.#unlistedSince = Number.POSITIVE_INFINITY
     this.#unshownSince = Number.POSITIVE_INFINITY
     const operations = corrections(node, this.#services, this.#wantedHealth(), found, checks)
@@ -218,6 +224,12 @@ export class Registration {
         node,
         'its servers do not show it. Does the token have permission to read the node?',
       )
+    this.#missingSince = since(!isListed, this.#missingSince)
+    if (clock.now() - this.#missingSince < MAX_QUIET_WAIT_MS) return
+    const reason = isJoined()
+      ? 'its servers do not show it. Is its name in use, or may the token not read the node?'
+      : 'it has not joined a server'
+    this.#log(`${node} is not in Consul's catalog yet: ${reason}`)
   }
 
   async #get(path: string): Promise<unknown> {
@@ -241,9 +253,8 @@ export class Registration {
     throw new StoreRefused('consul', 'the services', status, reason)
   }
 
-  #log(error: unknown): void {
-    const message = messageOf(error)
-    if (message !== this.#logged) this.#options.logger?.warn(message)
+  #log(message: string): void {
+    if (message !== this.#logged && !this.#isOver) warn(undefined, message, this.#options.logger)
     this.#logged = message
   }
 }

@@ -5,6 +5,7 @@ import { InvalidOption } from '../../errors/errors.ts'
 import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
 import type { Certificates } from '../lead/http-client.ts'
+import { storeLogger } from '../lead/store-log.ts'
 import { EtcdClient } from './etcd-client.ts'
 import { Etcd } from './etcd-store.ts'
 import type { EtcdUser } from './etcd-user.ts'
@@ -41,7 +42,8 @@ const DEFAULT_URL = 'http://127.0.0.1:2379'
 /** Connects this process to etcd over HTTP. Throws InvalidArgument and InvalidOption. */
 export function etcd(options: EtcdOptions = {}): Etcd {
   assertKnownOptions('etcd', options, ['url', 'user', 'tls', 'logger'])
-  const { url = DEFAULT_URL, user, tls, logger } = options
+  const { url = DEFAULT_URL, user, tls } = options
+  const logger = storeLogger(options.logger)
   const currentUser =
     user === undefined ? undefined : () => checkedUser(typeof user === 'function' ? user() : user)
   if (typeof user !== 'function') currentUser?.()

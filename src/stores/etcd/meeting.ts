@@ -14,6 +14,7 @@
 import { JoinFailed, JoinRefused, JoinUnconfirmed, type Refusal } from '../../errors/joins.ts'
 import { StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
+import { warn } from '../../system/event-loop.ts'
 import { Backoff } from '../../util/backoff.ts'
 import { messageOf } from '../../util/error-text.ts'
 import type { Clock } from '../lead/lock.ts'
@@ -26,6 +27,7 @@ import {
   textAt,
   toBase64,
 } from '../lead/requests.ts'
+import { Outages } from '../lead/store-log.ts'
 import { isOfEtcd, isOfLease } from './answers.ts'
 
 /** The member that looks for others. */
@@ -63,6 +65,8 @@ const PERMANENT_REFUSALS: readonly Refusal[] = ['key', 'version', 'rule', 'name'
 
 export class Meeting {
   readonly #options: MeetingOptions
+  /** Of the registered members. The client reports those of etcd. */
+  readonly #outages: Outages
   /** The lease of this member's address; empty without one. */
   #lease = ''
   /** The address that etcd has. */
@@ -70,6 +74,7 @@ export class Meeting {
 
   constructor(options: MeetingOptions) {
     this.#options = options
+    this.#outages = new Outages(options.logger)
   }
 
   /** Resolves when this member has joined others, or begins the cluster. */
@@ -102,7 +107,7 @@ export class Meeting {
         // etcd or the unknown members may be unreachable for a while. That does not affect the
         // cluster.
         const message = isPassing(error) || ending.aborted ? logged : messageOf(error)
-        if (message !== logged) logger?.warn(message)
+        if (message !== logged) warn(undefined, message, logger)
         logged = message
       }
     }
@@ -111,15 +116,19 @@ export class Meeting {
 
   /** False if etcd or the other members do not respond. */
   async #met(signal: AbortSignal): Promise<boolean> {
-    const { member } = this.#options
+    const { member, clusterName } = this.#options
+    const cluster = `meet: the cluster ${JSON.stringify(clusterName)}`
     try {
       await this.#renew()
       const others = await this.#others()
-      if (others.length > 0 && member.alive().size <= 1) await member.join(this.#some(others), signal)
+      if (others.length > 0 && member.alive().size <= 1)
+        await this.#outages.watch(cluster, member.join(this.#some(others), signal))
       return true
     } catch (error) {
-      if (isPassing(error)) return false
-      throw error
+      if (!isPassing(error)) throw error
+      if (!(error instanceof StoreUnavailable))
+        this.#outages.failed(`${cluster} cannot be joined yet: ${messageOf(error)}`)
+      return false
     }
   }
 

@@ -16,6 +16,7 @@ import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
 import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
+import { Outages } from './store-log.ts'
 
 /**
  * Options for `tls.createSecureContext()`, or a function that returns them, for certificates that
@@ -50,7 +51,6 @@ interface Endpoint {
 /** A larger response is an error. Consul and etcd send values of up to 1.5 MB. */
 const MAX_RESPONSE_BYTES = 33_554_432
 const MAX_QUOTED_CHARS = 300
-const REPORT_INTERVAL_MS = 60_000
 /** With several servers, the fraction of the timeout that one attempt may take. */
 const ATTEMPT_TIMEOUT_FRACTION = 0.5
 /**
@@ -82,16 +82,14 @@ export class HttpClient {
   readonly #options: HttpClientOptions
   readonly #endpoints: readonly Endpoint[]
   readonly #agents: { plain: Agent; secure: TlsAgent }
+  readonly #outages: Outages
   #current = 0
-  #state: 'reachable' | 'unreachable' = 'reachable'
-  /** Whether an outage was reported and its end was not. */
-  #isReported = false
-  #reportedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: HttpClientOptions) {
     const { urls, tls = {}, serverName, example } = options
     if (urls.length === 0) throw new InvalidOption('url', urls, 'at least one address of a server')
     this.#options = options
+    this.#outages = new Outages(options.logger)
     this.#endpoints = urls.map((url) => endpointOf(url, example))
     this.#agents = {
       plain: new Agent({ keepAlive: true }),
@@ -108,6 +106,7 @@ export class HttpClient {
   }
 
   readonly ask: AskStore = async (request) => {
+    const { store } = this.#options.rules
     const outcomes: EndpointOutcome[] = []
     const from = performance.now()
     const endsAt = from + request.timeout
@@ -118,11 +117,13 @@ export class HttpClient {
       if (left <= 0) break
       const isLast = tries === this.#endpoints.length - 1 || request.waits === true
       try {
-        const answer = await this.#askOne(endpoint, {
+        const asked = this.#askOne(endpoint, {
           ...request,
           timeout: isLast ? left : left * ATTEMPT_TIMEOUT_FRACTION,
         })
-        this.#note('reachable', endpoint.shown)
+        const server = `${store}: ${endpoint.shown}`
+        const answer = await (request.waits === true ? asked : this.#outages.watch(server, asked))
+        this.#outages.succeeded(`${server} is reachable again`)
         return answer
       } catch (error) {
         request.signal?.throwIfAborted()
@@ -132,27 +133,9 @@ export class HttpClient {
         this.#current = (this.#current + 1) % this.#endpoints.length
       }
     }
-    const unavailable = new StoreUnavailable(this.#options.rules.store, outcomes)
-    this.#note('unreachable', unavailable.message)
+    const unavailable = new StoreUnavailable(store, outcomes)
+    this.#outages.failed(unavailable.message)
     throw unavailable
-  }
-
-  /**
-   * Logs when the servers stop responding, and when they recover. If they flap, reports are a
-   * minute apart.
-   */
-  #note(state: 'reachable' | 'unreachable', detail: string): void {
-    if (state === this.#state) return
-    this.#state = state
-    const { logger, rules } = this.#options
-    if (state === 'reachable') {
-      if (this.#isReported) logger?.info(`${rules.store}: ${detail} is reachable again`)
-      this.#isReported = false
-    } else if (performance.now() - this.#reportedAt > REPORT_INTERVAL_MS) {
-      logger?.warn(detail)
-      this.#isReported = true
-      this.#reportedAt = performance.now()
-    }
   }
 
   async #askOne(endpoint: Endpoint, request: StoreRequest): Promise<StoreAnswer> {

@@ -5,6 +5,8 @@
 import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { warn } from '../../system/event-loop.ts'
+import { messageOf } from '../../util/error-text.ts'
 import { leadEndingOf } from './cluster-ending.ts'
 import { type EndTerm, type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
 import type { Clock, Lock } from './lock.ts'
@@ -64,10 +66,12 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
     const signal = AbortSignal.any(endings.filter((ending) => ending !== undefined))
     const interrupted = (error: unknown) =>
       logger?.warn(
-        `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${error}`,
+        `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${messageOf(error)}`,
       )
+    const unstable = ({ message }: Error) =>
+      warn(undefined, `lead: terms keep ending early: ${message}`, logger)
     const lock = lockOf(name, ttl)
-    const running = lead({ lock, clock, signal, random, interrupted }, (term, end) =>
+    const running = lead({ lock, clock, signal, random, interrupted, unstable }, (term, end) =>
       work(termOf(term, lock, end)),
     )
     this.#running.add(running)

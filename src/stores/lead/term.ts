@@ -74,6 +74,11 @@ export class ActiveTerm {
     return this.#over.signal.aborted
   }
 
+  /** Why the term is over; undefined while it lasts. */
+  get ending(): TermOver | undefined {
+    return this.#over.signal.reason
+  }
+
   #check(): void {
     if (!this.isOver && this.#clock.now() >= this.#endsAt) this.#expire()
     this.#over.signal.throwIfAborted()

@@ -6,7 +6,8 @@ import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { CLOCK } from '../lead/clock.ts'
-import { listAt, textAt, valueAt } from '../lead/requests.ts'
+import { listAt, textAt } from '../lead/requests.ts'
+import { Outages } from '../lead/store-log.ts'
 import { Connections, type PooledClient, type PostgresPool } from './pool.ts'
 
 export interface Statement {
@@ -30,42 +31,45 @@ const PERMANENT_STATE = /^(0A|22|23|28|3D|3F|42|54)[0-9A-Z]{3}$/
 /** PgBouncer reports all its errors with one code. */
 const POOLER_STATE = '08P01'
 const PERMANENT_IN_POOLER = /authentication failed|no such (database|user)/
+/** Mistakes that `pg` finds itself have no SQLSTATE. */
+const PERMANENT_IN_CLIENT = /client password must be|does not support SSL|ERR_INVALID_URL/
+/** The stop before a wraparound of transaction IDs is in the class of limits, but ends with a VACUUM. */
+const WRAPAROUND = /^54000 .*(wraparound|GetNew(Transaction|MultiXact)Id)/s
 
 export class Database {
   readonly #connections: Connections
-  readonly #logger: Logger | undefined
-  #isUnavailable = false
+  readonly #outages: Outages
 
   constructor(pool: PostgresPool, logger: Logger | undefined) {
     this.#connections = new Connections(pool)
-    this.#logger = logger
+    this.#outages = new Outages(logger)
   }
 
-  /** Resolves with the first row. Rejects with StoreUnavailable, StoreRefused or the signal's reason. */
-  async ask(statement: Statement): Promise<unknown> {
+  /** Resolves with the rows. Rejects with StoreUnavailable, StoreRefused or the signal's reason. */
+  async ask(statement: Statement): Promise<readonly unknown[]> {
     try {
-      const row = await this.#run(statement).catch((error) => this.#createAndRun(statement, error))
-      if (this.#isUnavailable) this.#logger?.info(`${STORE} is available again`)
-      this.#isUnavailable = false
-      return row
+      const running = this.#run(statement).catch((error) => this.#createAndRun(statement, error))
+      const rows = await this.#outages.watch(`${STORE} or its pool`, running)
+      this.#outages.succeeded(`${STORE} is available again`)
+      return rows
     } catch (error) {
       statement.signal?.throwIfAborted()
       const state = textAt(error, 'code')
       const detail = `${messageOf(error)}${state === '' ? '' : ` (${state})`}`.trim()
       const isPermanent =
         this.#connections.isEnded ||
-        PERMANENT_STATE.test(state) ||
-        (state === POOLER_STATE && PERMANENT_IN_POOLER.test(detail))
+        (PERMANENT_STATE.test(state) && !WRAPAROUND.test(`${state} ${detail} ${textAt(error, 'routine')}`)) ||
+        (state === POOLER_STATE && PERMANENT_IN_POOLER.test(detail)) ||
+        PERMANENT_IN_CLIENT.test(detail)
       if (isPermanent) throw new StoreRefused(STORE, statement.purpose, 0, detail)
       const unavailable = new StoreUnavailable(STORE, [{ url: 'the pool', error: detail }])
-      if (!this.#isUnavailable) this.#logger?.warn(unavailable.message)
-      this.#isUnavailable = true
+      this.#outages.failed(unavailable.message)
       throw unavailable
     }
   }
 
   /** Only a missing table is created, so a role needs no right to create one that exists. */
-  async #createAndRun(statement: Statement, error: unknown): Promise<unknown> {
+  async #createAndRun(statement: Statement, error: unknown): Promise<readonly unknown[]> {
     if (textAt(error, 'code') !== UNDEFINED_TABLE) throw error
     await this.#run({ ...statement, text: statement.create, values: [] }).catch((failure) => {
       if (!CREATED_BY_ANOTHER.includes(textAt(failure, 'code'))) throw failure
@@ -73,7 +77,7 @@ export class Database {
     return this.#run(statement)
   }
 
-  async #run({ text, values, timeout, signal }: Statement): Promise<unknown> {
+  async #run({ text, values, timeout, signal }: Statement): Promise<readonly unknown[]> {
     const client = await within(timeout, signal, 'no connection', (late) => this.#connections.take(late))
     const query = (sql: string, parameters?: unknown[]) =>
       within(timeout, signal, 'no response', (late) => responseOf(client, sql, parameters, late))
@@ -84,7 +88,7 @@ export class Database {
       const result = await query(text, values)
       await query('COMMIT')
       client.release()
-      return valueAt(result, 'rows', 0)
+      return listAt(result, 'rows')
     } catch (error) {
       // The connection may be dead, or lead to a former primary. Closing it also rolls back.
       client.release(true)

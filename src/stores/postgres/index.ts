@@ -2,9 +2,12 @@
 import { InvalidArgument, InvalidOption } from '../../errors/errors.ts'
 import { assertKnownOptions } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
+import { storeLogger } from '../lead/store-log.ts'
 import { Database } from './database.ts'
+import { LeaseTable } from './lease-table.ts'
 import type { PostgresPool } from './pool.ts'
 import { Postgres } from './postgres-store.ts'
+import { TableName } from './table-name.ts'
 
 export { type EndpointOutcome, StoreRefused, StoreUnavailable, TermOver } from '../../errors/stores.ts'
 export type { LeadOptions } from '../lead/lead.ts'
@@ -16,7 +19,10 @@ export type { Postgres, PostgresTerm } from './postgres-store.ts'
 export interface PostgresOptions {
   /** The table of the locks, which is created if it is missing. Default `folkmoot_leases`. */
   table?: string | undefined
-  /** The schema of the table. By default, the `search_path` decides. */
+  /**
+   * The schema of the table. By default, the `search_path` decides, so processes with different
+   * roles can use different tables, and then lead at the same time.
+   */
   schema?: string | undefined
   /** Logs when PostgreSQL is unavailable. */
   logger?: Logger | undefined
@@ -30,21 +36,25 @@ const MAX_IDENTIFIER_BYTES = 63
  *
  * @throws {InvalidArgument | InvalidOption} If an argument or option is invalid.
  * @example
- * await postgres(pool).lead('nightly', ({ signal }) => buildReport(signal), { cluster })
+ * await postgres(pool, { schema: 'public' }).lead('nightly', buildReport, { cluster })
  */
 export function postgres(pool: PostgresPool, options: PostgresOptions = {}): Postgres {
   // A Client has connect() too, but its one connection would mix these transactions with others.
   if (typeof pool?.connect !== 'function' || typeof pool.totalCount !== 'number')
     throw new InvalidArgument('postgres: the first argument must be a Pool of the package pg')
   assertKnownOptions('postgres', options, ['table', 'schema', 'logger'])
-  const { table = 'folkmoot_leases', schema, logger } = options
-  const prefix = schema === undefined ? '' : `${quoted('schema', schema)}.`
-  const qualified = prefix + quoted('table', table)
-  return new Postgres(new Database(pool, logger), qualified, logger)
+  const { table = 'folkmoot_leases', schema } = options
+  if (schema !== undefined) assertIdentifier('schema', schema)
+  assertIdentifier('table', table)
+  const logger = storeLogger(options.logger)
+  return new Postgres(
+    new LeaseTable(new Database(pool, logger), new TableName(schema, table, logger)),
+    logger,
+  )
 }
 
-function quoted(option: string, name: unknown): string {
+function assertIdentifier(option: string, name: unknown): void {
   if (typeof name === 'string' && /^[^\0]+$/.test(name) && Buffer.byteLength(name) <= MAX_IDENTIFIER_BYTES)
-    return `"${name.replaceAll('"', '""')}"`
+    return
   throw new InvalidOption(option, name, `a name of 1 to ${MAX_IDENTIFIER_BYTES} bytes`)
 }

@@ -1,6 +1,6 @@
 /** What Folkmoot uses of the package `pg`, which it does not import, and how it gets a connection. */
 
-/** A connection of `pg`. */
+/** A connection of `pg`. For `fence()`, also a transaction of TypeORM or pg-promise. */
 export interface PostgresClient {
   query(text: string, values?: unknown[]): PromiseLike<unknown>
   on?(event: 'error', listener: (error: Error) => void): unknown

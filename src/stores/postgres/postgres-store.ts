@@ -10,7 +10,7 @@ import type { EndTerm, LeadOptions } from '../lead/lead.ts'
 import { type Leading, Leads } from '../lead/leading.ts'
 import { textAt } from '../lead/requests.ts'
 import type { Term } from '../lead/term.ts'
-import type { Database } from './database.ts'
+import type { LeaseTable } from './lease-table.ts'
 import type { PostgresClient } from './pool.ts'
 import { PostgresLock } from './postgres-lock.ts'
 
@@ -20,7 +20,7 @@ export interface PostgresTerm extends Term {
    * has ended. PostgreSQL closes the connection if the transaction is then idle for the `ttl`.
    *
    * @throws {TermOver} If the term has ended. Roll the transaction back.
-   * @throws {InvalidArgument} If the client is not in a transaction.
+   * @throws {InvalidArgument} If the client is not in a transaction, or returns no rows.
    */
   fence(client: PostgresClient): Promise<void>
 }
@@ -39,10 +39,10 @@ export class Postgres implements Leading<PostgresTerm>, AsyncDisposable {
   #disposal: Error | undefined
 
   /** @internal */
-  constructor(database: Database, table: string, logger: Logger | undefined) {
+  constructor(table: LeaseTable, logger: Logger | undefined) {
     this.#logger = logger
     this.#leads = new Leads({
-      lockOf: (name, ttl) => new PostgresLock(database, table, name, ttl),
+      lockOf: (name, ttl) => new PostgresLock(table, name, ttl),
       termOf: (term, lock, end) => ({ ...term, fence: (client) => fence(term, lock, end, client) }),
       ttl: TTL_MS,
       clock: CLOCK,

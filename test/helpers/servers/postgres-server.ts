@@ -14,6 +14,8 @@ import type { Scope } from './programs.ts'
 
 const VERSIONS = '/usr/lib/postgresql'
 const PGBOUNCER = '/usr/sbin/pgbouncer'
+/** Only the role `guarded` needs a password. */
+const ACCESS = 'host all guarded 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n'
 const newest = existsSync(VERSIONS) ? Math.max(...readdirSync(VERSIONS).map(Number)) : 0
 const programOf = (name: string) => join(VERSIONS, String(newest), 'bin', name)
 
@@ -54,7 +56,7 @@ export class PostgresServer {
     const server = new PostgresServer(t, await freePort('127.0.0.1'))
     const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
     await promisify(execFile)(programOf('initdb'), flags, server.#options)
-    writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), 'host all all 127.0.0.0/8 trust\n')
+    writeFileSync(join(server.#folder, 'data', 'pg_hba.conf'), ACCESS)
     await server.restart()
     return server
   }

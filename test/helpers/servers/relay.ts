@@ -12,7 +12,8 @@ export interface Relay {
   losesResponse(request: string): boolean
 }
 
-export async function relayTo(t: Scope, serverUrl: string): Promise<Relay> {
+/** `delayMs` is added to each round trip. */
+export async function relayTo(t: Scope, serverUrl: string, delayMs = 0): Promise<Relay> {
   const url = new URL(serverUrl)
   const target = { host: url.hostname, port: Number(url.port), noDelay: true }
   const sockets = new Set<Socket>()
@@ -29,7 +30,8 @@ export async function relayTo(t: Scope, serverUrl: string): Promise<Relay> {
       from.on('data', (data) => {
         isSilent ||= relay.isCut
         if (isSilent) return
-        to.write(data)
+        if (from === near && delayMs > 0) setTimeout(() => to.write(data), delayMs)
+        else to.write(data)
         isSilent = from === near && relay.losesResponse(data.toString('latin1'))
       })
     }

@@ -72,6 +72,12 @@ const functions = {
     store = postgres(new pg.Pool({ connectionString }))
   },
 
+  /** Uses the store of another release, from the URL of its `lib/`. */
+  async useReleased(library: string, kind: 'etcd' | 'postgres', url: string): Promise<void> {
+    const released = await import(`${library}/${kind}.js`)
+    store = released[kind](kind === 'etcd' ? { url } : new pg.Pool({ connectionString: url }))
+  },
+
   async registered(): Promise<void> {
     await consulNode().registered()
   },

@@ -2,6 +2,7 @@
  * `lead()` with a lock in memory: when the work runs, when it runs again, and what the caller gets.
  */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { StoreRefused, StoreUnavailable, TermOver } from '../../../../src/errors/stores.ts'
@@ -91,6 +92,30 @@ describe('lead()', () => {
     })
     assert.equal(value, 'done')
     assert.ok(reasons[0] instanceof TermOver)
+  })
+
+  test('backs off and warns while terms end at once, and starts over after a long one', async () => {
+    const lock = new MemoryLock()
+    let now = 0
+    /** Only the pauses between terms pass. */
+    const virtual = {
+      now: () => now,
+      sleep: async (milliseconds: number, signal?: AbortSignal) => {
+        if (lock.session === '') now += milliseconds
+        else await once(signal ?? assert.fail(), 'abort').then(() => signal?.throwIfAborted())
+      },
+    }
+    const [pauses, reasons]: [number[], string[]] = [[], []]
+    let endedAt = 0
+    const unstable = ({ message }: Error) => reasons.push(message)
+    await lead({ ...candidacy(lock), clock: virtual, random: () => 1, unstable }, ({ token }, end) => {
+      pauses.push(now - endedAt)
+      if (token === 8n) now += ttl
+      endedAt = now
+      if (token < 10n) end('it is lost')
+    })
+    assert.deepEqual(pauses, [0, 250, 500, 1_000, 2_000, 4_000, 5_000, 5_000, 0, 250])
+    assert.deepEqual(reasons, Array(6).fill('the term as leader of "job" is over: it is lost'))
   })
 
   test('ends a term by its own clock when the store does not answer, and not before', async () => {

@@ -1,0 +1,64 @@
+/** The logger of a store, and the warnings about its outages. */
+import type { Logger } from '../../options/options.ts'
+import { warn } from '../../system/event-loop.ts'
+import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
+import { SafeLogger } from '../../util/safe-logger.ts'
+
+/** Servers and the application's errors choose parts of the lines. */
+export function storeLogger(logger: Logger | undefined): Logger | undefined {
+  return logger && new SafeLogger(logger, () => performance.now())
+}
+
+const REPORT_INTERVAL_MS = 60_000
+/** The timeout of a request can be much longer. */
+const MAX_SILENCE_SECONDS = 3
+/** Without a logger, failures cause a warning only once they have recurred for this long. */
+const MIN_OUTAGE_MS = 2_000
+/** Failures that are further apart belong to different outages. */
+const MAX_FAILURE_GAP_MS = 15_000
+
+/**
+ * Reports an outage once a minute. A mistake in the configuration often looks like one, so without
+ * a logger it becomes a process warning.
+ */
+export class Outages {
+  readonly #logger: Logger | undefined
+  #firstFailureAt = 0
+  #lastFailureAt = Number.NEGATIVE_INFINITY
+  /** Separate, so that a report of silence does not hide the error that follows it. */
+  readonly #reportedAt = { silence: Number.NEGATIVE_INFINITY, failure: Number.NEGATIVE_INFINITY }
+  /** Whether an outage was reported and its end was not. */
+  #isReported = false
+
+  constructor(logger: Logger | undefined) {
+    this.#logger = logger
+  }
+
+  /** Settles like the request, and reports if that takes long. */
+  watch<Value>(peer: string, request: Promise<Value>): Promise<Value> {
+    const report = () => this.#report('silence', `${peer} has not responded for ${MAX_SILENCE_SECONDS} s`)
+    const timer = setTimeout(report, MAX_SILENCE_SECONDS * 1_000).unref()
+    return request.finally(() => clearTimeout(timer))
+  }
+
+  /** Successes in between do not count, since a store can serve reads and fail every write. */
+  failed(message: string): void {
+    const now = performance.now()
+    if (now - this.#lastFailureAt > MAX_FAILURE_GAP_MS) this.#firstFailureAt = now
+    this.#lastFailureAt = now
+    if (this.#logger !== undefined || now - this.#firstFailureAt >= MIN_OUTAGE_MS)
+      this.#report('failure', message)
+  }
+
+  succeeded(message: string): void {
+    if (this.#isReported) this.#logger?.info(message)
+    this.#isReported = false
+  }
+
+  #report(kind: 'silence' | 'failure', message: string): void {
+    if (performance.now() - this.#reportedAt[kind] < REPORT_INTERVAL_MS) return
+    this.#reportedAt[kind] = performance.now()
+    this.#isReported = true
+    warn(undefined, message, this.#logger)
+  }
+}
