@@ -2,6 +2,7 @@
 
 import { type ActorName, InvalidArgument } from '../errors/errors.ts'
 import type { HistoryEntry } from '../mail/history-entry.ts'
+import { withInitialSeries } from '../metrics/initial-series.ts'
 import { type Metric, type MetricLabels, metricsOf } from '../metrics/metrics.ts'
 import { flatten, joinReports, type Report } from '../util/counters.ts'
 import type { Ask } from './actor-client.ts'
@@ -67,14 +68,14 @@ export class ClusterStats {
   async metrics(labels: MetricLabels, isShared: boolean): Promise<Metric[]> {
     const { detector, gossip, dispatch } = await this.#reports('metrics')
     const reports = new Map<ActorName, Report>([
-      ['detector', detector],
-      ['gossip', gossip],
-      ['dispatch', dispatch],
+      ['detector', withInitialSeries('detector', detector)],
+      ['gossip', withInitialSeries('gossip', gossip)],
+      ['dispatch', withInitialSeries('dispatch', dispatch)],
     ])
     const metrics = metricsOf(reports, labels)
     const ofMember = isShared ? metrics.map((metric): Metric => ({ ...metric, shared: true })) : metrics
     const main = [...this.#addOns].reduce((all, report) => joinReports(all, report()), this.#linksReport())
-    const ofProcess = metricsOf(new Map([['main', main]]), labels)
+    const ofProcess = metricsOf(new Map([['main', withInitialSeries('main', main)]]), labels)
     return [...ofMember, ...ofProcess].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 

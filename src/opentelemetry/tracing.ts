@@ -37,6 +37,9 @@ export interface TracingOptions {
 type SendTrace = RequestTrace | PublishTrace
 type AnyTrace = SendTrace | HandlerTrace
 
+/** Presence exchanges messages by itself, also while the application is idle. */
+const PRESENCE_TOPIC_PREFIX = 'folkmoot.presence/'
+
 /** Marks a call that has a span, so that a second registration or copy of the package adds none. */
 const HAS_SPAN = Symbol.for('folkmoot.hasSpan')
 
@@ -114,7 +117,8 @@ class Spans {
   /** Returns the context of the new span, if the call gets one. */
   #start(call: AnyTrace, kind: SpanKind, peer: string | undefined, parent: Context): Context | undefined {
     const { topic, cluster } = call
-    if (HAS_SPAN in call || typeof topic !== 'string' || this.#isIgnored(topic)) return undefined
+    if (HAS_SPAN in call || typeof topic !== 'string') return undefined
+    if (topic.startsWith(PRESENCE_TOPIC_PREFIX) || this.#isIgnored(topic)) return undefined
     const ownName = cluster.localMember().name
     const { name, attributes } = describeSpan({ kind, topic, topicName: this.#nameOf(topic), ownName, peer })
     const span = this.#tracer.startSpan(name, { kind, attributes }, parent)
