@@ -28,6 +28,12 @@ const database = {
 }
 
 const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+// The member has shut down by itself.
+for (const event of ['fatal', 'conflict-lost'])
+  cluster.on(event, (cause) => {
+    console.error(event, cause)
+    process.exit(1)
+  })
 
 /** Promises, so that concurrent requests share one read, and an invalidation also discards a read in flight. */
 const entries = new Map()
@@ -75,5 +81,8 @@ const server = createServer(async (request, response) => {
 })
 
 await cluster.waitForJoin()
-handleSignals(cluster, { drain: { until: () => new Promise((resolve) => server.close(resolve)) } })
+handleSignals(cluster, {
+  drain: { until: () => new Promise((resolve) => server.close(resolve)) },
+  ended: () => server.closeAllConnections(),
+})
 server.listen(PORT, HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

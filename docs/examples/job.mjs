@@ -10,6 +10,12 @@ async function runJob(period) {
 }
 
 const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+// The member has shut down by itself.
+for (const event of ['fatal', 'conflict-lost'])
+  cluster.on(event, (cause) => {
+    console.error(event, cause)
+    process.exit(1)
+  })
 
 const currentPeriod = () => Math.floor(Date.now() / PERIOD_MS)
 const isOwner = () => cluster.owner(JOB)?.name === NAME

@@ -14,6 +14,13 @@ const MAX_MESSAGES = 1_000
 const RETRY_FOR_MS = 15_000
 
 const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
+// The member has shut down by itself.
+for (const event of ['fatal', 'conflict-lost'])
+  cluster.on(event, (cause) => {
+    console.error(event, cause)
+    process.exit(1)
+  })
+
 const joined = cluster.waitForJoin()
 
 /** The rooms that this member holds, and those that it is fetching. */
@@ -86,10 +93,12 @@ function handOverAll() {
 cluster.on('owners-changed', handOverAll)
 
 async function drain() {
-  await new Promise((resolve) => server.close(resolve))
+  // The rooms do not wait for this, since a silent client can delay it until the deadline.
+  const closed = new Promise((resolve) => server.close(resolve))
   // The last member of a cluster has nobody to hand over to.
   while (rooms.size + fetching.size > 0 && cluster.state === 'alive' && cluster.members({ ready: true }).length > 0)
     await Promise.all([handOverAll(), sleep(50)])
+  await closed
 }
 
 const server = createServer(async (request, response) => {
@@ -103,5 +112,5 @@ const server = createServer(async (request, response) => {
 })
 
 await joined
-handleSignals(cluster, { drain: { until: drain } })
+handleSignals(cluster, { drain: { until: drain }, ended: () => server.closeAllConnections() })
 server.listen(PORT, HOST, () => console.log(`${NAME} is ready at http://${HOST}:${PORT}`))

@@ -5,8 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, handleSignals } from 'folkmoot'
 import { health } from 'folkmoot/dashboard'
 
-const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE, HOST } = process.env
-const { BIND = '[::]:7946', PORT = '8080', DRAIN_DELAY_MS = '5000' } = process.env
+// Templates often turn a missing variable into an empty one.
+const env = Object.fromEntries(Object.entries(process.env).filter(([, value]) => value !== ''))
+const { ENVIRONMENT, CLUSTER_KEY, SEEDS, NAME, ADVERTISE, HOST } = env
+const { BIND = '[::]:7946', PORT = '8080', DRAIN_DELAY_MS = '5000' } = env
 if (!ENVIRONMENT || !CLUSTER_KEY || !SEEDS) throw new Error('Set ENVIRONMENT, CLUSTER_KEY and SEEDS')
 
 const cluster = await Cluster.create({
@@ -23,6 +25,13 @@ const cluster = await Cluster.create({
   logger: { ...console, debug() {} },
 })
 
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+for (const event of ['fatal', 'conflict-lost'])
+  cluster.on(event, (cause) => {
+    console.error(event, cause)
+    process.exit(1)
+  })
+
 function application(request, response) {
   const members = cluster.members({ status: 'alive' }).map(({ name }) => name)
   response.end(JSON.stringify({ name: cluster.localMember().name, members }))
@@ -34,14 +43,15 @@ const server = createServer((request, response) => {
   if (!server.listening) response.setHeader('connection', 'close')
   checks(request, response, () => application(request, response))
 })
-await once(server.listen(Number(PORT), HOST), 'listening')
 
 async function closeServer() {
   // /readyz responds with 503 by now, but load balancers need time to notice.
   await sleep(Number(DRAIN_DELAY_MS))
   await new Promise((resolve) => server.close(resolve))
 }
-handleSignals(cluster, { drain: { until: closeServer } })
+// A silent client would keep the process alive after the drain's deadline.
+handleSignals(cluster, { drain: { until: closeServer }, ended: () => server.closeAllConnections() })
+await once(server.listen(Number(PORT), HOST), 'listening')
 
 try {
   const outcome = await cluster.waitForJoin()

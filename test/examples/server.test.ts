@@ -1,56 +1,18 @@
 /** The program and the framework recipes of the guide "Deployment". */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { dirname, join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
-import ts from 'typescript'
 import { blocksOf, textOf } from '../docs/pages.ts'
-import { kill, killAtExit } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { addressOf, programFolder } from '../helpers/local.ts'
-import { freePort, freshIp } from '../helpers/networks/addresses.ts'
-import { inNamespace, pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { addressOf, folderOf } from '../helpers/local.ts'
+import { pair, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
+import { withoutProgram } from '../helpers/tools.ts'
 import { startLocal } from '../share/local-members.ts'
 import { http, skip } from './instances.ts'
-
-const GUIDE = 'docs/guide/deployment.md'
-const CLUSTER_KEY = Buffer.alloc(32, 1).toString('base64')
-
-const folder = programFolder()
-
-function start(t: TestContext, code: string, { args = [''], env = {}, namespace = '' }) {
-  const file = join(mkdtempSync(join(folder, 'app-')), 'main.mjs')
-  writeFileSync(file, code)
-  const [command, ...rest] = [...inNamespace(namespace), process.execPath, file, ...args]
-  const child = spawn(command, rest, { env: { PATH: process.env.PATH, ...env } })
-  killAtExit(child)
-  t.after(() => kill(child))
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
-  const closed = once(child, 'close')
-  return {
-    child,
-    prints: (pattern: RegExp) =>
-      eventually(
-        () => `${pattern} in ${output}`,
-        () => pattern.exec(output)?.[0],
-      ),
-    exits: async (status: number) => assert.equal((await closed)[0], status, output),
-  }
-}
-
-function startServer(t: TestContext, env: Record<string, string>, namespace = '') {
-  const common = { ENVIRONMENT: 'production', CLUSTER_KEY }
-  return start(t, textOf('docs/examples/server.mjs'), { env: { ...common, ...env }, namespace })
-}
-
-async function onLoopback() {
-  const HOST = freshIp()
-  const PORT = String(await freePort(HOST))
-  return { url: `http://${HOST}:${PORT}`, env: { HOST, PORT, BIND: '127.0.0.1:0' } }
-}
+import { CLUSTER_KEY, GUIDE, onLoopback, recipe, start, startServer } from './programs.ts'
 
 const startPeer = (t: TestContext, label = 'web.production') =>
   startLocal(t, { nodeName: 'peer', label, encryptionKeys: [CLUSTER_KEY] })
@@ -77,6 +39,44 @@ describe('deployment', { skip, concurrency: 2 }, () => {
     assert.deepEqual([JSON.parse(await http('GET', url)).members, staging.memberCount], [['web'], 1])
   })
 
+  test('the server treats empty variables as unset', async (t) => {
+    const [peer, { env }] = [await startPeer(t), await onLoopback()]
+    const empty = { NAME: '', ADVERTISE: '', DRAIN_DELAY_MS: '' }
+    await startServer(t, { ...env, ...empty, SEEDS: addressOf(peer) }).prints(/is ready: joined/)
+    await peer.waitFor({ name: hostname(), ready: true }, 1)
+  })
+
+  test('the Compose file restarts the server, and the systemd unit is valid', {
+    skip: withoutProgram('systemd-analyze'),
+  }, (t) => {
+    const blocks = blocksOf(GUIDE)
+    assert.match(
+      blocks.find(({ code }) => code.startsWith('services:'))?.code ?? '',
+      /^ {4}restart: unless-stopped$/m,
+    )
+    const { code } = blocks.find(({ info }) => info === 'ini') ?? assert.fail()
+    const root = folderOf(t)
+    const unit = join(root, 'etc', 'systemd', 'system', 'web.service')
+    mkdirSync(dirname(unit), { recursive: true })
+    writeFileSync(unit, code.replace('/usr/bin/node', process.execPath))
+    const run = (program: string, ...args: string[]) => {
+      const { status, stdout, stderr } = spawnSync(program, args, { encoding: 'utf8' })
+      assert.equal(status, 0, stderr)
+      return stdout + stderr
+    }
+    // It only prints a warning for an unknown setting.
+    assert.doesNotMatch(run('systemd-analyze', 'verify', unit), /web\.service/)
+    run('systemctl', `--root=${root}`, 'enable', 'web.service')
+    assert.equal(run('systemctl', `--root=${root}`, 'is-enabled', 'web.service'), 'enabled\n')
+    assert.match(
+      run('systemd-analyze', 'security', '--offline=true', unit),
+      /Service runs under a (transient|static) non-root user/,
+    )
+    assert.match(code, /^After=network\.target$/m)
+    // systemd stops restarting after 5 starts in 10 s.
+    assert.ok(Number(/^RestartSec=(\d+)$/m.exec(code)?.[1]) > 2)
+  })
+
   test('servers form a cluster on an IPv6-only network', { skip: withoutNamespaces }, async (t) => {
     const machines = pair(t)
     for (const [i, machine] of machines.entries()) {
@@ -89,7 +89,7 @@ describe('deployment', { skip, concurrency: 2 }, () => {
   })
 
   test('the guide lists the variables of the server, and its manifests set the required ones', () => {
-    const read = [...textOf('docs/examples/server.mjs').matchAll(/^const \{(.*)\} = process\.env$/gm)]
+    const read = [...textOf('docs/examples/server.mjs').matchAll(/^const \{(.*)\} = (?:process\.)?env$/gm)]
     const names = read.flatMap(([, list]) => list.match(/\b[A-Z][A-Z_]+/g) ?? [])
     assert.equal(names.length, 9)
     for (const name of names) assert.ok(textOf(GUIDE).includes(`\`${name}\``), name)
@@ -99,11 +99,8 @@ describe('deployment', { skip, concurrency: 2 }, () => {
 
   for (const file of ['fastify.mjs', 'nest.mts']) {
     test(`${file} becomes ready, and leaves and exits on SIGTERM`, async (t) => {
-      const { code } = blocksOf(GUIDE).find((one) => one.code.startsWith(`// ${file}\n`)) ?? assert.fail(file)
-      const options = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 }
       const peer = await startLocal(t, { nodeName: 'peer', ready: false })
-      const program = ts.transpile(code, { ...options, experimentalDecorators: true })
-      const app = start(t, program, { args: ['web', addressOf(peer)] })
+      const app = start(t, recipe(file), { args: ['web', addressOf(peer)] })
       const url = await app.prints(/http:\/\/127\.0\.0\.1:\d+(?=\n)/)
       await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
       assert.equal(await http('GET', `${url}/owner/key`), 'web')

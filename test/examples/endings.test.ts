@@ -1,0 +1,67 @@
+/** The programs that users copy exit when they must, whatever their clients do. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { describe, type TestContext, test } from 'node:test'
+import type { ClusterOptions } from 'folkmoot'
+import { textOf } from '../docs/pages.ts'
+import { addressOf } from '../helpers/local.ts'
+import { startLocal } from '../share/local-members.ts'
+import { skip } from './instances.ts'
+import { CLUSTER_KEY, onLoopback, recipe, start } from './programs.ts'
+
+const EXAMPLES = ['server.mjs', 'cache.mjs', 'rooms.mjs', 'job.mjs']
+const RECIPES = ['fastify.mjs', 'nest.mts', 'service.mjs']
+/** A late response to a ping moves no name, and the next push/pull shows the conflict again. */
+const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
+
+/** Starts the program as the member `web`, and a member that it joins. */
+async function joined(t: TestContext, file: string) {
+  const options: ClusterOptions =
+    file === 'server.mjs' ? { label: 'web.production', encryptionKeys: [CLUSTER_KEY] } : {}
+  const member = (nodeName: string) => startLocal(t, { nodeName, ...STEADFAST, ...options })
+  const [peer, { url, env }] = [await member('peer'), await onLoopback()]
+  const SEEDS = addressOf(peer)
+  const variables = { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS, ENVIRONMENT: 'production', CLUSTER_KEY }
+  const code = EXAMPLES.includes(file) ? textOf(`docs/examples/${file}`) : recipe(file)
+  const program = start(t, code, { args: ['web', SEEDS], env: variables })
+  const printed = await program.prints(/web is ready|(http:\/\/|^)127\.0\.0\.1:\d+(?=\n)/)
+  const [web] = await peer.waitFor({ name: 'web', ready: true }, 1)
+  const served = web.tags.http
+    ? `http://127.0.0.1:${web.tags.http}`
+    : printed.startsWith('http')
+      ? printed
+      : url
+  return { program, peer, member, web, url: new URL(served) }
+}
+
+describe('exits after its drain although clients are silent', { skip, concurrency: true }, () => {
+  for (const file of [...EXAMPLES, ...RECIPES].filter((file) => file !== 'job.mjs'))
+    test(file, async (t) => {
+      const { program, peer, url } = await joined(t, file)
+      for (const text of ['', 'GET / HTTP/1.1\r\n']) {
+        const socket = connect(Number(url.port), url.hostname).on('error', () => undefined)
+        t.after(() => socket.destroy())
+        await once(socket.resume(), 'connect')
+        socket.write(text)
+      }
+      // The server has accepted the earlier connections when it responds.
+      assert.ok((await fetch(url)).status < 500)
+      program.child.kill('SIGTERM')
+      await program.exits(0)
+      await peer.waitFor({ name: 'web', status: 'left' }, 1)
+    })
+})
+
+describe('exits with 1 when its member has lost its name', { skip, concurrency: 4 }, () => {
+  for (const file of [...EXAMPLES, ...RECIPES])
+    test(file, async (t) => {
+      const { program, peer, member, web } = await joined(t, file)
+      await peer.leave()
+      const [rival, ...voters] = await Promise.all(['web', 'b', 'c'].map(member))
+      for (const voter of voters) await voter.join([addressOf(rival)])
+      await rival.waitFor({ status: 'alive' }, 3)
+      voters[0].join([`${web.address}:${web.port}`]).catch(() => undefined)
+      await program.exits(1)
+    })
+})
