@@ -96,6 +96,8 @@ export interface MemberFilter {
 
 /** The members that get a message, and what it has besides its payload. */
 export interface PublishOptions extends MemberFilter {
+  /** 1 to 255 bytes. Subscriptions can select the messages of a topic by it. */
+  subject?: string | undefined
   /** With `name`: only this process of the member. */
   process?: number | undefined
   /** Up to 8 KiB as JSON. Undefined values are left out. */
@@ -289,6 +291,7 @@ export type HandledEvent = Omit<UserEvent, PayloadMethod> | Omit<QueryEvent, Pay
 export interface HandledMessage {
   readonly type: 'message'
   readonly topic: string
+  readonly subject?: string | undefined
   /** The name of the member that sent it. */
   readonly source: string
   /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */

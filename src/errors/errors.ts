@@ -358,17 +358,17 @@ function shown(value: unknown): string {
 export type ActorName = 'detector' | 'gossip' | 'dispatch'
 
 /**
- * A lossless iterator of events was read too slowly, or the main thread was blocked. The iterator
+ * An iterator of messages, or a lossless one of events, was read too slowly, or the main thread was blocked. The iterator
  * has ended. The member continues.
  */
 export class SubscriptionOverflow extends FolkmootError {
-  /** Events lost since the last one that was read. */
+  /** Events or messages lost since the last one that was read. */
   readonly count: number
 
-  constructor(count: number) {
+  constructor(count: number, call: 'events' | 'messages' = 'events') {
     super(
       'ERR_SUBSCRIPTION_OVERFLOW',
-      `events: ${count} events overflowed the buffer, so the lossless iterator has ended`,
+      `${call}: ${count} ${call} overflowed the buffer, so the ${call === 'events' ? 'lossless ' : ''}iterator has ended`,
     )
     this.count = count
   }

@@ -49,6 +49,9 @@ export class MemoryBudget {
   readonly held: Account
   /** What add-ons that cannot wait for `publish()` have yet to publish. */
   readonly backlog: Account
+  /** Messages that iterators have not yielded yet, and the most for one iterator. */
+  readonly unread: Account
+  readonly maxIteratorBytes: number
   /** Queued for one topic of a peer, and for a peer. The latter also limits a caller that does not read. */
   readonly maxQueuedBytes: { readonly topic: number; readonly peer: number }
   /** Held for one sender, and the reserve of the process for senders that hold little. */
@@ -69,6 +72,8 @@ export class MemoryBudget {
     // From 64 MiB on, three of the largest payloads fit: one runs, one waits, and one arrives.
     this.held = new Account(this, part(4 / 5, 512))
     this.backlog = new Account(this, part(1 / 2, 256))
+    this.unread = new Account(this, part(1 / 4, 256))
+    this.maxIteratorBytes = part(1 / 8, 32)
     this.maxQueuedBytes = { topic: part(1 / 4, 32), peer: part(3 / 8, 64) }
     this.maxHeldBytes = { sender: part(4 / 5, 128), reserve: part(1 / 16, 64) }
     this.maxRunningBytes = { topic: part(1 / 8, 32), sender: part(1 / 4, 64) }
@@ -77,7 +82,7 @@ export class MemoryBudget {
   }
 
   get bytes(): number {
-    return this.queued.bytes + this.responses.bytes + this.held.bytes + this.backlog.bytes
+    return this.queued.bytes + this.responses.bytes + this.held.bytes + this.backlog.bytes + this.unread.bytes
   }
 
   get isFull(): boolean {
@@ -86,7 +91,7 @@ export class MemoryBudget {
 
   /** The fraction of its limit that the fullest part, or the total, has reached. */
   get utilization(): number {
-    const parts = [this, this.queued, this.responses, this.held, this.backlog]
+    const parts = [this, this.queued, this.responses, this.held, this.backlog, this.unread]
     return Math.min(1, Math.max(...parts.map(({ bytes, maxBytes }) => bytes / maxBytes)))
   }
 

@@ -26,6 +26,8 @@ export interface RequestTarget {
 /** A published message or a request, as its handler receives it. */
 export interface Message extends Payload {
   readonly topic: string
+  /** What its publisher has set. A request has none. */
+  readonly subject?: string | undefined
   /** The name of the member that sent it. */
   readonly source: string
   /** The `processId` of the process that sent it, or 0 if that runs Folkmoot 0.4. */
@@ -59,7 +61,35 @@ export interface Subscription {
   [Symbol.dispose](): void
 }
 
-export interface SubscribeOptions {
+/** Selects published messages within a topic. With either option, a subscription gets no requests. */
+export interface SubjectFilter {
+  /** Only the messages with this subject. */
+  subject?: string | undefined
+  /** Only the messages whose subject starts with this. There are no wildcards. */
+  prefix?: string | undefined
+}
+
+export interface MessagesOptions extends SubjectFilter {
+  /** Ends the iteration. */
+  signal?: AbortSignal | undefined
+  /**
+   * With more unread messages, the iterator yields these and then throws SubscriptionOverflow.
+   * @default 4,096
+   */
+  buffer?: number | undefined
+}
+
+/** The published messages of a topic, from the call of `messages()` on. */
+export interface Messages<Item = Message> extends AsyncIterableIterator<Item> {
+  /** As `ready` of a subscription. */
+  readonly ready: Promise<void>
+  /** Unsubscribes, discards the unread messages, and ends a pending `next()`. */
+  return(): Promise<IteratorResult<Item>>
+  /** Calls `return()` at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface SubscribeOptions extends SubjectFilter {
   /** Closes the subscription when it aborts, or at once if it already has. */
   signal?: AbortSignal | undefined
   /**

@@ -8,6 +8,7 @@ const OTHER = '_OTHER'
 export interface Operation {
   readonly kind: SpanKind
   readonly topic: string
+  readonly subject: string | undefined
   /** The topic as span names may show it. */
   readonly topicName: string | undefined
   readonly ownName: string
@@ -16,7 +17,7 @@ export interface Operation {
 }
 
 export function describeSpan(operation: Operation): { name: string; attributes: Attributes } {
-  const { kind, topic, topicName, ownName, peer } = operation
+  const { kind, topic, subject, topicName, ownName, peer } = operation
   const attributes: Attributes = { 'folkmoot.member': ownName }
   if (peer !== undefined) attributes['folkmoot.peer'] = peer
   if (kind === SpanKind.CLIENT || kind === SpanKind.SERVER) {
@@ -30,6 +31,7 @@ export function describeSpan(operation: Operation): { name: string; attributes: 
   attributes['messaging.operation.name'] = verb
   attributes['messaging.operation.type'] = kind === SpanKind.PRODUCER ? 'send' : 'process'
   attributes['messaging.destination.name'] = topic
+  if (typeof subject === 'string') attributes['folkmoot.subject'] = subject
   if (topicName === undefined) return { name: verb, attributes }
   if (topicName !== topic) attributes['messaging.destination.template'] = topicName
   return { name: `${verb} ${topicName}`, attributes }

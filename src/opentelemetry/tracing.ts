@@ -120,7 +120,15 @@ class Spans {
     if (HAS_SPAN in call || typeof topic !== 'string') return undefined
     if (topic.startsWith(PRESENCE_TOPIC_PREFIX) || this.#isIgnored(topic)) return undefined
     const ownName = cluster.localMember().name
-    const { name, attributes } = describeSpan({ kind, topic, topicName: this.#nameOf(topic), ownName, peer })
+    const { subject } = 'message' in call ? call.message : call
+    const { name, attributes } = describeSpan({
+      kind,
+      topic,
+      subject,
+      topicName: this.#nameOf(topic),
+      ownName,
+      peer,
+    })
     const span = this.#tracer.startSpan(name, { kind, attributes }, parent)
     Reflect.set(call, HAS_SPAN, true)
     this.#open.set(call, span)

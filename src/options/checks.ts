@@ -4,6 +4,7 @@
  */
 import { InvalidArgument, InvalidOption } from '../errors/errors.ts'
 import { encodeSendable } from '../mail/sendable.ts'
+import { messageOf } from '../util/error-text.ts'
 
 export function flag(option: string, value: unknown): boolean {
   if (typeof value === 'boolean') return value
@@ -117,4 +118,10 @@ export function distance(a: string, b: string): number {
     row = next
   }
   return row[b.length]
+}
+
+/** The option `buffer` of an iterator. */
+export function bufferCapacity(call: string, buffer = 4_096): number {
+  if (Number.isInteger(buffer) && buffer >= 1) return buffer
+  throw new InvalidArgument(`${call}: the buffer must be a positive integer, not ${messageOf(buffer)}`)
 }

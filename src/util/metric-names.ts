@@ -74,7 +74,7 @@ export const METRIC_HELP = {
   'folkmoot.links.messages.dropped': 'Published messages dropped from a queue, counted once per receiver.',
   'folkmoot.links.messages.gaps': 'Emitted messages-lost events.',
   'folkmoot.links.requests.sent': 'Calls of request().',
-  'folkmoot.links.requests.received': 'Requests received.',
+  'folkmoot.links.requests.received': 'Requests received and not refused.',
   'folkmoot.links.requests.refused':
     'Received requests that failed with full before their handler ran, by reason.',
   'folkmoot.links.responses.dropped': 'Responses dropped for lack of memory, after their handler ran.',

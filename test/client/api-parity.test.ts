@@ -60,6 +60,7 @@ test('lacks exactly the methods and properties that the guide lists', async (t) 
   t.after(() => client.shutdown())
   for (const call of [
     () => client.subscribe('a', () => 0),
+    () => client.messages('a'),
     () => client.publish('a'),
     () => client.request('one', 'a'),
   ])

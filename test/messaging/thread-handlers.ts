@@ -36,3 +36,7 @@ export async function append({ payload }: HandledMessage): Promise<void> {
   while (!existsSync(gate)) await sleep(10)
   appendFileSync(file, `${line}\n`)
 }
+
+export function throwSubject({ subject }: HandledMessage): never {
+  throw new Error(subject)
+}

@@ -340,3 +340,15 @@ test('starts a new trace for a request of 0.4.0, which is served as usual', {
   assert.equal((await old.request('new', 'get', '', PATIENT)).text(), 'served')
   assert.deepEqual(await paths(3), ['CLIENT get', 'SERVER get', 'start-up'])
 })
+
+test('puts the subject into an attribute, and not into span names', async (t) => {
+  const [one, two] = await localPair(t)
+  traced(t, { topicNames: true })
+  await two.subscribe('orders', () => undefined).ready
+  await one.publish('orders', '', { subject: 'eu.42' })
+  const seen = (await spans(2)).map(({ name, attributes }) => [name, attributes['folkmoot.subject']])
+  assert.deepEqual(seen.sort(), [
+    ['process orders', 'eu.42'],
+    ['publish orders', 'eu.42'],
+  ])
+})

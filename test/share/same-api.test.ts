@@ -229,6 +229,17 @@ const API: Record<ApiName, Row> = {
     },
     expected: [SUBJECT, 'peer'],
   },
+  messages: {
+    play: async ({ cluster, peer }) => {
+      const messages = cluster.messages('orders', { prefix: 'eu.' })
+      await messages.ready
+      for (const subject of ['us.1', 'eu.2'])
+        await peer.publish('orders', '', { subject, name: nameOf(cluster) })
+      for await (const { subject } of messages) return subject
+      return undefined
+    },
+    expected: 'eu.2',
+  },
   publish: {
     play: async ({ cluster, peer }) => {
       const received: string[] = []

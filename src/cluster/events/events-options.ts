@@ -1,9 +1,7 @@
 /** The options that `events()` of a cluster and of a client have in common. */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { assertSignal } from '../../options/checks.ts'
+import { assertSignal, bufferCapacity } from '../../options/checks.ts'
 import { messageOf } from '../../util/error-text.ts'
-
-const DEFAULT_BUFFER_EVENTS = 4_096
 
 interface CommonOptions<Type> {
   types?: readonly Type[] | undefined
@@ -26,10 +24,9 @@ export function eventsSettings<Type extends string>(
   options: CommonOptions<Type>,
   allTypes: Readonly<Record<Type, true>>,
 ): EventsSettings<Type> {
-  const { types, signal, buffer = DEFAULT_BUFFER_EVENTS, initial } = options
+  const { types, signal, buffer, initial } = options
   assertSignal('events', signal)
-  if (!Number.isInteger(buffer) || buffer < 1)
-    throw new InvalidArgument(`events: the buffer must be a positive integer, not ${messageOf(buffer)}`)
+  const capacity = bufferCapacity('events', buffer)
   if (types !== undefined && !Array.isArray(types)) throw new InvalidArgument('events: types must be a list')
   const unknown = types?.find((type) => typeof type !== 'string' || !Object.hasOwn(allTypes, type))
   if (unknown !== undefined)
@@ -39,7 +36,7 @@ export function eventsSettings<Type extends string>(
   const wantsMembers = initial === undefined ? (types?.includes('members') ?? true) : initial === 'members'
   return {
     types: types && new Set(types),
-    capacity: buffer,
+    capacity,
     signal,
     startsWithMembers: wantsMembers && !signal?.aborted,
   }

@@ -9,7 +9,13 @@
 
 import { HandlerCut, HandlerQueueFull, HandlerTimeout, InvalidArgument } from '../../errors/errors.ts'
 import { OWN_QUEUE } from '../../links/receiving/subscriptions.ts'
-import type { Message, MessageHandler, SubscribeOptions, Subscription } from '../../links/types.ts'
+import type {
+  Message,
+  MessageHandler,
+  SubjectFilter,
+  SubscribeOptions,
+  Subscription,
+} from '../../links/types.ts'
 import { assertOptions } from '../../options/checks.ts'
 import type { HandlerThreads, MainThread } from '../environment.ts'
 import type {
@@ -21,7 +27,8 @@ import type {
   UserEvent,
 } from '../event-types.ts'
 
-export interface HandlerOptions {
+/** A `subject` or `prefix` applies only to the kind `message`. */
+export interface HandlerOptions extends SubjectFilter {
   /**
    * The module, as an absolute path or a `file:` URL such as `import.meta.resolve('./load.js')`.
    * Each thread loads it once.
@@ -214,17 +221,28 @@ export class Handlers {
       throw new InvalidArgument("handle: the kind must be 'query', 'user-event' or 'message'")
     if (typeof name !== 'string') throw new InvalidArgument('handle: the name must be a string')
     const handlers = this.#handlers[kind]
-    if (handlers.has(name)) throw new InvalidArgument(`handle: ${kind} ${name} already has a handler`)
     const settings = settle(options)
+    const { subject, prefix } = options
+    if (kind !== 'message' && (subject !== undefined || prefix !== undefined))
+      throw new InvalidArgument("handle: only the kind 'message' has a subject or a prefix")
+    // Each selection of a topic can have a handler of its own.
+    const key =
+      kind === 'message'
+        ? JSON.stringify([name, String(subject ?? ''), prefix === undefined ? null : String(prefix)])
+        : name
+    if (handlers.has(key)) throw new InvalidArgument(`handle: ${kind} ${name} already has a handler`)
     const handler = new Handler(kind, name, settings, this.#context)
-    const subscription = kind === 'message' ? this.#subscribe(name, handler, settings) : undefined
+    const subscription =
+      kind === 'message'
+        ? this.#subscribe(name, handler, { subject, prefix, concurrency: settings.concurrency })
+        : undefined
     if (handlers.size === 0) this.#listen(kind, 'on')
-    handlers.set(name, handler)
+    handlers.set(key, handler)
     return {
       ready: subscription?.ready ?? DONE,
       stop: async () => {
-        if (handlers.get(name) === handler) {
-          handlers.delete(name)
+        if (handlers.get(key) === handler) {
+          handlers.delete(key)
           subscription?.close()
           if (handlers.size === 0) this.#listen(kind, 'off')
         }
@@ -266,9 +284,9 @@ export class Handlers {
     return Object.values(this.#handlers).flatMap((handlers) => [...handlers.values()])
   }
 
-  #subscribe(topic: string, handler: Handler, { concurrency }: HandlerSettings): Subscription {
+  #subscribe(topic: string, handler: Handler, given: SubscribeOptions): Subscription {
     try {
-      const options = { concurrency, [OWN_QUEUE]: true }
+      const options = { ...given, [OWN_QUEUE]: true }
       return this.#context.emitter.subscribe(topic, (message) => this.#take(handler, message), options)
     } catch (error) {
       void handler.stop()
@@ -309,7 +327,17 @@ function cloneable(input: Input): HandledEvent | HandledMessage {
     // Cloning a view would copy its whole buffer, with the payloads of other messages.
     const isView = payload.length < payload.buffer.byteLength
     const own = isView ? new Uint8Array(payload) : payload
-    return { type: 'message', topic, source, process: input.process, headers, isRequest, payload: own }
+    const subject = input.subject !== undefined && { subject: input.subject }
+    return {
+      type: 'message',
+      topic,
+      ...subject,
+      source,
+      process: input.process,
+      headers,
+      isRequest,
+      payload: own,
+    }
   }
   if (input.type === 'user-event') return input
   const { respond: _, ...rest } = input

@@ -55,6 +55,7 @@ export class FrameReader {
   #lastTopicBytes = EMPTY
   /** The headers of the next frame. */
   #headers: string | undefined
+  #subject: string | undefined
   #isStopped = false
 
   constructor(sink: FrameSink, memory: MemoryBudget) {
@@ -93,26 +94,28 @@ export class FrameReader {
     const type = bytes[at]
     const length = uint32At(bytes, at + 1)
     const number = uint32At(bytes, at + 5)
-    const topic = this.#topicAt(bytes, at + HEADER_BYTES, start)
+    const isHeaders = type === FRAME.headers
+    const topic = isHeaders ? '' : this.#topicAt(bytes, at + HEADER_BYTES, start)
+    const subject = this.#subject
+    this.#subject = isHeaders ? bytes.toString(undefined, at + HEADER_BYTES, start) || undefined : undefined
     this.#frameCost = type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
     const headers = this.#headers
     this.#headers = undefined
     if (type === FRAME.part) this.#beginPart(length)
-    else if (type === FRAME.headers && length > MAX_HEADERS_BYTES)
-      this.#sink.onViolation('headers are too large')
+    else if (isHeaders && length > MAX_HEADERS_BYTES) this.#sink.onViolation('headers are too large')
     else if (length > MAX_PART_BYTES)
-      this.#beginLarge({ type, number, topic, payload: EMPTY, headers }, length)
+      this.#beginLarge({ type, number, topic, payload: EMPTY, headers, subject }, length)
     else if (start + length > bytes.length) {
       this.#current = {
-        frame: { type, number, topic, payload: new Uint8Array(length), headers },
+        frame: { type, number, topic, payload: new Uint8Array(length), headers, subject },
         length,
         filled: 0,
       }
       this.#missing = length
     } else {
       this.cost += this.#frameCost
-      if (type === FRAME.headers) this.#headers = UTF8.decode(bytes.subarray(start, start + length))
-      else this.#sink.onFrame(wholeFrame(type, number, topic, headers, bytes, start, length))
+      if (isHeaders) this.#headers = bytes.toString(undefined, start, start + length)
+      else this.#sink.onFrame(wholeFrame(type, number, topic, headers, subject, bytes, start, length))
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
@@ -190,6 +193,7 @@ function wholeFrame(
   number: number,
   topic: string,
   headers: string | undefined,
+  subject: string | undefined,
   bytes: Buffer,
   start: number,
   length: number,
@@ -198,7 +202,7 @@ function wholeFrame(
   const text = isForApplication ? textOf(bytes, start, length) : undefined
   const hasBytes = text === undefined && (length > 0 || isForApplication)
   const payload = hasBytes ? copyOf(bytes, start, length) : EMPTY
-  return { type, number, topic, payload, text, textBytes: text === undefined ? 0 : length, headers }
+  return { type, number, topic, payload, text, textBytes: text === undefined ? 0 : length, headers, subject }
 }
 
 /**

@@ -1,16 +1,31 @@
-/** The headers of a message. They travel as JSON, in a frame of their own before the message. */
+/** The headers and the subject of a message. They travel in a frame of their own before the message. */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { MessageTooLarge } from '../../errors/links.ts'
 import { MAX_HEADERS_BYTES } from '../../mail/sendable.ts'
 import { isPlainObject } from '../../util/plain-object.ts'
 import type { MessageHeaders } from '../types.ts'
-import { encodeFrame, FRAME } from './protocol.ts'
+import type { Allocate } from './frame-memory.ts'
+import { encodeFrame, encodeName, FRAME } from './protocol.ts'
 
 const NO_HEADERS: MessageHeaders = Object.freeze(Object.create(null))
+const NO_JSON = '{}'
+const NO_JSON_BYTES = Buffer.from(NO_JSON)
 
-/** Returns undefined if there are no headers. Throws InvalidArgument and MessageTooLarge. */
-export function encodeHeaders(call: string, headers: unknown): Buffer | undefined {
-  if (headers === undefined) return undefined
+/** Returns undefined if there is neither. Throws InvalidArgument and MessageTooLarge. */
+export function encodeHeaders(
+  call: string,
+  allocate: Allocate,
+  headers: unknown,
+  subject?: unknown,
+): Buffer | undefined {
+  const json = headers === undefined ? undefined : jsonOf(call, headers)
+  if (json === undefined && subject === undefined) return undefined
+  // Bytes bypass the cache of topics, which subjects would flush.
+  const name = subject === undefined ? '' : encodeName(call, 'subject', subject)
+  return encodeFrame(FRAME.headers, 0, name, json ?? NO_JSON_BYTES, undefined, allocate)
+}
+
+function jsonOf(call: string, headers: unknown): string | undefined {
   if (!isPlainObject(headers)) throw new InvalidArgument(`${call}: headers must be a plain object of strings`)
   const entries = Object.entries(headers).filter(([, value]) => value !== undefined)
   let length = 0
@@ -23,12 +38,12 @@ export function encodeHeaders(call: string, headers: unknown): Buffer | undefine
   const text = length > MAX_HEADERS_BYTES ? undefined : JSON.stringify(Object.fromEntries(entries))
   if (text !== undefined) length = Buffer.byteLength(text)
   if (length > MAX_HEADERS_BYTES) throw new MessageTooLarge(call, length, MAX_HEADERS_BYTES, 'headers')
-  return encodeFrame(FRAME.headers, 0, '', text, length)
+  return text
 }
 
 /** The result has no prototype, so every name is data. What is not a string is left out. */
 export function decodeHeaders(text: string | undefined): MessageHeaders {
-  if (text === undefined) return NO_HEADERS
+  if (text === undefined || text === NO_JSON) return NO_HEADERS
   const headers: Record<string, string> = Object.create(null)
   for (const [name, value] of entriesOf(text)) if (typeof value === 'string') headers[name] = value
   return Object.freeze(headers)

@@ -17,6 +17,8 @@ export const FEATURE = {
   keepAlive: 16,
   /** The frame `deadline`. */
   deadlines: 32,
+  /** The frame `subscribed`. */
+  earlyTopics: 64,
 } as const
 
 export interface Hello {
@@ -29,7 +31,12 @@ export interface Hello {
 }
 
 export const OWN_FEATURES =
-  FEATURE.headers | FEATURE.completeness | FEATURE.lastLink | FEATURE.keepAlive | FEATURE.deadlines
+  FEATURE.headers |
+  FEATURE.completeness |
+  FEATURE.lastLink |
+  FEATURE.keepAlive |
+  FEATURE.deadlines |
+  FEATURE.earlyTopics
 export const NO_HELLO: Hello = { features: 0, process: 0, joinedForMs: 0, windowBytes: 0 }
 
 const HELLO_BYTES = 16

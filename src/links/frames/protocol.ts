@@ -29,6 +29,8 @@ export const FRAME = {
   moved: 5,
 
   // From the process that has dialled
+  /** The dialer itself subscribes to the topic, since version `number`. A payload byte stands for `MESSAGES_ONLY`. */
+  subscribed: 9,
   message: 10,
   request: 11,
   /** The caller no longer waits for request `number`. */
@@ -39,7 +41,7 @@ export const FRAME = {
   confirm: 14,
   /** Asks for the topics and their changes, and with a `number` for `checked`. 0.4 gets them unasked. */
   watch: 15,
-  /** The headers of the next message or request. */
+  /** The headers of the next message or request. The topic is its subject. */
   headers: 16,
   /** No message is missing before this frame. It is the goodbye of a link, or starts the next one. */
   complete: 17,
@@ -52,6 +54,7 @@ export const FRAME = {
   response: 20,
   /** Request `number` has failed. The topic is the reason, and the payload describes an error. */
   failure: 21,
+  /** Adds a topic, or changes whether its `number` is `MESSAGES_ONLY`. */
   subscribe: 22,
   unsubscribe: 23,
   /** All subscriptions up to version `number` have been sent. */
@@ -110,6 +113,7 @@ export interface Frame {
   readonly textBytes?: number
   /** The JSON of the `headers` frame before it. */
   readonly headers?: string | undefined
+  readonly subject?: string | undefined
 }
 
 /** The topic of a response whose handler returned null. Its payload is empty, which callers of 0.4 rely on. */
@@ -117,6 +121,9 @@ export const NULL_RESPONSE = 'null'
 
 /** The `number` of a `retire` frame after which no link is accepted, so the peer first sends all that it has queued. */
 export const LAST_LINK = 1
+
+/** The process of a share has no handler for the requests of a topic. */
+export const MESSAGES_ONLY = 1
 
 export const EMPTY = new Uint8Array(0)
 
@@ -129,12 +136,12 @@ export function supportsLinks({ delegate }: Pick<Member, 'delegate'>): boolean {
 export function encodeFrame(
   type: number,
   number = 0,
-  topic = '',
+  topic: string | Uint8Array = '',
   payload: Uint8Array | string = EMPTY,
   length = Buffer.byteLength(payload),
   allocate: Allocate = Buffer.allocUnsafeSlow,
 ): Buffer {
-  const name = topic === '' ? EMPTY : encodeTopic(topic)
+  const name = typeof topic !== 'string' ? topic : topic === '' ? EMPTY : encodeTopic(topic)
   const start = HEADER_BYTES + name.length
   const frame = allocate(start + length)
   writeHeader(frame, type, length, number, name.length)
@@ -182,12 +189,21 @@ export function encodeChecked(
 
 export function checkTopic(call: string, topic: unknown): void {
   if (typeof topic === 'string' && encodedTopics.has(topic)) return
-  if (typeof topic === 'string' && topic !== '' && topic.length <= MAX_TOPIC_BYTES) {
-    const bytes = Buffer.from(topic)
-    // A lone surrogate would arrive as another topic.
-    if (bytes.length <= MAX_TOPIC_BYTES && bytes.toString() === topic) return
+  encodeName(call, 'topic', topic)
+}
+
+/** Throws InvalidArgument. Only a prefix may be empty. */
+export function encodeName(call: string, kind: 'topic' | 'subject' | 'prefix', name: unknown): Buffer {
+  const minBytes = kind === 'prefix' ? 0 : 1
+  if (typeof name === 'string' && name.length >= minBytes && name.length <= MAX_TOPIC_BYTES) {
+    const bytes = Buffer.from(name)
+    // A lone surrogate would arrive as another name.
+    const isIntact = bytes.length === name.length || bytes.toString() === name
+    if (bytes.length <= MAX_TOPIC_BYTES && isIntact) return bytes
   }
-  throw new InvalidArgument(`${call}: the topic must be a string of 1 to ${MAX_TOPIC_BYTES} bytes in UTF-8`)
+  throw new InvalidArgument(
+    `${call}: the ${kind} must be a string of ${minBytes} to ${MAX_TOPIC_BYTES} bytes in UTF-8`,
+  )
 }
 
 const MAX_CACHED_TOPICS = 4_096

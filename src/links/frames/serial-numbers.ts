@@ -14,3 +14,8 @@ export function echoedSerial(echo: number, newest: number): number | undefined {
   const age = (newest - echo) | 0
   return age < 0 ? undefined : newest - age
 }
+
+/** Compares two values from frames. */
+export function isSerialReached(wanted: number, current: number): boolean {
+  return ((current - wanted) | 0) >= 0
+}

@@ -192,11 +192,12 @@ export class Call {
     this.caller = caller
     this.arrivedAt = arrivedAt
     this.deadline = this.isRequest ? caller.deadlines.deadline : Number.POSITIVE_INFINITY
-    const { payload, text = '', textBytes = 0, topic, headers = '' } = frame
+    const { payload, text = '', textBytes = 0, topic, headers = '', subject = '' } = frame
     this.cost = FRAME_COST_BYTES + payload.length + textBytes
     // A string beyond ASCII may take two bytes for each character.
     const textSize = text.length === textBytes ? textBytes : Math.max(textBytes, 2 * text.length)
-    this.size = OVERHEAD_BYTES.call + topic.length + payload.length + textSize + headers.length
+    this.size =
+      OVERHEAD_BYTES.call + topic.length + payload.length + textSize + headers.length + subject.length
   }
 
   get isRequest(): boolean {
@@ -253,6 +254,7 @@ export class Call {
 
 export class ReceivedMessage extends LinkPayload implements Message {
   override readonly topic: string
+  declare readonly subject?: string
   readonly source: string
   readonly process: number
   readonly headers: MessageHeaders
@@ -262,12 +264,18 @@ export class ReceivedMessage extends LinkPayload implements Message {
   constructor(call: Call, payload: Uint8Array | string) {
     super()
     this.topic = call.frame.topic
+    if (call.frame.subject !== undefined && !call.isRequest) this.subject = call.frame.subject
     this.source = call.caller.origin.name
     this.process = call.caller.origin.process
     this.headers = decodeHeaders(call.frame.headers)
     this.isRequest = call.isRequest
     this.setPayload(payload)
     this.#call = call
+  }
+
+  /** What a message counts toward the limits of memory. */
+  static sizeOf(message: Message): number {
+    return #call in message ? message.#call.size : 0
   }
 
   get signal(): AbortSignal {

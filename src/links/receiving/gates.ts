@@ -2,12 +2,17 @@
 import type { MemoryBudget } from '../memory-budget.ts'
 import type { Call, HandlerLoad, Lane, Subscriber } from './call.ts'
 
+const hasOwnQueue = (subscriber: Subscriber): boolean => subscriber.hasOwnQueue
+
 export class Gates {
   readonly #waiting = new Map<string, Set<Lane>>()
   /** What the running handlers of a subscription may be expected to return. */
   readonly #maxExpectedBytes: number
+  readonly #countOf: (topic: string) => number
 
-  constructor({ responses }: MemoryBudget) {
+  /** `countOf` returns the number of subscriptions of a topic. */
+  constructor({ responses }: MemoryBudget, countOf: (topic: string) => number) {
+    this.#countOf = countOf
     this.#maxExpectedBytes = responses.maxBytes / 2
   }
 
@@ -16,13 +21,12 @@ export class Gates {
     const first = this.first(call.frame.topic)
     const isNext = first === undefined || first === lane
     const hasMessages = call.isMessage || (lane?.messages ?? 0) > 0
-    if (!hasMessages || subscribers.length === 1 || !subscribers.some(({ hasOwnQueue }) => hasOwnQueue))
+    if (!hasMessages || !subscribers.some(hasOwnQueue) || this.#countOf(call.frame.topic) === 1)
       return isNext && this.fullLoad(call, subscribers) === undefined
-    const called = call.isRequest ? subscribers.slice(0, 1) : subscribers
     return (
       this.fullLoad(
         call,
-        called.filter(({ hasOwnQueue }) => !hasOwnQueue),
+        subscribers.filter((subscriber) => !hasOwnQueue(subscriber)),
       ) === undefined
     )
   }

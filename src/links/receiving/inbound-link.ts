@@ -253,8 +253,9 @@ export class InboundLink extends Link implements Caller {
   protected onAuthenticated(): void {
     if (this.state === 'connecting') this.state = 'open'
     this.#events.onAuthenticated(this)
-    if (this.hello === NO_HELLO) this.#events.onWatch(this)
-    else this.origin.process = this.origin.id
+    if (this.hello === NO_HELLO) return this.#events.onWatch(this)
+    this.origin.process = this.origin.id
+    this.context.heardFrom(this.origin.name, this.origin.id)
   }
 
   protected handle(frame: Frame): void {
@@ -278,6 +279,14 @@ export class InboundLink extends Link implements Caller {
       case FRAME.complete:
         if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)
         return
+      case FRAME.subscribed: {
+        const topic = {
+          name: frame.topic,
+          version: frame.number,
+          isForMessagesOnly: frame.payload.length > 0,
+        }
+        return this.context.heardFrom(this.origin.name, this.origin.id, topic)
+      }
       case FRAME.deadline:
         return this.deadlines.read(frame, this.context.environment.now())
       case FRAME.cancel:

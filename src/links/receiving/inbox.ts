@@ -35,9 +35,10 @@ type Refusal = 'deadline' | 'memory' | 'stalled' | 'cut'
 /** The subscriptions of this process. */
 export interface HandlerTable {
   readonly size: number
-  has(topic: string): boolean
-  /** The subscribers of a topic, oldest first. Later subscriptions do not change the array. */
-  subscribersOf(topic: string): readonly Subscriber[] | undefined
+  countOf(topic: string): number
+  takesRequests(topic: string): boolean
+  /** Those that get a frame, oldest first, or undefined for none. Later subscriptions do not change the array. */
+  subscribersOf(frame: Frame): readonly Subscriber[] | undefined
   subscribers(): Iterable<Subscriber>
 }
 
@@ -66,7 +67,7 @@ export class Inbox {
     this.#running = new RunningCalls(context, this.#budget, (lane, hasFinished) =>
       this.#onRoom(lane, hasFinished),
     )
-    this.#gates = new Gates(context.memory)
+    this.#gates = new Gates(context.memory, (topic) => table.countOf(topic))
     this.#stuck = new StuckTopics(context)
   }
 
@@ -87,7 +88,7 @@ export class Inbox {
     const call = new Call(frame, caller, now)
     const lane = origin.lanes.size === 0 ? undefined : origin.lanes.get(frame.topic)
     const waiting = lane?.backlog.length ?? 0
-    const subscribers = this.#table.subscribersOf(frame.topic)
+    const subscribers = this.#table.subscribersOf(frame)
     if (waiting === 0 && subscribers === undefined) this.#run(call, subscribers, now)
     else if (now >= call.deadline || lane?.shedding?.admits(call, waiting) === false) {
       caller.onRefused(call)
@@ -106,7 +107,7 @@ export class Inbox {
     this.#context.counters.add('links.refused')
     caller.onRefused(call)
     if (call.isRequest) this.#fail(call, 'memory')
-    else if (this.#table.has(frame.topic) && !this.#enqueueGap(frame.topic, caller)) {
+    else if (this.#table.countOf(frame.topic) > 0 && !this.#enqueueGap(frame.topic, caller)) {
       caller.origin.hasGap = true
       this.#scheduleSender(caller.origin)
     }
@@ -125,7 +126,7 @@ export class Inbox {
   }
 
   onUnsubscribed(topic: string, subscriber: Subscriber): void {
-    const isCut = subscriber.hasOwnQueue && !this.#table.subscribersOf(topic)?.length
+    const isCut = subscriber.hasOwnQueue && !this.#table.takesRequests(topic)
     this.#running.onUnsubscribed(subscriber)
     for (const lane of isCut ? this.#backlogged : [])
       if (lane.topic === topic) this.#failWaiting(lane, 'cut', ({ isRequest }) => isRequest)
@@ -153,7 +154,10 @@ export class Inbox {
         lane.idleTicks = lane.stalledAt = 0
         this.#schedule(lane)
       }
-      const load = this.#gates.fullLoad(backlog.at(0), this.#table.subscribersOf(topic) ?? NO_SUBSCRIBERS)
+      const load = this.#gates.fullLoad(
+        backlog.at(0),
+        this.#table.subscribersOf(backlog.at(0).frame) ?? NO_SUBSCRIBERS,
+      )
       if (load !== undefined && !fullLoads.has(load)) {
         fullLoads.add(load)
         load.onFullTick()
@@ -268,7 +272,7 @@ export class Inbox {
     const { backlog, shedding } = lane
     const call = backlog.first
     if (call === undefined || shedding === undefined) return false
-    const subscribers = this.#table.subscribersOf(lane.topic)
+    const subscribers = this.#table.subscribersOf(call.frame)
     const isExpired = now >= expiryOf(call)
     const isWanted = !call.isGap && !call.isAborted && !isExpired
     if (isWanted && !this.#hasRoom(call, subscribers, lane)) return false
@@ -308,7 +312,7 @@ export class Inbox {
 
   #fail(call: Call, refusal: Refusal): void {
     if (refusal === 'cut') return call.caller.fail(call, 'threw', new HandlerCut())
-    if (!this.#table.has(call.frame.topic)) return call.caller.fail(call, 'no-subscriber')
+    if (!this.#table.takesRequests(call.frame.topic)) return call.caller.fail(call, 'no-subscriber')
     if (!call.isAborted) this.#context.counters.add(`links.requests.refused{reason=${refusal}}`)
     call.caller.fail(call, 'full')
   }
@@ -416,7 +420,7 @@ export class Inbox {
     const { hasGap } = caller.origin
     if (hasGap) this.#reportGap(caller.origin)
     // A listener of the gap may have changed the subscriptions.
-    const subscribers = hasGap ? this.#table.subscribersOf(frame.topic) : known
+    const subscribers = hasGap ? this.#table.subscribersOf(frame) : known
     counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
     if (subscribers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
     counters.observe('links.handler.wait.ms', now - call.arrivedAt)

@@ -4,13 +4,21 @@ import { writeProcesses } from '../../wire/messages/link-opener.ts'
 import type { DirectPort } from '../connection/direct-port.ts'
 import type { Link } from '../connection/link.ts'
 import type { Wire } from '../connection/wire.ts'
-import type { LinkContext } from '../context.ts'
+import type { LinkContext, NewTopic } from '../context.ts'
 import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
-import type { LinkInfo, MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
+import type {
+  LinkInfo,
+  MessageHandler,
+  Messages,
+  MessagesOptions,
+  SubscribeOptions,
+  Subscription,
+} from '../types.ts'
 import { Origin } from './call.ts'
 import { Doubts } from './doubts.ts'
 import { type InboundEvents, InboundLink } from './inbound-link.ts'
 import { Inbox } from './inbox.ts'
+import { MessageIterators } from './message-iterator.ts'
 import { Subscriptions } from './subscriptions.ts'
 
 /** Links whose handshake is incomplete, per member and in all. The oldest one is closed for a new one. */
@@ -23,6 +31,7 @@ export class Receiver implements InboundEvents {
   readonly links = new Set<InboundLink>()
   readonly #context: LinkContext
   readonly #subscriptions: Subscriptions
+  readonly #iterators: MessageIterators
   readonly #directPort: DirectPort
   readonly #doubts: Doubts
   /** The links that gossip relays, by stream. */
@@ -38,6 +47,7 @@ export class Receiver implements InboundEvents {
     this.#subscriptions = new Subscriptions(context, (topic, subscriber) =>
       this.inbox.onUnsubscribed(topic, subscriber),
     )
+    this.#iterators = new MessageIterators(context, this.#subscriptions)
     this.inbox = new Inbox(context, this.#subscriptions)
     this.#doubts = new Doubts(context, (link) =>
       this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link),
@@ -50,6 +60,10 @@ export class Receiver implements InboundEvents {
 
   get hasSubscriptions(): boolean {
     return this.#subscriptions.size > 0
+  }
+
+  get newestTopic(): number {
+    return this.#subscriptions.newTopics.newest
   }
 
   get relayedLinks(): number {
@@ -67,6 +81,18 @@ export class Receiver implements InboundEvents {
 
   subscribe(topic: string, handler: MessageHandler, options?: SubscribeOptions): Subscription {
     return this.#subscriptions.add(topic, handler, options)
+  }
+
+  messages(topic: string, options?: MessagesOptions): Messages {
+    return this.#iterators.add(topic, options)
+  }
+
+  unconfirmedTopics(name: string, processId: number, after: number): readonly NewTopic[] {
+    const links = [...(this.#origins.get(keyOf(name, processId))?.links ?? [])]
+    return this.#subscriptions.unconfirmedBy(
+      links.filter((link) => link instanceof InboundLink),
+      after,
+    )
   }
 
   receive(mail: Exclude<FromRelay, { type: 'link-keys' }>): void {
@@ -151,6 +177,7 @@ export class Receiver implements InboundEvents {
       link.flush()
       link.close('the cluster was shut down')
     }
+    this.#iterators.close()
     this.#subscriptions.close()
   }
 
@@ -250,7 +277,7 @@ export class Receiver implements InboundEvents {
   }
 
   #newLink(source: string, sender: number): InboundLink {
-    const key = `${sender} ${source}`
+    const key = keyOf(source, sender)
     const origin = this.#origins.get(key) ?? new Origin(source, sender)
     const link = new InboundLink(
       this.#context,
@@ -277,6 +304,10 @@ export class Receiver implements InboundEvents {
     else if (status === 'left') link.hasSenderLeft = true
     else if (status === 'failed' && link.wasAlive) link.close('the caller has failed')
   }
+}
+
+function keyOf(name: string, processId: number): string {
+  return `${processId} ${name}`
 }
 
 function wireTo(link: Link): Wire {

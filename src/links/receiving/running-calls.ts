@@ -62,7 +62,7 @@ export class RunningCalls {
 
   start(call: Call, subscribers: readonly Subscriber[], now: number): void {
     const { text, payload } = call.frame
-    const last = call.isRequest ? 0 : subscribers.length - 1
+    const last = subscribers.length - 1
     // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
     for (let i = 0; i <= last; i++)
       this.#invoke(subscribers[i], call, text ?? (i === last ? payload : payload.slice()), now)

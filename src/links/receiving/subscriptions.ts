@@ -4,14 +4,16 @@ import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
-import type { LinkContext } from '../context.ts'
-import { checkTopic, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
+import type { LinkContext, NewTopic } from '../context.ts'
+import { checkTopic, encodeName, FRAME, type Frame, MAX_PEER_TOPICS, MAX_TOPICS } from '../frames/protocol.ts'
 import { echoedSerial, FIRST_SERIAL } from '../frames/serial-numbers.ts'
-import type { MessageHandler, SubscribeOptions, Subscription } from '../types.ts'
+import type { MessageHandler, SubjectFilter, SubscribeOptions, Subscription } from '../types.ts'
 import type { Subscriber } from './call.ts'
 import type { InboundLink } from './inbound-link.ts'
 import type { HandlerTable } from './inbox.ts'
+import { NewTopics } from './new-topics.ts'
 import { TopicAnnouncer } from './topic-announcer.ts'
+import { type Entry, type Selection, TopicSubscribers } from './topic-subscribers.ts'
 
 const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096
@@ -22,20 +24,21 @@ const MAX_OVERDUE_SENDERS = 4_096
  */
 export const OWN_QUEUE = Symbol('ownQueue')
 
-/** An object for each subscription, since one function can subscribe twice. */
-interface Entry extends Subscriber {
-  readonly ignoreSignal: (() => void) | undefined
+class Topic extends TopicSubscribers {
+  /** Publishers know only topics, so further subscriptions share it. */
+  ready = Promise.resolve()
+  /** As announced. Only the callers of a share have a choice, so other processes never say so. */
+  isForMessagesOnly = false
 }
 
-interface Topic {
-  readonly entries: Set<Entry>
-  /** Made when a message needs it, so that a change does not copy all entries. */
-  subscribers: readonly Subscriber[] | undefined
-  /** Publishers know only topics, so further subscriptions share it. */
-  ready: Promise<void>
+interface Settings extends Selection {
+  readonly concurrency: number
+  readonly hasOwnQueue: boolean
+  readonly takesRequests: boolean
 }
 
 export class Subscriptions implements HandlerTable {
+  readonly newTopics = new NewTopics()
   readonly #context: LinkContext
   readonly #onUnsubscribed: (topic: string, subscriber: Subscriber) => void
   readonly #topics = new Map<string, Topic>()
@@ -56,6 +59,9 @@ export class Subscriptions implements HandlerTable {
   readonly #silentLinks = new WeakSet<InboundLink>()
   /** The senders of those links. Their next links start as silent. */
   readonly #silentSenders = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
+  /** Removes the listeners of the subscriptions that have a signal. */
+  readonly #ignoreSignals = new Set<() => void>()
+  #lastOrder = 0
   #isEnding = false
 
   constructor(context: LinkContext, onUnsubscribed: (topic: string, subscriber: Subscriber) => void) {
@@ -71,50 +77,60 @@ export class Subscriptions implements HandlerTable {
     return this.#topics.has(topic)
   }
 
-  subscribersOf(name: string): readonly Subscriber[] | undefined {
-    const topic = this.#topics.get(name)
-    if (topic !== undefined) topic.subscribers ??= [...topic.entries]
-    return topic?.subscribers
+  countOf(topic: string): number {
+    return this.#topics.get(topic)?.size ?? 0
+  }
+
+  takesRequests(topic: string): boolean {
+    return this.#topics.get(topic)?.takesRequests ?? false
+  }
+
+  subscribersOf({ type, topic, subject }: Frame): readonly Subscriber[] | undefined {
+    const subscribers = this.#topics.get(topic)
+    return type === FRAME.request ? subscribers?.forRequest : subscribers?.forMessage(subject)
   }
 
   *subscribers(): Iterable<Subscriber> {
-    for (const { entries } of this.#topics.values()) yield* entries
+    for (const topic of this.#topics.values()) yield* topic
   }
 
   add(name: string, handler: MessageHandler, options: SubscribeOptions = {}): Subscription {
     checkTopic('subscribe', name)
     if (typeof handler !== 'function') throw new InvalidArgument('subscribe: the handler must be a function')
-    assertKnownOptions('subscribe', options, ['signal', 'concurrency'])
+    assertKnownOptions('subscribe', options, ['signal', 'concurrency', 'subject', 'prefix'])
     const { signal, concurrency = Number.POSITIVE_INFINITY } = options
     if (concurrency !== Number.POSITIVE_INFINITY && !(Number.isInteger(concurrency) && concurrency >= 1))
       throw new InvalidArgument('subscribe: concurrency must be an integer of at least 1, or Infinity')
     assertSignal('subscribe', signal)
+    const { subject, prefix } = checkFilter('subscribe', options)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
-    const topic = this.#topicFor(name)
-    const ignoreSignal = signal && onAbort(signal, () => close())
-    const entry: Entry = {
-      handler,
-      concurrency,
-      hasOwnQueue: OWN_QUEUE in options,
-      load: undefined,
-      isClosed: false,
-      ignoreSignal,
-    }
-    topic.entries.add(entry)
-    topic.subscribers = undefined
-    this.#topics.set(name, topic)
-    if (topic.entries.size === 1) this.#announce(name, true)
+    const takesRequests = subject === undefined && prefix === undefined
+    const settings = { subject, prefix, concurrency, hasOwnQueue: OWN_QUEUE in options, takesRequests }
+    const subscription = this.#add('subscribe', name, handler, settings)
+    if (signal === undefined) return subscription
     const close = (): void => {
-      if (!topic.entries.delete(entry)) return
-      entry.isClosed = true
-      ignoreSignal?.()
-      topic.subscribers = undefined
-      this.#onUnsubscribed(name, entry)
-      if (topic.entries.size > 0) return
-      this.#topics.delete(name)
-      this.#announce(name, false)
+      ignoreSignal()
+      this.#ignoreSignals.delete(ignoreSignal)
+      subscription.close()
     }
-    return subscriptionOf(topic.ready, close)
+    const ignoreSignal = onAbort(signal, close)
+    this.#ignoreSignals.add(ignoreSignal)
+    return subscriptionOf(subscription.ready, close)
+  }
+
+  /** Subscribes an iterator, which gets no requests. */
+  addListener(name: string, handler: MessageHandler, filter: SubjectFilter): Subscription {
+    checkTopic('messages', name)
+    const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false, takesRequests: false }
+    return this.#add('messages', name, handler, { ...checkFilter('messages', filter), ...settings })
+  }
+
+  /** The topics after an `order` that the sender of these links has asked for, but has not confirmed. */
+  unconfirmedBy(links: Iterable<InboundLink>, after: number): readonly NewTopic[] {
+    let known = Number.POSITIVE_INFINITY
+    for (const { announcer, confirmedVersion } of links)
+      if (announcer !== undefined) known = Math.min(known, confirmedVersion ?? announcer.firstVersion)
+    return this.newTopics.after(after, known)
   }
 
   /** These senders will dial this new process of a share. `isFirst`: no link has been accepted yet. */
@@ -161,18 +177,45 @@ export class Subscriptions implements HandlerTable {
 
   close(): void {
     this.stopWaiting()
-    for (const { entries } of this.#topics.values()) for (const entry of entries) entry.ignoreSignal?.()
+    for (const ignoreSignal of this.#ignoreSignals) ignoreSignal()
     for (const resolve of this.#readies.values()) resolve()
   }
 
-  #topicFor(name: string): Topic {
+  #add(call: string, name: string, handler: MessageHandler, settings: Settings): Subscription {
     const known = this.#topics.get(name)
     if (known === undefined && this.#topics.size >= MAX_TOPICS)
-      throw new InvalidArgument(`subscribe: a process can have at most ${MAX_TOPICS} topics`)
-    if (known === undefined) return { entries: new Set(), subscribers: undefined, ready: this.#confirmSoon() }
+      throw new InvalidArgument(`${call}: a process can have at most ${MAX_TOPICS} topics`)
+    const topic = known ?? new Topic()
+    const entry: Entry = { handler, order: ++this.#lastOrder, load: undefined, isClosed: false, ...settings }
+    topic.set(entry, true)
+    this.#topics.set(name, topic)
+    this.#onChanged(name, topic, known === undefined)
     // Senders may have become expected after the first subscription.
-    if (this.#expected.size > 0) known.ready = this.#confirmSoon()
-    return known
+    if (this.#expected.size > 0) topic.ready = this.#confirmSoon()
+    return subscriptionOf(topic.ready, () => {
+      if (entry.isClosed) return
+      entry.isClosed = true
+      topic.set(entry, false)
+      this.#onUnsubscribed(name, entry)
+      if (topic.size > 0) return this.#onChanged(name, topic, false)
+      this.#topics.delete(name)
+      this.newTopics.delete(name)
+      this.#announce(name, false)
+    })
+  }
+
+  #onChanged(name: string, topic: Topic, isNew: boolean): void {
+    const isForMessagesOnly = this.#context.environment.isShared && !topic.takesRequests
+    if (!isNew && isForMessagesOnly === topic.isForMessagesOnly) return
+    topic.isForMessagesOnly = isForMessagesOnly
+    topic.ready = this.#confirmSoon()
+    // Without a pending version, no link watches, and later ones start with this topic.
+    if (this.#nextReady !== undefined) this.newTopics.add(name, this.#version + 1, isForMessagesOnly)
+    if (isNew) return this.#announce(name, true)
+    for (const [link, announcer] of this.#watchers) {
+      announcer.update(name)
+      link.flushSoon()
+    }
   }
 
   #announce(topic: string, isSubscribed: boolean): void {
@@ -251,6 +294,14 @@ export class Subscriptions implements HandlerTable {
   #awaits(link: InboundLink, version: number): boolean {
     return !hasConfirmed(link, version) && !this.#silentLinks.has(link)
   }
+}
+
+function checkFilter(call: string, { subject, prefix }: SubjectFilter): Selection {
+  if (subject !== undefined && prefix !== undefined)
+    throw new InvalidArgument(`${call}: give a subject or a prefix, not both`)
+  if (subject !== undefined) encodeName(call, 'subject', subject)
+  if (prefix !== undefined) encodeName(call, 'prefix', prefix)
+  return { subject, prefix }
 }
 
 function subscriptionOf(ready: Promise<void>, close: () => void): Subscription {

@@ -3,14 +3,21 @@
  * has room for them, so a peer that does not read costs neither a copy of all topics nor their history.
  */
 import type { Batch } from '../connection/outbox.ts'
-import { FRAME } from '../frames/protocol.ts'
+import { FRAME, MESSAGES_ONLY } from '../frames/protocol.ts'
 import { serialOnWire } from '../frames/serial-numbers.ts'
 
+type Topics = ReadonlyMap<string, { readonly isForMessagesOnly: boolean }>
+
 export class TopicAnnouncer {
+  /** The version that the first list of topics includes. */
+  readonly firstVersion: number
+  readonly #topics: Topics
   /** The topics that were not sent yet. The iterator of a Map also visits those that are added later. */
   #unsent: Iterator<string> | undefined
   /** Whether each changed topic is subscribed to. A change that is undone before it is sent disappears. */
   readonly #changes = new Map<string, boolean>()
+  /** Topics that the peer knows, but whose `isForMessagesOnly` may have changed. */
+  readonly #updates = new Set<string>()
   #version: number | undefined
   #isOverdue = false
   #overdueFrames = 0
@@ -18,7 +25,9 @@ export class TopicAnnouncer {
   #hidesTopic = true
   #check = 0
 
-  constructor(topics: ReadonlyMap<string, unknown>, version: number) {
+  constructor(topics: Topics, version: number) {
+    this.#topics = topics
+    this.firstVersion = version
     this.#unsent = topics.keys()
     this.#version = version
   }
@@ -28,11 +37,17 @@ export class TopicAnnouncer {
   }
 
   change(topic: string, isSubscribed: boolean): void {
+    this.#updates.delete(topic)
     if (this.#changes.delete(topic)) {
+      if (isSubscribed) this.update(topic)
       this.#hidesTopic = true
       return
     }
     if (!isSubscribed || this.#unsent === undefined) this.#changes.set(topic, isSubscribed)
+  }
+
+  update(topic: string): void {
+    this.#updates.add(topic)
   }
 
   /** Asks the peer to confirm the subscriptions up to this version. */
@@ -57,13 +72,18 @@ export class TopicAnnouncer {
     for (const [topic, isSubscribed] of this.#changes) {
       if (batch.isFull) return
       this.#changes.delete(topic)
-      batch.addControl(isSubscribed ? FRAME.subscribe : FRAME.unsubscribe, 0, topic)
+      if (isSubscribed) this.#add(topic, batch)
+      else batch.addControl(FRAME.unsubscribe, 0, topic)
+    }
+    for (const topic of this.#updates) {
+      if (batch.isFull) return
+      this.#add(topic, batch)
     }
     while (this.#unsent !== undefined) {
       if (batch.isFull) return
       const next = this.#unsent.next()
       if (next.done) this.#unsent = undefined
-      else batch.addControl(FRAME.subscribe, 0, next.value)
+      else this.#add(next.value, batch)
     }
     // These frames refer to all subscriptions before them.
     if (this.#version !== undefined) batch.addControl(FRAME.topics, serialOnWire(this.#version))
@@ -73,5 +93,10 @@ export class TopicAnnouncer {
     this.#version = undefined
     this.#isOverdue = this.#hidesTopic = false
     this.#check = 0
+  }
+
+  #add(topic: string, batch: Batch): void {
+    this.#updates.delete(topic)
+    batch.addControl(FRAME.subscribe, this.#topics.get(topic)?.isForMessagesOnly ? MESSAGES_ONLY : 0, topic)
   }
 }

@@ -3,7 +3,7 @@ import type { Member } from '../../mail/member.ts'
 import { SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import type { Outgoing } from '../connection/outbox.ts'
-import type { LinkContext } from '../context.ts'
+import type { LinkContext, NewTopic } from '../context.ts'
 import { supportsLinks } from '../frames/protocol.ts'
 import type { GapMark } from './absences.ts'
 import { Peer, type PeerGroup } from './peer.ts'
@@ -165,6 +165,13 @@ export class Destination implements PeerGroup {
         ? !peer.isSettled || peer.ledger.lastLossAt >= time
         : this.hasFailed && !peer.isGone && peer.ledger.lastLossAt >= time,
     )
+  }
+
+  onHeardFrom(processId: number, topic: Omit<NewTopic, 'order'> | undefined): void {
+    if (topic === undefined)
+      return this.member === undefined ? undefined : this.#processes.onHeardFrom(processId)
+    for (const { receiverId, link } of this.peers)
+      if (receiverId === processId || receiverId === SOLE_PROCESS) link?.onEarlyTopic(processId, topic)
   }
 
   onProcesses(from: Peer, ids: readonly number[], isRefused = false): void {

@@ -134,7 +134,7 @@ export class Ledger {
   }
 
   /** A subscription became ready before this process knew of it: one of `topics`, or any. */
-  onOverdue(topics: ReadonlySet<string> | undefined): void {
+  onOverdue(topics: Pick<ReadonlySet<string>, 'has' | 'size'> | undefined): void {
     if (topics === undefined ? this.skipped.isEmpty : !this.skipped.includesAny(topics)) return
     // One report covers all that was skipped until now.
     this.skipped.clear()

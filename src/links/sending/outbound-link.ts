@@ -8,10 +8,11 @@ import { printable } from '../../util/printable.ts'
 import { readProcesses } from '../../wire/messages/link-opener.ts'
 import { Link } from '../connection/link.ts'
 import type { Batch, Outgoing } from '../connection/outbox.ts'
-import type { LinkContext } from '../context.ts'
+import type { LinkContext, NewTopic } from '../context.ts'
 import { DeadlineWriter } from '../frames/deadline.ts'
 import { FEATURE, OWN_FEATURES } from '../frames/hello.ts'
 import {
+  encodeFrame,
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
@@ -20,9 +21,12 @@ import {
   MAX_ERROR_LENGTH,
   MAX_PEER_TOPICS,
   MAX_TOPICS,
+  MESSAGES_ONLY,
   NULL_RESPONSE,
 } from '../frames/protocol.ts'
+import { serialOnWire } from '../frames/serial-numbers.ts'
 import type { Ledger } from './ledger.ts'
+import { PeerTopics } from './peer-topics.ts'
 import { type Carrier, Request, removeRequests } from './request.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
@@ -36,6 +40,7 @@ const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
 
 /** The peer that a link sends for. A link that is no longer its `link` only calls `onOverdue`. */
 export interface LinkOwner {
+  readonly name: string
   readonly ledger: Ledger
   readonly link: OutboundLink | undefined
   /** Whether its link may take frames from the queue. */
@@ -47,9 +52,9 @@ export interface LinkOwner {
   /** The link has the topics, or else the `hello` if it does not need them. */
   onOpen(link: OutboundLink): void
   /** The receiver has sent all its topics. The set follows their changes. */
-  onTopics(topics: ReadonlySet<string>): void
+  onTopics(topics: PeerTopics): void
   /** A subscription became ready before this process knew of it: one of `topics`, or any. */
-  onOverdue(topics: ReadonlySet<string> | undefined): void
+  onOverdue(topics: PeerTopics | undefined): void
   onProcesses(ids: readonly number[]): void
   onOffer(link: OutboundLink, port: number, token: Uint8Array): void
   /** Frames were sent or confirmed. */
@@ -65,10 +70,14 @@ export class OutboundLink extends Link implements Carrier {
   /** The requests that were sent here and wait for their responses. */
   readonly requests = new IdMap<Request>()
   readonly #owner: LinkOwner
-  readonly #topics = new Set<string>()
+  readonly #topics = new PeerTopics()
   readonly #deadlines = new DeadlineWriter()
   #topicsAtHello = 0
   #isWatching = false
+  /** The `order` of the newest topic of this process that the peer knows, or will before the next frame. */
+  #toldTopics = 0
+  /** The process whose topics have arrived on its own link before the `hello` of this one. */
+  #earlyProcess: number | undefined
   #overdueFrames = 0
   #goodbyeThrough = 0
   #batch: Batch | undefined
@@ -90,6 +99,14 @@ export class OutboundLink extends Link implements Carrier {
   watchTopics(): void {
     if (!this.#isWatching) this.send(FRAME.watch)
     this.#isWatching = true
+  }
+
+  /** A process has named one of its topics on its own link. */
+  onEarlyTopic(processId: number, { name, version, isForMessagesOnly }: Omit<NewTopic, 'order'>): void {
+    if (!this.hasReceivedFrame) this.#earlyProcess ??= processId
+    if (processId !== (this.hasReceivedFrame ? this.hello.process : this.#earlyProcess)) return
+    this.#topics.onEarly(name, !isForMessagesOnly, version)
+    this.#onTopicAdded(name)
   }
 
   /** Asks whether subscriptions are on their way. The reply also shows that the connection works. */
@@ -174,14 +191,15 @@ export class OutboundLink extends Link implements Carrier {
       case FRAME.hello:
         return this.#onHello(number)
       case FRAME.subscribe:
-        if (this.#topics.add(topic).size > MAX_PEER_TOPICS) this.onViolation('the peer has too many topics')
-        return this.context.topicsChanged(topic)
+        this.#topics.onChange(topic, number !== MESSAGES_ONLY)
+        return this.#onTopicAdded(topic)
       case FRAME.unsubscribe:
-        this.#topics.delete(topic)
+        this.#topics.onChange(topic, undefined)
         this.context.topicsChanged(topic)
         outbox.resume(topic)
         return this.flushSoon()
       case FRAME.topics:
+        for (const removed of this.#topics.onVersion(number)) this.context.topicsChanged(removed)
         return this.#onTopics()
       case FRAME.checked:
         return skipped.onChecked(number)
@@ -210,6 +228,7 @@ export class OutboundLink extends Link implements Carrier {
     const { ledger } = this.#owner
     const statement = ledger.takeStatement(this.window.sent + batch.cost + FRAME_COST_BYTES)
     if (statement !== undefined) batch.addControl(statement)
+    if (this.#toldTopics !== this.context.newestTopic() && ledger.hasUnsent) this.#addOwnTopics(batch)
     this.#batch = batch
     this.#batchAt = this.context.environment.now()
     if (!ledger.lateRequests.isEmpty) batch.beforeStart = this.#failIfLate
@@ -260,7 +279,36 @@ export class OutboundLink extends Link implements Carrier {
     this.#owner.ledger.onSent(item, this.window.sent + (this.#batch?.cost ?? 0))
   }
 
+  /** The peer learns of them on its own link too, but a frame on this one must not overtake them. */
+  #addOwnTopics(batch: Batch): void {
+    const { context, hello } = this
+    const topics = this.supports('earlyTopics')
+      ? context.unconfirmedTopics(this.#owner.name, hello.process, this.#toldTopics)
+      : []
+    for (const { name, order, version, isForMessagesOnly } of topics) {
+      if (batch.isFull) return
+      const payload = isForMessagesOnly ? Uint8Array.of(MESSAGES_ONLY) : undefined
+      const frame = encodeFrame(
+        FRAME.subscribed,
+        serialOnWire(version),
+        name,
+        payload,
+        undefined,
+        Buffer.allocUnsafe,
+      )
+      batch.add(frame, FRAME_COST_BYTES + (payload?.length ?? 0))
+      this.#toldTopics = order
+    }
+    this.#toldTopics = context.newestTopic()
+  }
+
+  #onTopicAdded(topic: string): void {
+    if (this.#topics.size > MAX_PEER_TOPICS) this.onViolation('the peer has too many topics')
+    this.context.topicsChanged(topic)
+  }
+
   #onHello(topics: number): void {
+    if (this.#earlyProcess !== this.hello.process) this.#topics.onVersion(undefined)
     this.#topicsAtHello = Math.min(topics, MAX_TOPICS)
     if (this.#isWatching) return
     if (topics <= MAX_EAGER_TOPICS) this.watchTopics()

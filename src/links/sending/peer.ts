@@ -22,6 +22,7 @@ import {
   type PeerState,
   withGrace,
 } from './peer-state.ts'
+import type { PeerTopics } from './peer-topics.ts'
 import { Request, removeRequests } from './request.ts'
 import { SilenceCheck } from './silence-check.ts'
 
@@ -55,7 +56,7 @@ export class Peer implements LinkOwner {
   readonly receiverId: number
   readonly ledger: Ledger
   /** As the last open link has reported them. */
-  topics: ReadonlySet<string> | undefined
+  topics: PeerTopics | undefined
   /** The ID of the process that the last open link has reached. 0 for a process of 0.4 without `share`. */
   processId: number
   readonly #context: LinkContext
@@ -87,6 +88,10 @@ export class Peer implements LinkOwner {
       },
       finished: (link) => dialer.finished(link),
     })
+  }
+
+  get name(): string {
+    return this.#group.name
   }
 
   get state(): PeerState['name'] {
@@ -301,7 +306,7 @@ export class Peer implements LinkOwner {
     this.#group.onOutcome()
   }
 
-  onTopics(topics: ReadonlySet<string>): void {
+  onTopics(topics: PeerTopics): void {
     const { outbox } = this.ledger
     const wasGuessed = this.topics === undefined && this.receiverId !== SOLE_PROCESS
     this.topics = topics
@@ -310,12 +315,12 @@ export class Peer implements LinkOwner {
     for (const { topic } of outbox) this.link?.announceSkipped(topic)
     // These keys belong to another process. Sending them there now would let later frames overtake them.
     if (wasGuessed)
-      for (const item of outbox.remove((item) => isKeyed(item) && !topics.has(item.topic)))
+      for (const item of outbox.remove((item) => isKeyed(item) && !topics.takesRequests(item.topic)))
         if (isKeyed(item)) item.fail('unreachable')
     if (this.isOpen) this.#group.onOutcome()
   }
 
-  onOverdue(topics: ReadonlySet<string> | undefined): void {
+  onOverdue(topics: PeerTopics | undefined): void {
     this.ledger.onOverdue(topics)
     this.advance()
   }

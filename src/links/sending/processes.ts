@@ -94,6 +94,18 @@ export class Processes {
     if (isMissing && isRefused && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
 
+  /** A process of a share can send before a list names it, and what it sends may cause a message for it. */
+  onHeardFrom(id: number): void {
+    const { listed, staged } = this
+    const isShared = staged !== undefined || !listed.some(({ receiverId }) => receiverId === SOLE_PROCESS)
+    const peer =
+      isShared && !this.peers.some(({ receiverId }) => receiverId === id) ? this.#add(id) : undefined
+    if (peer === undefined) return
+    if (staged === undefined) this.#newcomers.add(peer)
+    if (staged === undefined && listed.length > 0) peer.inherit(listed[0])
+    peer.advance()
+  }
+
   /** A link has opened or failed. */
   onOutcome(): void {
     for (const peer of this.#newcomers)
@@ -167,10 +179,10 @@ export class Processes {
   #choose(request: Request): Peer {
     const { key } = request.call
     const isReachable = (peer: Peer) => !peer.isUnreachable
-    const isSubscribed = (peer: Peer) => subscribes(peer, request)
+    const isSubscribed = (peer: Peer) => peer.isListed && peer.topics?.takesRequests(request.topic) === true
     const preferences = [
       (peer: Peer) => peer.isListed,
-      (peer: Peer) => peer.topics?.has(request.topic) ?? true,
+      (peer: Peer) => peer.topics?.takesRequests(request.topic) ?? true,
       // A key stays with its process for as long as that runs, also while it is blocked.
       ...(key === undefined
         ? [isReachable, isSubscribed]

@@ -7,7 +7,7 @@ import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
 import { ID_BEFORE_FIRST, IdMap } from '../../util/id-map.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import { Outgoing } from '../connection/outbox.ts'
-import type { LinkContext } from '../context.ts'
+import type { LinkContext, NewTopic } from '../context.ts'
 import { allocatorFor } from '../frames/frame-memory.ts'
 import { encodeHeaders } from '../frames/headers.ts'
 import { checkTopic, encodeChecked, FRAME, supportsLinks } from '../frames/protocol.ts'
@@ -30,6 +30,7 @@ export interface PublishDetails {
   /** With the name of a member: the only process that gets the message. */
   readonly process?: number | undefined
   readonly headers?: MessageHeaders | undefined
+  readonly subject?: string | undefined
   /** The filter that has selected the members. Default: none. */
   readonly audience?: Audience | undefined
 }
@@ -85,10 +86,11 @@ export class Sender {
   ): Promise<void> {
     const { environment, counters, memory } = this.#context
     checkTopic('publish', topic)
-    const frame = encodeChecked('publish', allocatorFor(memory), FRAME.message, 0, topic, payload)
+    const allocate = allocatorFor(memory)
+    const frame = encodeChecked('publish', allocate, FRAME.message, 0, topic, payload)
     const isBroadcast = typeof to !== 'string'
     const processId = checkProcess('publish', details?.process)
-    const headers = encodeHeaders('publish', details?.headers)
+    const headers = details && encodeHeaders('publish', allocate, details.headers, details.subject)
     const message = new Outgoing(frame, topic, { isBroadcast, process: processId, headers })
     if (isBroadcast) {
       const audience = details?.audience ?? EVERYONE
@@ -122,9 +124,9 @@ export class Sender {
       if (to !== undefined && typeof name !== 'string')
         throw new InvalidArgument('request: the first argument must be a member or a name')
       const processId = checkProcess('request', typeof to === 'object' ? to.process : undefined)
-      const headers = encodeHeaders('request', options?.headers)
-      this.#lastId = this.requests.freeIdAfter(this.#lastId)
       const allocate = allocatorFor(this.#context.memory)
+      const headers = encodeHeaders('request', allocate, options?.headers)
+      this.#lastId = this.requests.freeIdAfter(this.#lastId)
       const frame = encodeChecked('request', allocate, FRAME.request, this.#lastId, topic, payload)
       this.#context.counters.add('links.requests.sent')
       if (name === undefined) {
@@ -192,6 +194,10 @@ export class Sender {
   /** `processId` is the member's new process, if that is known. */
   onRestart(name: string, processId: number | undefined): void {
     for (const peer of this.#destinations.get(name)?.peers ?? []) peer.onRestart(processId)
+  }
+
+  onHeardFrom(name: string, processId: number, topic: Omit<NewTopic, 'order'> | undefined): void {
+    this.#destinations.get(name)?.onHeardFrom(processId, topic)
   }
 
   /** The member can be reached again, and its processes may have changed. */

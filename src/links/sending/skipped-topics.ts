@@ -46,7 +46,7 @@ export class SkippedTopics {
     this.#checkOf.set(BEFORE_FIRST_LINK, this.#nextCheck)
   }
 
-  includesAny(topics: ReadonlySet<string>): boolean {
+  includesAny(topics: Pick<ReadonlySet<string>, 'has' | 'size'>): boolean {
     for (const topic of this.#checkOf.keys())
       if (topic === ANY_TOPIC ? topics.size > 0 : topic !== BEFORE_FIRST_LINK && topics.has(topic))
         return true

@@ -11,6 +11,7 @@ const WORK_MS = 20
 
 let cluster: Cluster
 let isFlooding = false
+const seen: unknown[] = []
 const counts = { held: 0, worked: 0, received: 0, lost: 0, failures: 0 }
 
 const functions = {
@@ -27,6 +28,7 @@ const functions = {
       await sleep(WORK_MS)
       return payload
     })
+    cluster.subscribe('reply', (message) => void cluster.publish(message.text(), 'reply'))
     if (seeds.length > 0) await cluster.join([...seeds])
     const { address, port } = cluster.localMember()
     return `${address}:${port}`
@@ -35,6 +37,17 @@ const functions = {
   counts: () => counts,
 
   subscribe: (topic: string, response: string = topic) => cluster.subscribe(topic, () => response).ready,
+
+  /** Records the messages of a topic, for `seen()`. */
+  record: (topic: string) =>
+    cluster.subscribe(
+      topic,
+      (message) => void seen.push([message.text(), message.subject, { ...message.headers }]),
+    ).ready,
+
+  seen: () => seen,
+
+  publish: (topic: string, text: string) => cluster.publish(topic, text),
 
   async publishAndCrash(topic: string): Promise<void> {
     await cluster.publish(topic, 'last')

@@ -25,7 +25,7 @@ const ERROR_CODE = 'E_ON_PURPOSE'
 const PATTERN = createHash('shake256', { outputLength: 4_099 }).digest()
 
 /** The start of each payload. It tells the handler what to do. */
-type Header = [id: string, bytes: number, handlerMs: number, response: number | 'throw']
+type Header = [id: string, bytes: number, handlerMs: number, response: number | 'throw' | 'publish']
 
 export interface Work {
   bytes?: number
@@ -34,8 +34,8 @@ export interface Work {
 }
 
 export interface Call extends Work {
-  /** The length of the response. */
-  response?: number | 'throw'
+  /** The length of the response. With `publish`, the handler publishes on the changing topic. */
+  response?: number | 'throw' | 'publish'
   timeoutMs?: number
   abortAfterMs?: number
 }
@@ -83,11 +83,20 @@ export class Application {
       this.record({ type: 'unsubscribed', topic })
       return open.close()
     }
+    this.record({ type: 'subscribing', topic })
     const subscription = this.#cluster.subscribe(topic, (message) => this.#handle(message))
     this.#subscriptions.set(topic, subscription)
     void subscription.ready.then(() => {
       if (this.#subscriptions.get(topic) === subscription) this.record({ type: 'subscribed', topic })
     })
+  }
+
+  /** Subscribes to the changing topic, and at once asks a member to publish there. Or closes the subscription. */
+  toggleAndAsk(random: Pick<Random, 'below'>): void {
+    const members = this.#cluster.members()
+    this.toggle(CHANGING_TOPIC)
+    if (this.#subscriptions.has(CHANGING_TOPIC))
+      void this.request(members[random.below(members.length)].name, TOPICS[0], { response: 'publish' })
   }
 
   /** Makes a few random calls in one turn. */
@@ -152,7 +161,7 @@ export class Application {
     payload.fill(0)
     try {
       const reply = await pending
-      const isIntact = reply.from === member && responseOf(id, Number(response)).equals(reply.payload)
+      const isIntact = reply.from === member && responseOf(id, response).equals(reply.payload)
       this.record({ type: 'response', id, outcome: isIntact ? 'answered' : 'corrupt', mayHaveRun: true })
     } catch (error) {
       const mayHaveRun = !(error instanceof RequestFailed) || error.mayHaveRun
@@ -179,6 +188,7 @@ export class Application {
     const finish = () => {
       this.record({ type: 'handled', id })
       if (response === 'throw') throw Object.assign(new Error(id), { code: ERROR_CODE })
+      if (response === 'publish') this.publish(CHANGING_TOPIC).catch(() => undefined)
       return responseOf(id, response)
     }
     if (handlerMs === 0) return finish()
@@ -197,8 +207,8 @@ function payloadOf(header: Header): Buffer {
   return payload
 }
 
-function responseOf(id: string, bytes: number): Buffer {
-  return payloadOf([id, Math.max(bytes, HEADER_BYTES), 0, 0])
+function responseOf(id: string, response: Header[3]): Buffer {
+  return payloadOf([id, Math.max(typeof response === 'number' ? response : 0, HEADER_BYTES), 0, 0])
 }
 
 function headerOf(payload: Uint8Array): Header {

@@ -18,7 +18,8 @@ export type Fact =
   | { type: 'end'; isClean: boolean }
   /** The main thread is blocked, or the process is paused. */
   | { type: 'stall' | 'resume' }
-  | { type: 'subscribed' | 'unsubscribed'; topic: string }
+  /** `subscribing` is the call, and `subscribed` follows when it is ready. */
+  | { type: 'subscribing' | 'subscribed' | 'unsubscribed'; topic: string }
   /** `members`: those that match the filter and have not left. */
   | ({ type: 'publish'; members: readonly string[]; isBroadcast: boolean } & Sent)
   | { type: 'published'; id: string }

@@ -27,7 +27,10 @@ const MAX_PUBLISH_WAIT_MS = 2_000
 /** The sender's queue and the window of a topic, with room to spare. */
 const MAX_BACKLOG_BYTES = 3 * 2 ** 20
 
-/** A message that a process must receive, because its subscription was ready before the call. */
+/**
+ * A message that a process must receive: its subscription was ready before the call, or the publisher
+ * had handled something that the process sent after subscribing.
+ */
 interface Due {
   message: Recorded<'publish'>
   receiver: string
@@ -36,17 +39,24 @@ interface Due {
 }
 
 function* undelivered(history: History): Iterable<Due> {
-  for (const { process: receiver, topic, index } of history.all('subscribed')) {
+  for (const { process: receiver, topic, index } of history.all('subscribing')) {
     const member = history.memberOf(receiver)
     const closed = history
       .by('unsubscribed', receiver)
       .find((one) => one.topic === topic && one.index > index)
     const lastIndex = (closed ?? history.by('end', receiver).at(0))?.index ?? Number.POSITIVE_INFINITY
+    const ready = history.by('subscribed', receiver).find((one) => one.topic === topic && one.index > index)
+    const isKnownAt = ({ process, index: at }: Recorded<'publish'>): boolean =>
+      at > (ready?.index ?? at) ||
+      history.by('handle', process).some((handle) => {
+        const sent = handle.index > index && handle.index < at ? history.sent(handle.id) : undefined
+        return sent?.process === receiver && sent.index > index
+      })
     for (const message of history.all('publish')) {
       if (message.topic !== topic || message.index < index || message.index > lastIndex) continue
       if (!message.members.includes(member)) continue
-      if (!history.of('handle', message.id).some(({ process }) => process === receiver))
-        yield { message, receiver, closed }
+      if (history.of('handle', message.id).some(({ process }) => process === receiver)) continue
+      if (isKnownAt(message)) yield { message, receiver, closed }
     }
   }
 }

@@ -88,8 +88,10 @@ class Run {
     const act = () => {
       if (cluster.state === 'shutdown') return
       setTimeout(act, this.random.below(1_500))
-      if (this.chance(0.2)) application.toggle(CHANGING_TOPIC)
-      if (this.#sending.has(application)) application.sendRandom(this.random)
+      const isToggled = this.chance(0.2)
+      if (!this.#sending.has(application)) return isToggled ? application.toggle(CHANGING_TOPIC) : undefined
+      if (isToggled) application.toggleAndAsk(this.random)
+      application.sendRandom(this.random)
     }
     setTimeout(act, this.random.below(500))
   }

@@ -4,7 +4,7 @@
  */
 import type { MemberFilter } from 'folkmoot'
 import { type Host, type LinkProcess, LinkWorld } from '../../helpers/link-world.ts'
-import { Application, CHANGING_TOPIC } from './application.ts'
+import { Application } from './application.ts'
 import type { Entry } from './history.ts'
 import { type LinkReport, reportOf, SAFETY } from './rules.ts'
 
@@ -50,7 +50,7 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
     const act = () => {
       if (!isSending) return
       schedule(act, random.below(500))
-      if (random.below(5) === 0) application.toggle(CHANGING_TOPIC)
+      if (random.below(5) === 0) application.toggleAndAsk(random)
       application.sendRandom(random)
     }
     schedule(act, random.below(100))

@@ -189,6 +189,11 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     trial: 'links, slow',
   },
+  'a request overtakes the subscription before it': {
+    source: 'src/links/sending/outbound-link.ts',
+    changes: [['this.#addOwnTopics(batch)', 'void batch']],
+    trial: 'links',
+  },
   'a blocked subscriber holds up a publisher': {
     source: 'src/links/frames/protocol.ts',
     changes: [['STALL_TICKS = 3', 'STALL_TICKS = 30']],

@@ -1,0 +1,136 @@
+/**
+ * `cluster.messages()`. An iterator never slows a publisher, since one stalled reader would then stop
+ * the topic. One that falls too far behind ends with SubscriptionOverflow instead.
+ */
+import { SubscriptionOverflow } from '../../errors/errors.ts'
+import { assertKnownOptions, assertSignal, bufferCapacity } from '../../options/checks.ts'
+import { AsyncQueue } from '../../util/async-queue.ts'
+import type { LinkContext } from '../context.ts'
+import type { Message, Messages, MessagesOptions, Subscription } from '../types.ts'
+import { ReceivedMessage } from './call.ts'
+import type { Subscriptions } from './subscriptions.ts'
+
+/** The iterators of a process, and the memory that they share. */
+export class MessageIterators {
+  readonly context: LinkContext
+  readonly open = new Set<MessageIterator>()
+  /** Those with unread messages, including the ones that have ended. */
+  readonly behind = new Set<MessageIterator>()
+  readonly #subscriptions: Subscriptions
+
+  constructor(context: LinkContext, subscriptions: Subscriptions) {
+    this.context = context
+    this.#subscriptions = subscriptions
+  }
+
+  /** Throws InvalidArgument. */
+  add(topic: string, options: MessagesOptions = {}): Messages {
+    assertKnownOptions('messages', options, ['subject', 'prefix', 'signal', 'buffer'])
+    const { signal, buffer } = options
+    assertSignal('messages', signal)
+    return new MessageIterator(this, bufferCapacity('messages', buffer), signal, (push) =>
+      this.#subscriptions.addListener(topic, push, options),
+    )
+  }
+
+  /** If the memory is used up, the iterators with the most unread messages lose them. */
+  makeRoom(): void {
+    const { memory } = this.context
+    const maxBytes = memory.unread.maxBytes / (memory.isFull ? 4 : 1)
+    if (memory.unread.bytes < maxBytes) return
+    for (const iterator of [...this.behind].sort((a, b) => b.bytes - a.bytes)) {
+      // Freeing a little more spares the next messages this search.
+      if (memory.unread.bytes < 0.75 * maxBytes) return
+      iterator.shortenTo(0)
+    }
+  }
+
+  close(): void {
+    for (const iterator of this.open) iterator.close()
+  }
+}
+
+class MessageIterator extends AsyncQueue<Message> implements Messages {
+  readonly ready: Promise<void>
+  bytes = 0
+  readonly #all: MessageIterators
+  readonly #capacity: number
+  #isJudging = false
+
+  constructor(
+    all: MessageIterators,
+    capacity: number,
+    signal: AbortSignal | undefined,
+    subscribe: (push: (message: Message) => void) => Subscription,
+  ) {
+    // The subscription comes first, so that a bad argument leaves no listener on the signal.
+    const subscription = subscribe((message) => this.#push(message))
+    const onClose = (): void => {
+      subscription.close()
+      all.open.delete(this)
+    }
+    super({ capacity: Number.POSITIVE_INFINITY, signal, onClose })
+    this.ready = subscription.ready
+    this.#all = all
+    this.#capacity = capacity
+    if (this.isClosed) subscription.close()
+    else all.open.add(this)
+  }
+
+  /** Ends the iterator. It still yields its oldest messages, up to `count`, and then throws. */
+  shortenTo(count: number): void {
+    const { maxIteratorBytes } = this.#all.context.memory
+    const { length } = this.buffer
+    let [kept, keptBytes] = [0, 0]
+    this.buffer.keep((message) => {
+      if (kept === count || keptBytes >= maxIteratorBytes) return false
+      kept += 1
+      keptBytes += ReceivedMessage.sizeOf(message)
+      return true
+    })
+    this.#count(keptBytes - this.bytes)
+    if (kept < length) this.fail(new SubscriptionOverflow(length - kept, 'messages'))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return()
+  }
+
+  protected take(): Message | undefined {
+    const message = this.buffer.shift()
+    if (message !== undefined) this.#count(-ReceivedMessage.sizeOf(message))
+    return message
+  }
+
+  protected overflow(): void {}
+
+  protected override clear(): void {
+    super.clear()
+    this.#count(-this.bytes)
+  }
+
+  #push(message: Message): void {
+    if (this.hasReader) return this.deliver(message)
+    this.#all.makeRoom()
+    if (this.isClosed) return
+    const { environment, memory } = this.#all.context
+    const isOver = this.buffer.length >= this.#capacity || this.bytes >= memory.maxIteratorBytes
+    this.enqueue(message)
+    this.#count(ReceivedMessage.sizeOf(message))
+    if (!isOver || this.#isJudging) return
+    // One read of a socket brings thousands of messages before even a prompt reader can run.
+    this.#isJudging = true
+    environment.defer(() => {
+      this.#isJudging = false
+      this.shortenTo(this.#capacity)
+    })
+  }
+
+  #count(bytes: number): void {
+    const wasBehind = this.bytes > 0
+    this.bytes += bytes
+    this.#all.context.memory.unread.bytes += bytes
+    if (this.bytes === 0) this.#all.behind.delete(this)
+    else if (!wasBehind) this.#all.behind.add(this)
+  }
+}
