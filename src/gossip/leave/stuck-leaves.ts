@@ -45,8 +45,8 @@ export class StuckLeaves {
     const { members, self } = this.#context
     const leaving = new Map<number, number>()
     let asked = 0
-    for (let row = 0; row < members.rowCount; row++) {
-      if (!members.isUsed(row) || members.status[row] !== STATUS.leaving || row === self.row) continue
+    for (const row of members.activeRowsExcept(self.row)) {
+      if (members.status[row] !== STATUS.leaving) continue
       const instance = members.instance.get(row)
       leaving.set(row, instance)
       if (this.#before.get(row) !== instance || asked === MAX_MEMBERS_PER_CHECK) continue

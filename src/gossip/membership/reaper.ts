@@ -145,12 +145,16 @@ export class Reaper {
   }
 
   #reap(): void {
-    const { members, self, clock } = this.#context
-    for (let row = 0; row < members.rowCount; row++) {
-      if (!members.isUsed(row) || row === self.row) continue
+    const { members, self, clock, settings } = this.#context
+    const { reconnectTimeout, tombstoneTimeout, reapRules } = settings
+    const shortest = Math.min(reconnectTimeout, tombstoneTimeout, ...reapRules.map(({ after }) => after))
+    for (const row of members.departedRows) {
+      const age = clock.now - members.leftAt(row)
+      // All further members have departed later.
+      if (age <= shortest) break
       const status = members.status[row]
-      if (status !== STATUS.failed && status !== STATUS.left) continue
-      if (clock.now - members.leftAt(row) > this.#timeout(row, status)) this.#remove(row)
+      if (row === self.row || (status !== STATUS.failed && status !== STATUS.left)) continue
+      if (age > this.#timeout(row, status)) this.#remove(row)
     }
   }
 
@@ -169,7 +173,7 @@ export class Reaper {
     outbox.memberEvent(EVENT.memberReap, row)
     // Peers believe a leave in a state, and a failed member may be alive behind a partition.
     const tombstone = members.status[row] === STATUS.failed ? NODE_STATE.dead : NODE_STATE.left
-    members.status[row] = STATUS.none
+    members.setStatus(row, STATUS.none)
     members.setStatusTime(row, 0)
     // If memberlist has already forgotten it, a tombstone is restored to reject old alive messages.
     if (members.state[row] === NODE_STATE.forgotten) members.setState(row, tombstone, clock.now)

@@ -82,7 +82,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'Serf misses a death': {
     source: 'src/gossip/membership/member-status.ts',
-    changes: [['status[row] = STATUS.failed', '']],
+    changes: [['members.setStatus(row, STATUS.failed)', '']],
   },
   'the probe list keeps dead members': {
     source: 'src/detector/probe/probe-list.ts',

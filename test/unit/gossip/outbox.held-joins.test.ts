@@ -26,7 +26,7 @@ function merging() {
   outbox.holdsJoins = true
   for (const row of rows) {
     table.setVersions(row, Uint8Array.of(1, 5, 2, 2, 5, 5), 0)
-    table.status[row] = STATUS.alive
+    table.setStatus(row, STATUS.alive)
     outbox.memberEvent(EVENT.memberJoin, row)
   }
   outbox.holdsJoins = false
