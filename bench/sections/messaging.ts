@@ -80,7 +80,7 @@ function aimOf([row, value, ours, theirs, wanted]: Target, samples: Samples): Ai
   )
 }
 
-function checkNames(flag: string, names: readonly string[] | undefined, known: object): void {
+export function checkNames(flag: string, names: readonly string[] | undefined, known: object): void {
   const unknown = names?.find((name) => !Object.hasOwn(known, name))
   if (unknown !== undefined) throw new Error(`${flag} has ${Object.keys(known).join(', ')}, not ${unknown}`)
 }

@@ -1,0 +1,93 @@
+/** What a responder delivers at multiples of its capacity. */
+import { slowestCheck } from '../../test/harness/overload/health-check.ts'
+import type { Size } from '../../test/harness/report/report.ts'
+import { median, quantile } from '../../test/harness/report/statistics.ts'
+import { type SystemName, TIMEOUT_MS } from './clients.ts'
+import type { HandlerName } from './handlers.ts'
+import { type Pair, withPair } from './pair.ts'
+
+const MIB = 2 ** 20
+const IN_FLIGHT = 16
+const WARM_UP_MS = 300
+
+export interface Plan {
+  /** Multiples of the capacity. */
+  loads: readonly number[]
+  /** At twice the capacity, a plain queue still delivers in time for two timeouts. */
+  settleMs: number
+  windowMs: number
+}
+
+export const PLANS: Readonly<Record<Size, Plan>> = {
+  full: { loads: [0.5, 0.8, 2, 5, 10], settleMs: 2.5 * TIMEOUT_MS, windowMs: 2_000 },
+  quick: { loads: [0.5, 10], settleMs: 1.5 * TIMEOUT_MS, windowMs: 500 },
+}
+
+/** Rates are percentages of the capacity. */
+export interface Trial {
+  system: SystemName
+  load: number
+  /** Less than the load if the caller could not keep up. */
+  sent: number
+  goodput: number
+  refused: number
+  /** Their number in the whole trial. */
+  refusals: number
+  responseMedianMs: number
+  responseP99Ms: number
+  refusalMedianMs: number
+  slowestCheckMs: number
+  peakMiB: number
+}
+
+/** Responses a second in a closed loop. */
+async function capacityOf({ caller }: Pair, { windowMs }: Plan): Promise<number> {
+  await caller.call('saturate', IN_FLIGHT, WARM_UP_MS)
+  const startedAt = performance.now()
+  const { answered } = await caller.call('saturate', IN_FLIGHT, windowMs / 2)
+  return (1_000 * answered) / (performance.now() - startedAt)
+}
+
+async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Promise<Trial> {
+  await pair.caller.call('saturate', IN_FLIGHT, WARM_UP_MS)
+  const offer = pair.caller.call(
+    'offer',
+    load * capacity,
+    load < 1 ? WARM_UP_MS : plan.settleMs,
+    plan.windowMs,
+  )
+  const [{ sent, latencies, refusals }, slowestCheckMs] = await Promise.all([
+    offer,
+    slowestCheck(pair.healthPort, offer),
+  ])
+  const percent = (count: number) => (100 * count) / ((capacity * plan.windowMs) / 1_000)
+  return {
+    system: pair.system,
+    load,
+    sent: percent(sent),
+    goodput: percent(latencies.answered.length),
+    refused: percent(latencies.refused.length),
+    refusals,
+    responseMedianMs: median(latencies.answered),
+    responseP99Ms: quantile(latencies.answered, 0.99),
+    refusalMedianMs: median(latencies.refused),
+    slowestCheckMs,
+    peakMiB: pair.responderPeakBytes() / MIB,
+  }
+}
+
+/** The capacity is that of the fastest system. Each trial has new processes, since a backlog can last for minutes. */
+export async function measureGoodput(
+  handler: HandlerName,
+  systems: readonly SystemName[],
+  plan: Plan,
+): Promise<{ capacity: number; trials: Trial[] }> {
+  let capacity = 0
+  for (const system of systems)
+    capacity = Math.max(capacity, await withPair(system, handler, (pair) => capacityOf(pair, plan)))
+  const trials: Trial[] = []
+  for (const load of plan.loads)
+    for (const system of systems)
+      trials.push(await withPair(system, handler, (pair) => trial(pair, capacity, load, plan)))
+  return { capacity, trials }
+}

@@ -1,0 +1,52 @@
+/** A responder and its caller, each in a process, and their broker if the system has one. */
+import { type ChildProcess, fork } from 'node:child_process'
+import { pathToFileURL } from 'node:url'
+import { isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
+import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
+import { releasedFolder } from '../../test/harness/released.ts'
+import type { SystemName } from './clients.ts'
+import type { HandlerName } from './handlers.ts'
+import type { OverloadFunctions } from './program.ts'
+
+export interface Pair {
+  readonly system: SystemName
+  readonly caller: Calls<OverloadFunctions>
+  readonly healthPort: number
+  /** Of all processes so far. */
+  cpuMicroseconds(): number
+  responderPeakBytes(): number
+}
+
+/** The processes run until `use` has settled. */
+export async function withPair<Value>(
+  system: SystemName,
+  handler: HandlerName,
+  use: (pair: Pair) => Promise<Value>,
+): Promise<Value> {
+  const env = { ...process.env }
+  if (system === '0.5.0')
+    env.FOLKMOOT_LIBRARY = pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`).href
+  const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
+  const children: ChildProcess[] = [start(), start()]
+  children.forEach(killAtExit)
+  try {
+    const [responder, caller] = children.map((child) => new Calls<OverloadFunctions>(child, system))
+    await Promise.all([responder.ready, caller.ready])
+    const broker = isBroker(system) ? await startBroker(system) : undefined
+    if (broker !== undefined) children.push(broker.child)
+    const { port, healthPort } = await responder.call('serve', system, handler, broker?.port ?? 0)
+    await caller.call('connect', system, port)
+    return await use({
+      system,
+      caller,
+      healthPort,
+      cpuMicroseconds: () => children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0),
+      responderPeakBytes: () => memoryOf(children[0].pid ?? 0).peak,
+    })
+  } finally {
+    // The caller ends first, since it takes a broken connection for an error.
+    await kill(children[1])
+    await Promise.all(children.map(kill))
+  }
+}
