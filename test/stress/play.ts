@@ -42,7 +42,7 @@ export async function play(
   scenario: Scenario,
   { seed, duration, steps, network, build }: PlayOptions,
 ): Promise<ScenarioResult | undefined> {
-  const { name, needsFirewall, machines, hasFixedDuration } = scenario
+  const { name, needsFirewall, needsCgroups, machines, hasFixedDuration } = scenario
   if (needsFirewall && network === 'loopback') return undefined
   const ends: (() => unknown)[] = []
   const end = () => {
@@ -53,7 +53,9 @@ export async function play(
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-stress-'))
     ends.push(() => rmSync(folder, { recursive: true, force: true }))
     const prepared =
-      network === 'namespaces' ? prepare(machines, ends) : { own: '', machines: [], bridge: '' }
+      network === 'namespaces' && !needsCgroups
+        ? prepare(machines, ends)
+        : { own: '', machines: [], bridge: '' }
     return await playInProcess(
       {
         name,

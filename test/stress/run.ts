@@ -36,7 +36,7 @@ const usage = new Usage(`Usage: npm run stress -- [FLAGS]
   --seed N          the same seed gives the same faults, but machines differ
   --out FOLDER      for the report (default stress-report). It keeps the results of other scenarios
   --loopback        leaves out the scenarios that need a firewall, as without root
-  --package FOLDER  the checkout whose lib/ "service", "messages" and "rolling" run (default: this one)
+  --package FOLDER  the checkout whose lib/ runs, in scenarios that name this flag (default: this one)
 
 The exit status is 1 if a verdict is not met.`)
 

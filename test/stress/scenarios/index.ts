@@ -11,6 +11,7 @@ import { keys } from './key-rotation.ts'
 import { crowd } from './large-cluster.ts'
 import { forged, fuzz, hostile } from './malformed-packets.ts'
 import { flap, halves, lossy, partition } from './network-faults.ts'
+import { container, overload } from './overload.ts'
 import { commands } from './random-commands.ts'
 import { restart } from './restart.ts'
 import { service } from './service.ts'
@@ -44,6 +45,8 @@ export const SCENARIOS: readonly Scenario[] = [
   service,
   messages,
   rolling,
+  overload,
+  container,
   simulated,
   everything,
 ]

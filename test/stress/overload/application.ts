@@ -1,0 +1,172 @@
+/** One process of the overload scenarios. It uses only the public API, and judges nothing. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { compileFunction } from 'node:vm'
+import type * as Folkmoot from 'folkmoot'
+import { ConnectionPool } from '../../harness/overload/connection-pool.ts'
+import { serveHealth } from '../../harness/overload/health-check.ts'
+import { closedLoop, openLoop } from '../../harness/overload/loops.ts'
+import { serveCalls, wallClock } from '../../harness/processes/child-process.ts'
+import { checkout } from '../../helpers/checkout.ts'
+import { type Call, CONNECTIONS, type Run, type Service, type Traffic } from './history.ts'
+
+/** A payload begins with the number of its call, and the cost of its handler in ms. */
+const COST_OFFSET = 4
+const RESPONDERS = { tags: { role: 'responder' } }
+
+let folkmoot: typeof Folkmoot
+let cluster: Folkmoot.Cluster
+const errors: string[] = []
+const runs: Run[] = []
+let finished = 0
+let sent = 0
+let isSending = false
+/** The work of handlers in this turn of the event loop, and the most in any turn. */
+const turn = { workMs: 0, maxWorkMs: 0 }
+
+const cell = new Int32Array(new SharedArrayBuffer(4))
+
+/** Blocks the thread without taking a core from other tests. */
+function block(durationMs: number): number {
+  if (turn.workMs === 0)
+    setImmediate(() => {
+      turn.workMs = 0
+    })
+  turn.workMs += durationMs
+  turn.maxWorkMs = Math.max(turn.maxWorkMs, turn.workMs)
+  const startedAt = performance.now()
+  Atomics.wait(cell, 0, 0, durationMs)
+  return performance.now() - startedAt
+}
+
+function handlerOf({ work }: Service): Folkmoot.MessageHandler {
+  const pool = new ConnectionPool(CONNECTIONS)
+  return async (message) => {
+    const head = new DataView(message.payload.buffer, message.payload.byteOffset)
+    const run: Run = { call: `${message.source} ${head.getUint32(0)}`, workMs: 0, endedAt: undefined }
+    runs.push(run)
+    const costMs = head.getUint8(COST_OFFSET)
+    run.workMs = await (work === 'pool' ? pool.query(costMs) : nextTurn(costMs).then(block))
+    run.endedAt = wallClock()
+    finished++
+    // The handler retains the payload until here, as one that stores it would.
+    return message.payload.length
+  }
+}
+
+/** The function `get` of the guide, with this in place of its cluster. */
+function retryLoopOfGuide(target: object): (key: string) => Promise<unknown> {
+  const guide = readFileSync(join(checkout, 'docs', 'guide', 'messaging.md'), 'utf8')
+  const block = guide.split('```').find((part) => part.includes('async function get(key)'))
+  if (block === undefined) throw new Error('the guide has no retry loop')
+  const body = `${block.replace(/^(js|import) .*$/gm, '')}\nreturn get`
+  return compileFunction(body, ['cluster', 'sleep', 'RequestFailed'])(target, sleep, folkmoot.RequestFailed)
+}
+
+/** Returns a function that makes one call, and adds it to `calls`. */
+function callerOf(
+  { to, topic, timeoutMs, costsMs, bytes = 200 }: Traffic,
+  calls: Call[],
+): () => Promise<void> {
+  const payload = Buffer.alloc(bytes)
+  const open = new Map<string, Call>()
+  const request = (target: string | Folkmoot.Member | undefined, _: string, number: string) => {
+    const call = open.get(number)
+    if (call !== undefined) call.attempts++
+    payload.writeUint32BE(Number(number))
+    payload[COST_OFFSET] = costsMs[Number(number) % costsMs.length]
+    return cluster.request(target, topic, payload, { timeout: timeoutMs })
+  }
+  const get =
+    to === 'owners'
+      ? retryLoopOfGuide({ owner: (key: string) => cluster.owner(key, RESPONDERS), request })
+      : (number: string) => request(to, topic, number)
+  const { name } = cluster.localMember()
+  return async () => {
+    const number = String(sent++)
+    const id = `${name} ${number}`
+    const call: Call = { id, attempts: 0, sentAt: wallClock(), outcome: 'answered', mayHaveRun: true }
+    calls.push(call)
+    open.set(number, call)
+    try {
+      await get(number)
+    } catch (error) {
+      if (!(error instanceof folkmoot.RequestFailed)) throw error
+      call.outcome = error.reason
+      call.mayHaveRun = error.mayHaveRun
+    }
+    open.delete(number)
+  }
+}
+
+const controls = {
+  /** `claimedLimit` stands in for a cgroup. */
+  async start(library: string, options: Folkmoot.ClusterOptions, claimedLimit: number | undefined) {
+    if (claimedLimit !== undefined) process.constrainedMemory = () => claimedLimit
+    folkmoot = await import(library)
+    const logger = { debug() {}, info() {}, warn() {}, error: (line: string) => errors.push(line) }
+    cluster = await folkmoot.Cluster.create({ ...options, bind: '127.0.0.1:0', logger })
+    const { port } = cluster.localMember()
+    return { port, healthPort: await serveHealth(), memoryLimit: process.constrainedMemory() }
+  },
+
+  async join(ports: readonly number[]): Promise<void> {
+    await cluster.join(ports.map((port) => `127.0.0.1:${port}`))
+  },
+
+  async serve(service: Service): Promise<void> {
+    const { topic, concurrency } = service
+    await cluster.subscribe(topic, handlerOf(service), concurrency === undefined ? {} : { concurrency }).ready
+  },
+
+  /** Sends until `stop` is called, and resolves when all calls have ended. */
+  async send(traffic: Traffic): Promise<Call[]> {
+    const calls: Call[] = []
+    const call = callerOf(traffic, calls)
+    const pending: Promise<void>[] = []
+    const { pace } = traffic
+    isSending = true
+    if ('inFlight' in pace) await closedLoop(pace.inFlight, () => isSending, call)
+    else if ('burst' in pace) pending.push(...Array.from({ length: pace.burst }, call))
+    else
+      await openLoop(
+        pace.perSecond,
+        () => isSending,
+        () => pending.push(call()),
+      )
+    await Promise.all(pending)
+    return calls
+  },
+
+  stop(): void {
+    isSending = false
+  },
+
+  /** Awaits each message, as the guide asks. The members and the topics take turns. */
+  async publish(
+    names: readonly string[],
+    topics: readonly string[],
+    count: number,
+    bytes: number,
+    costMs: number,
+  ) {
+    const payload = Buffer.alloc(bytes)
+    payload[COST_OFFSET] = costMs
+    for (let i = 0; i < count; i++) {
+      payload.writeUint32BE(sent++)
+      const topic = topics[Math.floor(i / names.length) % topics.length]
+      await cluster.publish(topic, payload, { name: names[i % names.length] })
+    }
+  },
+
+  drain: async () => (await cluster.drain({ deadline: 60_000 })).how,
+  alive: () => cluster.members({ status: 'alive' }).length,
+  finished: () => finished,
+  sent: () => sent,
+  report: () => ({ runs, errors, maxTurnWorkMs: turn.maxWorkMs }),
+}
+
+export type Controls = typeof controls
+
+serveCalls(controls)
