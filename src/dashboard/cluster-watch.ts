@@ -8,8 +8,9 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterEventType } from '../cluster/event-types.ts'
 import { ClusterView } from './cluster-view.ts'
 import { EventStreams } from './event-streams.ts'
+import { messagingRecord } from './messaging.ts'
 import { pathRecords } from './paths.ts'
-import type { HistoryRecord, LinkRecord, PathRecord } from './records.ts'
+import type { HistoryRecord, LinkRecord, MessagingRecord, PathRecord } from './records.ts'
 
 /** How often to check for new suspicions while there are readers. */
 const POLL_INTERVAL_MS = 1_000
@@ -17,6 +18,8 @@ const POLL_INTERVAL_MS = 1_000
 const ACCUSER_TIMEOUT_MS = 250
 /** How long coordinates and paths are cached. */
 const PATHS_TTL_MS = 3_000
+/** How long the load is cached. */
+const MESSAGING_TTL_MS = 1_000
 
 interface Paths {
   readonly at: number
@@ -30,6 +33,7 @@ export class ClusterWatch {
   readonly #cluster: Cluster
   #isOver = false
   #paths: Paths | undefined
+  #messaging: { readonly at: number; readonly record: Promise<MessagingRecord> } | undefined
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
@@ -71,6 +75,15 @@ export class ClusterWatch {
 
   links(): LinkRecord[] {
     return this.#cluster.links().map(({ process: _, error = null, ...link }) => ({ ...link, error }))
+  }
+
+  messaging(): Promise<MessagingRecord> {
+    const now = Date.now()
+    if (this.#messaging === undefined || now - this.#messaging.at > MESSAGING_TTL_MS) {
+      const record = this.#cluster.metrics().then((metrics) => messagingRecord(metrics, Date.now()))
+      this.#messaging = { at: now, record }
+    }
+    return this.#messaging.record
   }
 
   async history(name: string): Promise<HistoryRecord[]> {

@@ -60,6 +60,20 @@ export interface LinkRecord {
   readonly error: string | null
 }
 
+/** The load of the serving process. Counts and sums run from its start. */
+export interface MessagingRecord {
+  readonly now: number
+  /** The requests that it has accepted. */
+  readonly requests: number
+  /** Those that it has refused, by reason. */
+  readonly refused: Readonly<Record<string, number>>
+  readonly droppedResponses: number
+  /** From the arrival of a request or message to the start of its handler. */
+  readonly handlerWait: { readonly count: number; readonly sumMs: number }
+  /** `utilization` is that of the fullest part of the budget, from 0 to 1. */
+  readonly memory: { readonly usedBytes: number; readonly limitBytes: number; readonly utilization: number }
+}
+
 /** One change of a member, with the member that suspected it. */
 export interface HistoryRecord {
   readonly at: number

@@ -34,7 +34,7 @@ test('requires http_token from every client, and accepts local clients if none i
       for (const headers of [{}, FORWARDED]) assert.equal(await status(path, headers), 200, path)
   assert.equal(await closed('/v1/members'), 200)
   assert.equal(await closed('/v1/members', { ...FORWARDED, ...WITH_TOKEN }), 403)
-  for (const path of ['/v1/members', '/v1/coordinates', '/v1/events'])
+  for (const path of ['/v1/members', '/v1/coordinates', '/v1/messaging', '/v1/events'])
     for (const headers of [{}, FORWARDED]) assert.equal(await guarded(path, headers), 401, path)
   for (const headers of [{}, FORWARDED])
     assert.equal(await guarded('/v1/members', { ...headers, ...WITH_TOKEN }), 200)

@@ -11,15 +11,18 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from 'folkmoot'
 import { dashboard } from 'folkmoot/dashboard'
 import type { Page } from 'playwright-core'
 import { withMethods } from '../../src/mail/payload.ts'
+import { openLoop } from '../harness/overload/loops.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf } from '../helpers/local.ts'
 import { startMember } from '../helpers/members.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
+import { localPair } from '../messaging/members.ts'
 import { open, withoutBrowser } from './browser.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
@@ -210,6 +213,31 @@ describe('the page', { skip: withoutBrowser }, () => {
       },
     ]
     await page.getByText('outbound, retrying, 2 kB queued: <b>no</b>').waitFor()
+  })
+
+  test('shows refusals, the wait for a handler and the memory of an overloaded member', async (t) => {
+    const [one, two] = await localPair(t)
+    const page = await open(t, (await serve(t, one)).url)
+    await seen(page, 'two', 'alive')
+    const load = page.getByRole('region', { name: 'Messaging' })
+    assert.equal(await load.count(), 0)
+
+    one.subscribe('slow', () => sleep(20), { concurrency: 1 })
+    let isOverloaded = true
+    const requests = openLoop(
+      200,
+      () => isOverloaded,
+      () => void two.request('one', 'slow', Buffer.alloc(10_000), { timeout: 1_000 }).catch(() => undefined),
+    )
+    const refusals = load.locator('[data-alarming=true]').filter({ hasText: /^Refused[\d,.]+\/s deadline/ })
+    try {
+      await refusals.waitFor()
+      await load.getByText(/^[\d.]+ ms mean$/).waitFor()
+      await load.getByText(/^[\d.]+ [kM]B of [\d.]+ [MG]B fullest part \d+%$/).waitFor()
+    } finally {
+      isOverloaded = false
+      await requests
+    }
   })
 
   test('asks for the token once', async (t) => {

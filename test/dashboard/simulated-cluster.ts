@@ -105,6 +105,10 @@ export class SimulatedCluster {
     }
   }
 
+  async metrics(): Promise<never[]> {
+    return []
+  }
+
   links(): LinkInfo[] {
     return this.linked
   }

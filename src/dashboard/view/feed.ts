@@ -1,6 +1,6 @@
 /**
  * The data that the page gets from the member that serves it: the stream of events, round trips,
- * and the history of one member.
+ * its load, and the history of one member.
  */
 import { signal } from '@preact/signals'
 import type {
@@ -8,6 +8,7 @@ import type {
   HistoryRecord,
   LinkRecord,
   MemberRecord,
+  MessagingRecord,
   PathRecord,
   SnapshotRecord,
 } from '../records.ts'
@@ -103,6 +104,11 @@ async function watchPaths(listener: Listener): Promise<void> {
 /** The member with its history; undefined if there is none of this name. */
 export async function detailsOf(name: string): Promise<Details | undefined> {
   const answer = await ask(`/v1/members/${encodeURIComponent(name)}`)
+  return answer.ok ? answer.json() : undefined
+}
+
+export async function messaging(): Promise<MessagingRecord | undefined> {
+  const answer = await ask('/v1/messaging')
   return answer.ok ? answer.json() : undefined
 }
 

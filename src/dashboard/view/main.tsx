@@ -2,6 +2,7 @@
 import { render } from 'preact'
 import { EventList } from './event-list.tsx'
 import { feedState, follow, lostAt } from './feed.ts'
+import { Load } from './load.tsx'
 import { Login } from './login.tsx'
 import { MemberDetails } from './member-details.tsx'
 import { MemberList } from './member-list.tsx'
@@ -22,6 +23,7 @@ function Page() {
   return (
     <>
       <Header />
+      <Load />
       <main data-view={selected.value === undefined ? view.value : 'details'}>
         <MemberList />
         <MemberMap />
