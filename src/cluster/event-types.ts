@@ -183,12 +183,12 @@ export type ResyncCause =
  */
 export interface Resync {
   readonly type: 'resync'
-  /** The types of the events that led to this one. They were emitted just before it. */
+  /** The types of the events that led to this one. They were emitted just before it, except for lost events that cannot be counted. */
   readonly causes: readonly ResyncCause[]
   /**
    * The names of the members whose events or messages may be missing, each once. Undefined if that
-   * can be any member: after `lagged`, `restarted` or `connection`, and instead of more than 1,024
-   * names.
+   * can be any member: after `lagged`, `restarted` or `connection`, for lost events that cannot be
+   * counted, and instead of more than 1,024 names.
    */
   readonly members: readonly string[] | undefined
 }

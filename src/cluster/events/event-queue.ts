@@ -33,6 +33,8 @@ export interface EventSink {
    * were folded.
    */
   dropped(events: number, foldedEvents: number): void
+  /** User events of any sender may be missing. */
+  onUncountedLoss(): void
   /** Responds to a query. `queryId` distinguishes queries with the same Lamport time. */
   respond(query: QueryEvent, queryId: number, payload: unknown): Promise<void>
 }
@@ -190,9 +192,10 @@ export class EventQueue {
     if (delivery.seq % DELIVERIES_PER_CONFIRMATION === 0) this.#handled(delivery.seq)
   }
 
-  #emitNotices({ notices, lagged, folded }: EventDelivery): void {
+  #emitNotices({ notices, lagged, folded, hasUncountedLoss }: EventDelivery): void {
     for (const notice of notices) this.#sink.emit(notice, [])
     if (lagged + folded > 0) this.#sink.dropped(lagged, folded)
+    if (hasUncountedLoss) this.#sink.onUncountedLoss()
   }
 
   /** The next record of an event; undefined at the end of the delivery. */

@@ -244,6 +244,10 @@ export class Listeners implements EventSink {
     if (events > 0) this.#emitLagged(events)
   }
 
+  onUncountedLoss(): void {
+    if (this.#leadsToResync('events-lost')) this.#resyncCauses.add('events-lost')
+  }
+
   #emitLagged(count: number): void {
     if (this.#leadsToResync('lagged')) this.#resyncCauses.add('lagged')
     if (this.#emitter.listenerCount('lagged') === 0 && !this.#mainThread.isTraced('lagged')) return

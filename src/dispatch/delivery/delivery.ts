@@ -14,7 +14,7 @@
 import type { DeliveredState } from '../../mail/event-folding.ts'
 import { DeliveredStates, deliveredStateOf, recordsOf, stateAfter } from '../../mail/event-folding.ts'
 import { appendRecord, EVENT, EventReader } from '../../mail/event-records.ts'
-import type { EventDelivery, MirrorUpdate } from '../../mail/mail.ts'
+import type { EventDelivery, MirrorUpdate, UncountedLoss } from '../../mail/mail.ts'
 import type { ConnectionChange, Notice } from '../../mail/notices.ts'
 import { WaitingMembers } from '../../mail/waiting-members.ts'
 import { ByteBuffer } from '../../util/byte-buffer.ts'
@@ -74,6 +74,7 @@ export class Delivery {
   /** User events dropped, and member events folded, since the last delivery. */
   #lagged = 0
   #folded = 0
+  #hasUncountedLoss = false
   #mayFold = true
   readonly #notices = new WaitingNotices()
   #order = 0
@@ -128,9 +129,10 @@ export class Delivery {
   }
 
   /** Queues a notice for the next delivery, which happens now if there is credit. */
-  notice(notice: Notice): void {
+  notice(notice: Notice | UncountedLoss): void {
+    if (notice.type === 'uncounted-loss') this.#hasUncountedLoss = true
     // A dropped restart must still lead to `resync`.
-    if (this.#notices.add(notice)?.type === 'member-restart') this.#lagged += 1
+    else if (this.#notices.add(notice)?.type === 'member-restart') this.#lagged += 1
     if (this.hasCredit) this.#release()
   }
 
@@ -149,7 +151,7 @@ export class Delivery {
   acknowledge(seq: number): void {
     this.#handled = Math.max(this.#handled, Math.min(seq, this.#sent))
     // Events that were folded to nothing are reported too.
-    const isDue = this.waiting + this.#folded + this.#notices.size > 0
+    const isDue = this.waiting + this.#folded + this.#notices.size > 0 || this.#hasUncountedLoss
     if (isDue && this.inFlight < MAX_IN_FLIGHT) this.#release()
   }
 
@@ -264,7 +266,20 @@ export class Delivery {
     this.#folded = 0
     const [seq, through] = [this.#sent, this.#through]
     const told = this.waiting + this.#eventHold.heldMembers === 0 ? 'all' : 'some'
-    this.#deliver({ type: 'events', seq, through, told, buffers, runs, lagged, folded, notices })
+    const delivery: EventDelivery = {
+      type: 'events',
+      seq,
+      through,
+      told,
+      buffers,
+      runs,
+      lagged,
+      folded,
+      notices,
+    }
+    if (this.#hasUncountedLoss) delivery.hasUncountedLoss = true
+    this.#hasUncountedLoss = false
+    this.#deliver(delivery)
   }
 }
 

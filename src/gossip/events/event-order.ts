@@ -11,6 +11,7 @@ import type { GossipContext } from '../context.ts'
 import { EventGap, type RepairPath } from './event-gap.ts'
 import type { ParkedEvent, SenderSequence, SequencedEvent, SkippedTimes } from './sender-sequence.ts'
 import { MAX_SEQUENCES, SequenceTable } from './sequence-table.ts'
+import { UncountedLosses } from './uncounted-losses.ts'
 
 /**
  * Limits for held or parked events, per sequence and in total. Further ones are dropped, and
@@ -47,6 +48,7 @@ export class EventOrder {
   held = 0
   /** A crashed thread has taken its last sequence number with it, so its sequence cannot continue. */
   hasUsedProcessId = false
+  readonly uncounted: UncountedLosses
   readonly #context: GossipContext
   readonly #listener: OrderListener
   readonly #skipped = new Fifo<SkippedTimes>()
@@ -55,6 +57,7 @@ export class EventOrder {
   constructor(context: GossipContext, listener: OrderListener) {
     this.#context = context
     this.#listener = listener
+    this.uncounted = new UncountedLosses(context)
   }
 
   /** The sequence of this process. */
@@ -312,7 +315,7 @@ export class EventOrder {
     if (oldest === undefined) return
     this.unpark(oldest)
     this.#close(oldest)
-    this.gaps.delete(oldest)
+    if (this.gaps.delete(oldest)) this.uncounted.suspect()
     this.table.remove(oldest)
     this.forgottenAt = Math.max(this.forgottenAt, oldest.history.lastAt)
     // A chain of processes would keep evicted sequences in memory.

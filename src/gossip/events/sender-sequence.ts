@@ -69,6 +69,8 @@ export class SenderSequence {
   heldAt = Number.NEGATIVE_INFINITY
   /** The Lamport time of the last event that was delivered. */
   deliveredTime = 0
+  /** When a state last revealed an event that this member had missed. */
+  revealedAt = Number.NEGATIVE_INFINITY
   /** Whether the process has exited. */
   hasEnded = false
   /** The name of the member that last reported a newer event. It probably has that event. */

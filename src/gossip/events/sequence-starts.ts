@@ -25,8 +25,13 @@ import { MAX_SEQUENCES } from './sequence-table.ts'
 
 /** A state has the marks of this time, which its reader may have to pass on when the sender is gone. */
 const STATE_HISTORY_MS = 120_000
-/** States omit sequences that have been idle for longer. */
+/**
+ * Of the sequences that have been idle for longer, states list only the latest. A member that lacks
+ * its last event may lack those of the others too.
+ */
 const MAX_SILENCE_MS = 24 * 3_600_000
+/** The writer of a state with this many sequences may have evicted others. It omits undated ones. */
+const FULL_STATE_SEQUENCES = MAX_SEQUENCES - 96
 /** After this time, gossip no longer carries events from before the first contact. */
 export const GOSSIP_LIFETIME_MS = 10_000
 /** Other members may have received the last event of an evicted sequence this much later. */
@@ -103,8 +108,13 @@ export class SequenceStarts {
     const { now } = this.#context.clock
     this.#isFirstExchange = this.#firstContact === undefined
     this.onContact()
-    return [...this.#order.table.all]
-      .filter(({ history, isUndated }) => !isUndated && history.lastAt > now - MAX_SILENCE_MS)
+    const dated = [...this.#order.table.all].filter(
+      ({ history, isUndated }) => !isUndated && !history.isEmpty,
+    )
+    const since = now - MAX_SILENCE_MS
+    const latestIdleAt = Math.max(...dated.map(({ history }) => history.lastAt).filter((at) => at <= since))
+    return dated
+      .filter(({ history, revealedAt }) => history.lastAt >= latestIdleAt || revealedAt > since)
       .map(({ source, processNumber, history, announced }) => ({
         ...{ source, processNumber },
         marks: history.aged(now, STATE_HISTORY_MS, announced),
@@ -124,16 +134,25 @@ export class SequenceStarts {
     return origin === 'welcome' && (this.#isFirstExchange || this.#old.isJoiningAgain)
   }
 
-  /** Merges one sequence of a peer's state. */
-  merge({ source, processNumber, marks }: SequenceSummary, peer: Uint8Array, isOld: boolean): void {
+  /** Merges one of the `count` sequences of a peer's state. */
+  merge(
+    { source, processNumber, marks }: SequenceSummary,
+    peer: Uint8Array,
+    isOld: boolean,
+    count: number,
+  ): void {
     const order = this.#order
     const last = marks.at(-1)
     const known = order.table.find(source, 0, source.length, processNumber)
     if (last === undefined || last.seq === 0 || order.isOwn(known)) return
     // Members with full tables would otherwise keep replacing each other's sequences.
-    if (known === undefined && order.table.all.size >= MAX_SEQUENCES && this.#isOld(last)) return
+    if (known === undefined && order.table.all.size >= MAX_SEQUENCES && this.#isOld(last))
+      return this.#onSkipped(last)
     const sequence = known ?? order.findOrAdd(source, 0, source.length, processNumber)
-    if (last.seq > sequence.newest) sequence.witness = peer
+    if (last.seq > sequence.newest) {
+      sequence.witness = peer
+      if (!isOld && !this.#isOld(last)) this.#onRevealed(sequence, last, count)
+    }
     if (isOld) order.skipOld(sequence, last.seq)
     this.learn(sequence, marks, false)
   }
@@ -143,7 +162,9 @@ export class SequenceStarts {
     const order = this.#order
     sequence.hasFirstMark ||= marks.at(0)?.seq === 1
     sequence.history.merge(marks, this.#context.clock.now)
-    order.skipOld(sequence, marks.findLast((mark) => this.#isOld(mark))?.seq ?? 0)
+    const old = marks.findLast((mark) => this.#isOld(mark))
+    if (old !== undefined && sequence.next === 0 && old.seq >= sequence.first) this.#onSkipped(old)
+    order.skipOld(sequence, old?.seq ?? 0)
     order.noteNewest(sequence, marks.at(-1)?.seq ?? 0)
     if (isFinal && this.#mayBegin(sequence)) order.begin(sequence)
   }
@@ -188,6 +209,18 @@ export class SequenceStarts {
     return row < 0 || !this.hasState || ((hasEnded || row === self.row) && this.ageMs < MAX_UNLISTED_MS)
   }
 
+  /** This member has missed an event. The members on its side of a partition learn of that from it. */
+  #onRevealed(sequence: SenderSequence, { ageMs }: AgedMark, sequencesInState: number): void {
+    sequence.revealedAt = this.#context.clock.now
+    if (ageMs >= MAX_SILENCE_MS || sequencesInState >= FULL_STATE_SEQUENCES) this.#order.uncounted.suspect()
+  }
+
+  /** Events that are old only because of an eviction may or may not have been delivered. */
+  #onSkipped({ ageMs }: AgedMark): void {
+    const sentAt = this.#context.clock.now - ageMs
+    if (sentAt >= this.#contactAt) this.#order.uncounted.suspect(sentAt)
+  }
+
   /** The first state may replay old events, which must come before the new ones. */
   #mayBegin({ first }: SenderSequence): boolean {
     return first === 1 || this.hasState
@@ -199,14 +232,18 @@ export class SequenceStarts {
 
   /**
    * Events that were sent after this time count. An evicted sequence can return, and its events must
-   * not be delivered twice. The ages that peers report include the time for which this host was
-   * suspended.
+   * not be delivered twice.
    */
   get #countsFrom(): number {
+    const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
+    return Math.max(this.#contactAt, forgotten)
+  }
+
+  /** The ages that peers report include the time for which this host was suspended. */
+  get #contactAt(): number {
     const { at, wallOffsetMs } = this.#firstContact ?? this.#instant()
     const suspendedMs = this.#context.wallOffsetMs() - wallOffsetMs
-    const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
-    return Math.max(at - (suspendedMs < MIN_SUSPENSION_MS ? 0 : suspendedMs), forgotten)
+    return at - (suspendedMs < MIN_SUSPENSION_MS ? 0 : suspendedMs)
   }
 
   #instant(ageMs = 0): Instant {

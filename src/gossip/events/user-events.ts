@@ -132,7 +132,7 @@ export class UserEvents implements TimedPart {
       confirm: (poll) => window.onResponse(poll, order.own),
       meet: (name, ip, port) => this.onUnlisted(name, ip, port),
     })
-    this.#timed = [this.#repair, this.newest, this.#waiting, sender, direct]
+    this.#timed = [this.#repair, this.newest, this.#waiting, sender, direct, order.uncounted]
   }
 
   /** The process starts, possibly from a snapshot or after a crash. */
@@ -214,7 +214,7 @@ export class UserEvents implements TimedPart {
     if (!isValidName(from)) return counters.add('drop.event-stream', sequences.length)
     const peer = this.#routes.addPeer(from)
     for (const sequence of sequences) {
-      if (isValidSummary(sequence)) this.starts.merge(sequence, peer, areOld)
+      if (isValidSummary(sequence)) this.starts.merge(sequence, peer, areOld, sequences.length)
       else counters.add('drop.event-stream')
     }
   }

@@ -12,6 +12,7 @@ const TESTS = [
   'old-events',
   'send-history',
   'sequence-starts',
+  'uncounted-losses',
   'user-events',
   'waiting-event',
 ].map((name) => `test/unit/gossip/events/${name}.test.ts`)

@@ -359,19 +359,20 @@ test('continues where another process stopped, and announces its sequences', () 
   assert.deepEqual(member.heard(), ['a-5', 'c-4', 'c-5'])
 })
 
-test('lists the sequences of the last day, with their recent history for a join', () => {
+test('lists the sequences of the last day and the latest before, with their recent history for a join', () => {
   const member = new EventMember()
   const { starts, order } = member.gossip.events
   member.merge({
     sequences: [sequence('d', marks([1, 25 * 3_600_000])), sequence('e', []), sequence('f', marks([0, 0]))],
   })
   assert.equal(order.table.all.size, 1, 'entries without events are ignored')
+  member.merge({ sequences: [sequence('g', marks([1, 26 * 3_600_000]))] })
   for (const number of [1, 2, 3]) {
     member.receive(numbered('a', number))
     member.advance(70_000)
   }
   member.receive()
-  assert.deepEqual(starts.summarize(), [sequence('a', marks([2, 140_000], [3, 70_000]))])
+  assert.deepEqual(starts.summarize(), [sequence('d', marks([1, 25 * 3_600_000 + 210_000])), sequence('a', marks([2, 140_000], [3, 70_000]))])
 })
 
 test('numbers its events under the ID of its process, except after the crash of a thread', () => {
