@@ -35,7 +35,7 @@ async function startApart(t: TestContext, options: ClusterOptions = {}) {
       namespace,
     )
     t.after(() => host.kill())
-    await host.call('start', { nodeName, threads: 'none', suspicionMult: 100, ...options })
+    await host.call('start', { ...options, nodeName, threads: 'none', suspicionMult: 100 })
     await host.call('join', nodeName, [between[0].ip])
     return { nodeName, host, heard }
   }

@@ -75,7 +75,7 @@ export class RestartChecks {
   ask(query: QueryCursor, message: Uint8Array): void {
     const { clock, self } = this.#context
     const kept = this.#keep(query, message)
-    if (kept?.message === undefined || self.address === undefined) return
+    if (kept?.message === undefined || self.address === null) return
     this.#writer.reset().byte(MESSAGE.user)
     writeQuery(this.#writer, {
       lamportTime: this.#lastTime,

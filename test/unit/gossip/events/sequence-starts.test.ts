@@ -372,7 +372,10 @@ test('lists the sequences of the last day and the latest before, with their rece
     member.advance(70_000)
   }
   member.receive()
-  assert.deepEqual(starts.summarize(), [sequence('d', marks([1, 25 * 3_600_000 + 210_000])), sequence('a', marks([2, 140_000], [3, 70_000]))])
+  assert.deepEqual(starts.summarize(), [
+    sequence('d', marks([1, 25 * 3_600_000 + 210_000])),
+    sequence('a', marks([2, 140_000], [3, 70_000])),
+  ])
 })
 
 test('numbers its events under the ID of its process, except after the crash of a thread', () => {
