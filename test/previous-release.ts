@@ -1,0 +1,58 @@
+/**
+ * The stage `compatibility`: the examples of the previous release, and its tests that import only the
+ * public API, in a copy of that release whose product is replaced by this build.
+ */
+import { chmodSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { dirname, join, relative, resolve, sep } from 'node:path'
+import { checkout } from './helpers/checkout.ts'
+import { temporaryFolder } from './helpers/local.ts'
+import { LINKED_RELEASES, releasedFolder } from './helpers/released.ts'
+import { isForRelease } from './stages.ts'
+
+const [VERSION, RELEASE] = LINKED_RELEASES[LINKED_RELEASES.length - 1]
+const FROM_RELEASE = ['README.md', 'README.ko.md', 'docs', 'test', 'dist/test', 'dist/bench']
+const FROM_THIS_BUILD = [
+  ...['package.json', 'tsconfig.json', 'src', 'workers', 'lib'],
+  ...['dist/package.json', 'dist/src', 'dist/workers', 'dist/_virtual'],
+]
+
+/** The other tests are about the repository, the packaging or the protocol. */
+const SUBJECTS = [
+  ...['docs/examples', 'docs/recipes', 'docs/store-recipes', 'examples/'],
+  ...['cluster/', 'messaging/', 'threads/', 'share/', 'presence/', 'socket-io/'],
+  ...['api', 'event', 'links/', 'membership/', 'presence/', 'temporal', 'virtual-time'].map(
+    (start) => `simulator/${start}`,
+  ),
+  ...['agent/', 'client/', 'dashboard/', 'consul/', 'etcd/', 'postgres/'],
+]
+
+/** Titles of tests that expect a result which was wrong, with the reason. Empty this after a release. */
+export const OUTDATED_TESTS = new Map<string, string>([])
+
+/** Whether a compiled test, or a helper of it, imports a module of the product by its path. */
+function importsInternals(module: string, dist: string, seen = new Set<string>()): boolean {
+  if (seen.has(module)) return false
+  seen.add(module)
+  if (['src', 'workers'].includes(relative(dist, module).split(sep)[0])) return true
+  const imports = readFileSync(module, 'utf8').matchAll(/^(?:import|export) (?:.* from )?"(\.[^"]+)"/gm)
+  return [...imports].some(([, path]) => importsInternals(resolve(dirname(module), path), dist, seen))
+}
+
+/** The module of each test whose path has one of the parts, by its name in the report. */
+export function previousTests(parts: readonly string[]): Map<string, string> {
+  // Not below `dist/`: a build would empty it, and follow the links of an interrupted run.
+  const root = temporaryFolder('previous-')
+  // Some tests run programs as another user.
+  chmodSync(root, 0o755)
+  const released = releasedFolder(RELEASE)
+  for (const path of FROM_RELEASE) cpSync(join(released, path), join(root, path), { recursive: true })
+  for (const path of FROM_THIS_BUILD) cpSync(join(checkout, path), join(root, path), { recursive: true })
+  for (const path of ['node_modules', '.git']) symlinkSync(join(checkout, path), join(root, path))
+  const dist = join(root, 'dist')
+  const files = readdirSync(join(dist, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.js') && !isForRelease(file))
+    .filter((file) => SUBJECTS.some((start) => file.startsWith(start)))
+    .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
+    .filter((file) => !importsInternals(join(dist, 'test', file), dist))
+  return new Map(files.sort().map((file) => [`${VERSION}: ${file}`, join(dist, 'test', file)]))
+}
