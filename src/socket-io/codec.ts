@@ -6,6 +6,7 @@ import { Packr } from 'msgpackr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { MessageTooLarge } from '../errors/links.ts'
 import { Reader } from '../wire/msgpack/reader.ts'
+import { correct, isExactKey, substitute } from './corrections.ts'
 import { ID_BYTES, isOperation, isRecord, isWireMessage, type WireMessage } from './protocol.ts'
 
 const MiB = 2 ** 20
@@ -23,9 +24,11 @@ const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 const reader = new Reader()
 let scratch = Buffer.alloc(0)
 
-/** The length of the JSON texts in one message. */
+/** What one message contains. */
 interface Tally {
+  /** The length of its JSON texts. */
   jsonLength: number
+  needsCorrections?: true
 }
 
 /**
@@ -33,10 +36,7 @@ interface Tally {
  * the message is circular, or beyond a limit of its receivers.
  */
 export function encode(id: string, message: WireMessage, text = ''): Buffer {
-  const tally = { jsonLength: 0 }
-  const reduced = text !== '' && hasPlainRooms(message) ? message : plain(message, 1, tally)
-  if (tally.jsonLength > 0 && reduced instanceof Map) reduced.set('hasJson', true)
-  const packed = packr.pack(reduced)
+  const packed = packr.pack(text !== '' && hasPlainRooms(message) ? message : reduce(message))
   const textAt = ID_BYTES + packed.length
   const length = textAt + Buffer.byteLength(text)
   if (length > MAX_MESSAGE_BYTES) throw new MessageTooLarge('publish', length, MAX_MESSAGE_BYTES)
@@ -62,7 +62,9 @@ export function decode(payload: Uint8Array): { message: WireMessage; text: Buffe
   const text = body.subarray(reader.at)
   reader.release()
   checkMemory(packed)
-  const message: unknown = packr.unpack(packed)
+  let message: unknown = packr.unpack(packed)
+  if (isRecord(message) && typeof message.corrections === 'string')
+    message = correct(message, JSON.parse(counted(message.corrections, { jsonLength: 0 })))
   if (isRecord(message) && message.hasJson === true) parseJson(message, 1, { jsonLength: 0 })
   if (!isWireMessage(message, text.length > 0)) throw new InvalidArgument('unknown type or fields')
   return { message, text }
@@ -70,10 +72,21 @@ export function decode(payload: Uint8Array): { message: WireMessage; text: Buffe
 
 /** Beside a packet in text, only the names of rooms come from the application. */
 function hasPlainRooms(message: WireMessage): boolean {
-  const isText = (room: unknown) => typeof room === 'string'
+  const isText = (room: unknown) => typeof room === 'string' && room.isWellFormed()
   return (
     isOperation(message) && message.data.opts.rooms.every(isText) && message.data.opts.except.every(isText)
   )
+}
+
+function reduce(message: WireMessage): unknown {
+  const tally: Tally = { jsonLength: 0 }
+  const exact = plain(message, 1, tally)
+  const [reduced, corrections] = tally.needsCorrections ? substitute(exact) : [exact]
+  if (!(reduced instanceof Map)) return reduced
+  if (tally.jsonLength > 0) reduced.set('hasJson', true)
+  if (corrections !== undefined)
+    reduced.set('corrections', counted(JSON.stringify(corrections), { jsonLength: 0 }))
+  return reduced
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
@@ -111,6 +124,7 @@ function plain(value: unknown, depth: number, tally: Tally): unknown {
   if (typeof value === 'function' || typeof value === 'symbol') return undefined
   // Applications with large integers define `BigInt.prototype.toJSON`.
   if (typeof value === 'bigint' && 'toJSON' in BigInt.prototype) return JSON.parse(JSON.stringify(value))
+  if (typeof value === 'string' && !value.isWellFormed()) tally.needsCorrections = true
   if (typeof value !== 'object' || value === null) return value
   if (depth === MAX_DEPTH) return [counted(JSON.stringify(value) ?? 'null', tally)]
   if (Array.isArray(value)) return value.map((item) => plain(item, depth + 1, tally))
@@ -123,6 +137,7 @@ function plain(value: unknown, depth: number, tally: Tally): unknown {
   const properties = new Map<string, unknown>()
   for (const [name, inner] of Object.entries(value)) {
     const reduced = plain(inner, depth + 1, tally)
+    if (!isExactKey(name)) tally.needsCorrections = true
     if (reduced !== undefined) properties.set(name, reduced)
   }
   return properties

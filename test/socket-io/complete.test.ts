@@ -9,7 +9,7 @@ import { MemoryNetwork } from 'folkmoot'
 import type { Server } from 'socket.io'
 import { eventually } from '../helpers/eventually.ts'
 import { scaled } from '../helpers/scale.ts'
-import { Deployment, TIMEOUT_MS, users } from './local-servers.ts'
+import { Deployment, serverCount, TIMEOUT_MS, users } from './local-servers.ts'
 
 /** Members on a network in which `cut` loses all traffic of an address, and `blocked` only its streams. */
 function networkOf(t: TestContext) {
@@ -175,6 +175,26 @@ test('fails while a live member accepts no connection, and names it', async (t) 
     () => `both users: ${deployment.warnings}`,
     async () => (await users(ann.io).catch(() => [])).length === 2,
   )
+})
+
+test('completes a local broadcast while a new member accepts no connection', async (t) => {
+  const { blocked, start } = networkOf(t)
+  const ann = await start('10.0.0.1', 'ann')
+  const joined = once(ann.cluster, 'member-join')
+  const starting = start('10.0.0.2', 'bob')
+  await joined
+  blocked.add('10.0.0.2')
+  let isListed = false
+  const count = serverCount(ann.io).then(() => {
+    isListed = true
+  })
+  // Without a client in the room, nothing but a wait for the other member can delay it.
+  const results = [await ann.io.local.to('nobody').timeout(TIMEOUT_MS).emitWithAck('ask'), isListed]
+  results.push(await ann.io.local.timeout(TIMEOUT_MS).emitWithAck('ask'))
+  blocked.clear()
+  await Promise.all([count, starting])
+  assert.deepEqual(results, [[], false, ['ann']])
+  await eventually('both servers are counted', async () => (await serverCount(ann.io)) === 2)
 })
 
 test('gives complete answers during and after io.close(), and errors after the member has left', async (t) => {

@@ -119,18 +119,18 @@ export class Deployment {
 
   async #connect(url: string, user: string, { auth, ...options }: ClientOptions) {
     const socket = connect(url, {
+      transports: ['websocket'],
       ...options,
       auth: { ...auth, user },
       forceNew: true,
       reconnection: false,
-      transports: ['websocket'],
     })
     this.#ends.push(() => socket.close())
     const news: unknown[] = []
     socket.on('news', (value: unknown) => news.push(value))
     socket.on('ask', (...args) => args.pop()(user, news.push(...args)))
     await new Promise<void>((resolve, reject) =>
-      socket.once('connect', resolve).once('connect_error', reject),
+      socket.once('connect', resolve).once('connect_error', reject).once('disconnect', reject),
     )
     /** Waits for the news `end`, and removes and returns all before it. */
     const received = async () => {

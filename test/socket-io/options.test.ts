@@ -52,6 +52,13 @@ test('warns once about connection state recovery, and connects clients as new se
   assert.equal(deployment.warnings.filter((line) => line.includes('connectionStateRecovery')).length, 1)
 })
 
+test('warns about connection state recovery without a logger too', async (t) => {
+  const adapter = await createAdapter(await tolerantMember(t, { logger: undefined }))
+  const warnings = t.mock.method(process, 'emitWarning', () => undefined)
+  await new Server(createServer(), { adapter, connectionStateRecovery: {} }).close()
+  assert.match(String(warnings.mock.calls[0]?.arguments[0]), /connectionStateRecovery is not supported/)
+})
+
 test('serves several servers with one factory, as one Socket.IO cluster', async (t) => {
   const deployment = new Deployment(t)
   const remote = await deployment.server()
