@@ -6,11 +6,12 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterEventType } from '../cluster/event-types.ts'
+import { INTERNALS } from '../cluster/internals.ts'
 import { ClusterView } from './cluster-view.ts'
 import { EventStreams } from './event-streams.ts'
 import { messagingRecord } from './messaging.ts'
 import { pathRecords } from './paths.ts'
-import type { HistoryRecord, LinkRecord, MessagingRecord, PathRecord } from './records.ts'
+import type { HistoryRecord, LinkRecord, MessagingRecord, PathRecord, PresenceRecord } from './records.ts'
 
 /** How often to check for new suspicions while there are readers. */
 const POLL_INTERVAL_MS = 1_000
@@ -84,6 +85,13 @@ export class ClusterWatch {
       this.#messaging = { at: now, record }
     }
     return this.#messaging.record
+  }
+
+  /** Sorted by name. A cluster of Folkmoot 0.4 has no internals. */
+  presences(): PresenceRecord[] {
+    return [...(this.#cluster[INTERNALS]?.presences ?? [])]
+      .map(([name, { size, unreachable }]) => ({ name, entries: size, unreachable }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   async history(name: string): Promise<HistoryRecord[]> {

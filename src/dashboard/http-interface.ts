@@ -39,7 +39,11 @@ export class HttpInterface {
   async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const isPage = path === '' || path === '/'
     const isSession = path === '/session'
-    if (!isPage && !isSession && !/^\/v1\/(members(\/[^/]+)?|coordinates|links|messaging|events)$/.test(path))
+    if (
+      !isPage &&
+      !isSession &&
+      !/^\/v1\/(members(\/[^/]+)?|coordinates|links|messaging|presences|events)$/.test(path)
+    )
       return false
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value)
     const allowed = isSession ? ['POST'] : ['GET', 'HEAD']
@@ -71,6 +75,7 @@ export class HttpInterface {
       response.writeHead(200, { 'content-type': 'application/json' }).end(await this.#watch.pathsText())
     } else if (path === '/v1/links') sendJson(response, 200, { links: this.#watch.links() })
     else if (path === '/v1/messaging') sendJson(response, 200, await this.#watch.messaging())
+    else if (path === '/v1/presences') sendJson(response, 200, { presences: this.#watch.presences() })
     else if (path !== '/v1/events') await this.#showMember(path.slice('/v1/members/'.length), response)
     else if (streams.isFull) {
       response.setHeader('retry-after', '10')

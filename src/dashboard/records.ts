@@ -74,6 +74,14 @@ export interface MessagingRecord {
   readonly memory: { readonly usedBytes: number; readonly limitBytes: number; readonly utilization: number }
 }
 
+/** A presence that the serving process has opened. Its keys and values are never served. */
+export interface PresenceRecord {
+  readonly name: string
+  readonly entries: number
+  /** The live members whose entries are missing or may be outdated. */
+  readonly unreachable: readonly string[]
+}
+
 /** One change of a member, with the member that suspected it. */
 export interface HistoryRecord {
   readonly at: number

@@ -55,7 +55,10 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
     const parts = { owner: this.#owner, peers: this.#peers, close: () => this.close() }
     const { ready, unregister } = register(cluster, topic, parts)
     this.#announced = ready
-    this.#cleanups = [unregister, cluster[INTERNALS].addMetrics(report)]
+    const internals = cluster[INTERNALS]
+    internals.presences ??= new Map()
+    internals.presences.set(name, this)
+    this.#cleanups = [unregister, internals.addMetrics(report), () => internals.presences?.delete(name)]
   }
 
   get size(): number {

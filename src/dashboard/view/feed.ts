@@ -10,6 +10,7 @@ import type {
   MemberRecord,
   MessagingRecord,
   PathRecord,
+  PresenceRecord,
   SnapshotRecord,
 } from '../records.ts'
 
@@ -110,6 +111,11 @@ export async function detailsOf(name: string): Promise<Details | undefined> {
 export async function messaging(): Promise<MessagingRecord | undefined> {
   const answer = await ask('/v1/messaging')
   return answer.ok ? answer.json() : undefined
+}
+
+export async function loadPresences(): Promise<readonly PresenceRecord[] | undefined> {
+  const answer = await ask('/v1/presences')
+  return answer.ok ? (await answer.json()).presences : undefined
 }
 
 /** Exchanges the token for a cookie that scripts cannot read. Returns whether it was valid. */

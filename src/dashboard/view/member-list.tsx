@@ -8,6 +8,7 @@ import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { CONDITIONS, type Column, type Row } from '../page/member-table.ts'
+import { PresenceList } from './presence-list.tsx'
 import {
   condition,
   counts,
@@ -57,6 +58,7 @@ export function MemberList() {
         <Conditions />
       </div>
       <Table />
+      <PresenceList />
     </section>
   )
 }
