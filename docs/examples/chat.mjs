@@ -1,22 +1,39 @@
-/** A chat with a list of who is online. Start it with `node run.mjs chat`. */
+/** A chat whose users do not notice a deployment. Start it with `node run.mjs chat`. */
+import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster, handleSignals } from 'folkmoot'
 import { presence } from 'folkmoot/presence'
 import { createAdapter } from 'folkmoot/socket.io'
 import { Server } from 'socket.io'
+import { prepareHandOver } from './hand-over.mjs'
+
+/** A user stays online this long after a connection has closed, so that a reload goes unnoticed. */
+const OFFLINE_DELAY_MS = 5_000
+const MAX_LENGTH = { user: 40, text: 2_000 }
 
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
 const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
 
-const page = readFileSync(new URL('chat.html', import.meta.url))
-const server = createServer((_request, response) => response.setHeader('content-type', 'text/html').end(page))
+const read = (file, type) => ({ type, body: readFileSync(new URL(file, import.meta.url)) })
+const files = new Map([
+  ['/', read('chat.html', 'text/html')],
+  ['/chat.css', read('chat.css', 'text/css')],
+  ['/hand-over.mjs', read('hand-over.mjs', 'text/javascript')],
+])
+const server = createServer((request, response) => {
+  const file = files.get(request.url.split('?')[0])
+  if (file === undefined) response.writeHead(404).end()
+  else response.writeHead(200, { 'content-type': `${file.type}; charset=utf-8` }).end(file.body)
+})
 // Without HTTP long-polling, a load balancer needs no sticky sessions.
 const io = new Server(server, { adapter: await createAdapter(cluster), transports: ['websocket'] })
+const handOver = prepareHandOver(io)
 
 // Each connection is an entry under the name of its user. The entries of a crashed instance vanish.
 const online = await presence(cluster, 'online')
-const users = () => [...online.keys()].sort()
+const users = () => [...online.keys()].sort().map((user) => ({ user, instance: online.get(user).at(-1).name }))
 
 let timer
 online.on('change', () => {
@@ -27,22 +44,28 @@ online.on('change', () => {
   }, 100)
 })
 
+let lastRemoval = Promise.resolve()
 io.on('connection', (socket) => {
   const name = socket.handshake.auth.user
-  const user = typeof name === 'string' ? name.slice(0, 40) : 'anonymous'
+  const user = (typeof name === 'string' && name.trim().slice(0, MAX_LENGTH.user)) || 'anonymous'
   socket.on('message', (text, ack) => {
     if (typeof text !== 'string') return
-    io.emit('message', { user, text })
+    io.emit('message', { id: randomUUID(), user, text: text.slice(0, MAX_LENGTH.text), at: Date.now() })
     if (typeof ack === 'function') ack()
   })
-  socket.on('disconnect', online.add(user, null).remove)
-  socket.emit('instance', NAME)
+  const entry = online.add(user, null)
+  socket.on('disconnect', () => {
+    lastRemoval = sleep(OFFLINE_DELAY_MS).then(entry.remove)
+  })
+  socket.emit('welcome', { user, instance: NAME })
 })
 
-// Clients are disconnected before the member leaves, so they receive broadcasts until then.
-function closeServer() {
+async function closeServer() {
+  await handOver()
   server.closeAllConnections()
-  return io.close()
+  await io.close()
+  // The entries of this instance vanish when it leaves, which would cut the delay short.
+  await lastRemoval
 }
 
 handleSignals(cluster, { drain: { until: closeServer } })

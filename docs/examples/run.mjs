@@ -5,6 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { createBalancer } from './balancer.mjs'
 
 const EXAMPLES = ['chat', 'cache', 'rooms', 'job']
 const example = process.argv[2]
@@ -18,6 +19,7 @@ const program = fileURLToPath(new URL(`${example}.mjs`, import.meta.url))
 const numbers = [1, 2, 3]
 const SEEDS = numbers.map((number) => `${HOST}:${7950 + number}`).join()
 const children = new Map()
+const balancer = createBalancer(numbers.map((number) => ({ host: HOST, port: 3000 + number })))
 let isStopping = false
 
 function start(number) {
@@ -39,6 +41,7 @@ function stop(status) {
   if (isStopping) return
   isStopping = true
   process.exitCode = status
+  balancer.close()
   // On Windows, kill() allows no graceful shutdown, and the console sends Ctrl-C to the children too.
   if (process.platform === 'win32' && status === 0) return
   for (const child of children.values()) child.kill('SIGTERM')
@@ -46,3 +49,11 @@ function stop(status) {
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.on(signal, () => stop(0))
 numbers.forEach(start)
+// The clients of the chat need one address, so that they can move between the instances.
+if (example === 'chat') {
+  balancer.listen(3000, HOST, () => console.log(`Open http://${HOST}:3000`))
+  balancer.on('error', (error) => {
+    console.error(error.message)
+    stop(1)
+  })
+}

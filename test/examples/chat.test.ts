@@ -1,102 +1,100 @@
-/** docs/examples/chat.mjs through a rolling restart and a crash, and its page in Chromium. */
+/** docs/examples/chat.mjs through a rolling deployment and a crash, with its page in Chromium. */
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { io } from 'socket.io-client'
+import { test } from 'node:test'
+import type { Page } from 'playwright-core'
 import { open, withoutBrowser } from '../dashboard/browser.ts'
 import { eventually } from '../helpers/eventually.ts'
-import { type Instance, repeatDuring, skip, startInstances } from './instances.ts'
+import { ChatClient, ChatRoom } from './chat-room.ts'
+import { skip } from './instances.ts'
 
-async function connect(t: TestContext, { url }: Instance, user: string) {
-  const socket = io(url, { auth: { user }, forceNew: true, reconnection: false, transports: ['websocket'] })
-  t.after(() => socket.close())
-  const client = { socket, user, received: [] as string[], expected: [] as string[], online: '' }
-  socket.on('message', ({ text }: { text: string }) => client.received.push(text))
-  socket.on('online', (users: string[]) => {
-    client.online = users.join()
-  })
-  await new Promise<void>((resolve, reject) => socket.once('connect', resolve).once('connect_error', reject))
-  return client
+const CLIENTS = 9
+const MESSAGE_PAUSE_MS = 100
+const PHONE = { viewport: { width: 375, height: 667 }, colorScheme: 'dark' } as const
+const NO_FAULTS = { missed: 0, repeated: 0, wentOffline: 0, neverMoved: 0 }
+
+const textsOf = (page: Page, selector: string) => page.locator(selector).allTextContents()
+
+/** Returns a function that lists each text which the element has had since. */
+async function watch(page: Page, selector: string): Promise<() => Promise<string[]>> {
+  const texts = await page.evaluateHandle(`(() => {
+    const element = document.querySelector('${selector}')
+    const texts = [element.textContent]
+    new MutationObserver(() => texts.push(element.textContent)).observe(element, { childList: true })
+    return texts
+  })()`)
+  return async () => [...new Set((await texts.jsonValue()) as string[])]
 }
 
-type Client = Awaited<ReturnType<typeof connect>>
-
-/** Waits until a client has each message that was accepted while it was connected, exactly once. */
-async function receivesAll({ user, received, expected }: Client): Promise<void> {
-  const due = [...expected]
-  const missing = () => due.filter((text) => !received.includes(text))
-  await eventually(
-    () => `${user} receives ${missing()}`,
-    () => missing().length === 0,
-    { every: 10 },
-  )
-  assert.equal(new Set(received).size, received.length)
-}
-
-test('loses no message in a rolling restart, and drops the users of a killed instance', {
-  skip,
+test('hides a rolling deployment and a reload from its users', {
+  skip: skip || withoutBrowser,
 }, async (t) => {
-  const instances = await startInstances(t, 'chat')
-  const users = ['ann', 'bob', 'cay']
-  const clients = await Promise.all(instances.map((instance, i) => connect(t, instance, users[i])))
-  let count = 0
-  const chat = async ({ socket }: Client) => {
-    if (!socket.connected) return
-    const text = String(count++)
-    const listeners = [...clients]
-    // A message is unacknowledged only if its sender is disconnected meanwhile.
-    const isAccepted = await socket.emitWithAck('message', text).then(
-      () => true,
-      () => false,
-    )
-    if (isAccepted) for (const { expected } of listeners) expected.push(text)
+  const room = await ChatRoom.start(t, CLIENTS)
+  const pages = [await open(t, room.url), await open(t, `${room.url}/?user=<b>dan`, PHONE)]
+  const [desktop, phone] = pages
+  const everyone = String(CLIENTS + pages.length)
+  await room.allList(CLIENTS + pages.length)
+  for (const page of pages) await page.locator('#count', { hasText: everyone }).waitFor()
+  const counts = await Promise.all(pages.map((page) => watch(page, '#count')))
+  const statuses = await Promise.all(pages.map((page) => watch(page, '#status')))
+
+  await room.deploy(MESSAGE_PAUSE_MS)
+  assert.deepEqual(room.faults(), NO_FAULTS, room.describe())
+  for (const [i, page] of pages.entries()) {
+    const shown = () => textsOf(page, '.message .text')
+    await eventually('the page shows all messages', async () => (await shown()).length >= room.sent.length)
+    assert.deepEqual((await shown()).sort(), room.sent.toSorted())
+    assert.deepEqual(await counts[i](), [everyone])
+    const others = (await statuses[i]()).filter((text) => !/^Connected to chat-\d$/.test(text))
+    assert.deepEqual(others, ['Moving to another instance…'])
   }
-  const chatAll = () => Promise.all([sleep(20), ...clients.map(chat)])
-  const restartAll = async () => {
-    for (const [i, instance] of instances.entries()) {
-      await receivesAll(clients[i])
-      await instance.stop()
-      await instance.start()
-      clients[i] = await connect(t, instance, users[i])
-    }
-  }
-  await repeatDuring(restartAll, chatAll)
-  await chatAll()
-  for (const client of clients) await receivesAll(client)
+  t.diagnostic(`each client got ${room.sent.length} messages`)
 
-  const allSee = (some: Client[], list: string) =>
-    eventually(`the list ${list}`, () => some.every(({ online }) => online === list), { every: 10 })
-  await allSee(clients, 'ann,bob,cay')
-  await instances[0].kill()
-  const killedAt = performance.now()
-  await allSee(clients.slice(1), 'bob,cay')
-  t.diagnostic(`the list was right after ${Math.round(performance.now() - killedAt)} ms`)
+  await t.test('keeps a user online during a reload, but not for good', async () => {
+    const [guest] = await textsOf(desktop, '#online .own .name')
+    await desktop.reload()
+    assert.equal(await desktop.locator('#online .own .name').textContent(), guest)
+    // Its delay ends after that of the page's first connection.
+    const leaving = room.clients.pop() ?? assert.fail()
+    leaving.close()
+    await room.allList(CLIENTS + 1)
+    for (const { wentOffline } of room.clients) assert.deepEqual(wentOffline, [leaving.user])
+  })
 
-  await t.test('shows messages and users in a browser', { skip: withoutBrowser }, async (t) => {
-    const page = await open(t, `${instances[2].url}/?user=<b>dan`, { viewport: { width: 375, height: 667 } })
-    const shows = (list: string, texts: string[]) =>
-      eventually(
-        `${list} shows ${texts}`,
-        async () => `${await page.locator(`${list} li`).allTextContents()}` === `${texts}`,
-      )
-    await shows('#online', ['<b>dan', 'bob', 'cay'])
-    await page.getByLabel('Message').fill('<i>hello')
-    await page.getByRole('button', { name: 'Send' }).click()
-    await eventually('Bob has the message', () => clients[1].received.includes('<i>hello'))
-    clients[1].socket.emit('message', 'welcome')
-    await shows('#messages', ['<b>dan: <i>hello', 'bob: welcome'])
-    assert.equal(await page.getByRole('status').textContent(), `Connected to ${instances[2].name} as <b>dan`)
+  await t.test('shows text as text, with its time, its sender and the instance of each user', async () => {
+    await phone.getByLabel('Message', { exact: true }).fill('<i>hello')
+    await phone.getByRole('button', { name: 'Send' }).click()
+    assert.match((await desktop.locator('.message').textContent()) ?? '', /^<<b>dan\d\d:\d\d<i>hello$/)
+    assert.match((await phone.locator('.message.own').textContent()) ?? '', /^<You\d\d:\d\d<i>hello$/)
+    assert.equal(await desktop.locator('.message.own, b, i').count(), 0)
+    const instance = await desktop
+      .locator('#online li', { hasText: '<b>dan' })
+      .locator('.instance')
+      .textContent()
+    assert.equal(await phone.getByRole('status').textContent(), `Connected to ${instance}`)
+  })
 
-    for (let i = 0; i < 40; i++)
-      clients[1].socket.emit('message', i % 9 === 0 ? 'long'.repeat(30) : `line ${i}`)
-    const last = page.getByText('line 39')
+  await t.test('fits a phone', async () => {
+    await room.clients[0].send('long'.repeat(30))
+    const last = phone.getByText('longlong')
     await last.waitFor()
-    for (const element of [last, page.getByRole('button', { name: 'Send' })]) {
+    await phone.evaluate('new Promise(requestAnimationFrame)')
+    for (const element of [last, phone.getByRole('button', { name: 'Send' })]) {
       const { x, y, width, height } = (await element.boundingBox()) ?? assert.fail('it is hidden')
       assert.ok(x + width <= 375 && y + height <= 667, `it ends at ${x + width}, ${y + height}`)
     }
-    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 375)
-    await instances[1].kill()
-    await shows('#online', ['<b>dan', 'cay'])
+    assert.equal(await phone.evaluate('document.documentElement.scrollWidth'), 375)
+  })
+
+  await t.test('reconnects after a crash, and drops the users that do not', async (t) => {
+    const status = await phone.getByRole('status').textContent()
+    const crashing = room.instances.find(({ name }) => status?.endsWith(name)) ?? assert.fail()
+    const direct = new ChatClient(crashing.url, 'direct')
+    t.after(() => direct.close())
+    const entry = phone.locator('#online li', { hasText: 'direct' })
+    await entry.waitFor()
+    await crashing.kill()
+    await phone.getByText('messages may be missing').waitFor()
+    await entry.waitFor({ state: 'detached' })
+    await phone.getByRole('status').getByText('Connected to').waitFor()
   })
 })

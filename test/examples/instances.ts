@@ -4,9 +4,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
 import { freeze, kill, killAtExit } from '../harness/processes/child-process.ts'
-import { inNamespace, type NetworkNamespace } from '../harness/processes/namespaces.ts'
+import { inNamespace, type NetworkNamespace, type Scope } from '../harness/processes/namespaces.ts'
 import { checkout } from '../helpers/checkout.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
@@ -70,7 +69,7 @@ export interface InstanceOptions {
 
 /** Starts the instances one after the other. */
 export async function startInstances(
-  t: TestContext,
+  t: Scope,
   example: string,
   { env, namespaces }: InstanceOptions = {},
 ): Promise<Instance[]> {

@@ -15,12 +15,12 @@ const skip = withoutLinux || (await withoutRegistry())
 /** Each check gets the URLs of the three instances, and their output so far. */
 const CHECKS: Record<string, (t: TestContext, urls: string[], output: () => string) => Promise<unknown>> = {
   async chat(t, urls) {
-    assert.match(await http('GET', urls[0]), /<title>Chat/)
-    let online: string[] = []
+    assert.match(await http('GET', urls[0].replace(/3001$/, '3000')), /<title>Folkmoot chat/)
+    let online: unknown[] = []
     for (const url of urls) {
       const socket = io(url, { auth: { user: url }, transports: ['websocket'] })
       t.after(() => socket.close())
-      socket.on('online', (users: string[]) => {
+      socket.on('online', (users: unknown[]) => {
         online = users
       })
     }

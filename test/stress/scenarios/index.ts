@@ -1,6 +1,7 @@
 /** The scenarios of `npm run stress`, in the order in which they are played. */
 import type { Scenario } from '../pool.ts'
 import { calls } from './busy-application.ts'
+import { chat } from './chat.ts'
 import { churn } from './churn.ts'
 import { deployment } from './deployment.ts'
 import { messages, rolling } from './deploys.ts'
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   rolling,
   overload,
   container,
+  chat,
   simulated,
   everything,
 ]
