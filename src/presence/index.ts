@@ -1,6 +1,5 @@
 /** `folkmoot/presence`: entries that live as long as the process that added them. */
 import type { Cluster } from '../cluster/cluster.ts'
-import type { MemberFilter } from '../cluster/event-types.ts'
 import { assertCluster, INTERNALS } from '../cluster/internals.ts'
 import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
@@ -50,8 +49,7 @@ export async function presence(
     throw new InvalidArgument('presence: schema must be a Standard Schema')
   if (tags !== undefined && !isTags(tags))
     throw new InvalidArgument('presence: tags must be an object of strings')
-  // Without the status, each tick would walk the failed members too.
-  const filter: MemberFilter = { status: 'alive', tags: tags && { ...tags } }
+  const filter = { tags: tags && { ...tags } }
   await cluster.waitForJoin({ signal })
   return cluster[INTERNALS].inContext(async () => {
     const check = (): void => {

@@ -37,9 +37,9 @@ test('selects the members by a copy of the tags', async (t) => {
   const tags = { role: 'web' }
   await a.open('online', { tags })
   tags.role = 'other'
-  assert.deepEqual(a.filters.at(-1), { status: 'alive', tags: { role: 'web' } })
+  assert.deepEqual(a.filters.at(-1), { tags: { role: 'web' } })
   await a.open('all')
-  assert.deepEqual(a.filters.at(-1), { status: 'alive', tags: undefined })
+  assert.deepEqual(a.filters.at(-1), { tags: undefined })
 })
 
 test('adds, counts, updates and removes the entries of a key', async (t) => {
