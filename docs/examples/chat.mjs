@@ -37,11 +37,11 @@ const users = () => [...online.keys()].sort().map((user) => ({ user, instance: o
 
 let timer
 online.on('change', () => {
-  // Every instance gets every change, so each notifies only its own clients.
+  // Every instance gets every change, so each notifies only its own clients. A longer list is sent less often.
   timer ??= setTimeout(() => {
     timer = undefined
     io.local.emit('online', users())
-  }, 100)
+  }, 100 + 3 * online.size)
 })
 
 let lastRemoval = Promise.resolve()
