@@ -26,7 +26,7 @@ const SUBJECTS = [
   ...['agent/', 'client/', 'dashboard/', 'consul/', 'etcd/', 'postgres/'],
 ]
 
-/** Titles of tests that expect a result which was wrong, with the reason. Empty this after a release. */
+/** Titles of tests that expect a result which was wrong, with the reason. */
 export const OUTDATED_TESTS = new Map<string, string>([])
 
 /** Whether a compiled test, or a helper of it, imports a module of the product by its path. */

@@ -34,6 +34,8 @@ export const STAGES = {
   package: ['packaging/'],
   /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
   platforms: ['platforms/wine.release', 'platforms/one-address.release'],
+  /** The tests of the previous release, once for a release: see previous-release.ts. */
+  compatibility: [],
   /** Real processes and timers: needs Serf, Consul, etcd, PostgreSQL, Chromium and root. */
   processes: [''],
 } as const satisfies Record<string, readonly string[]>
