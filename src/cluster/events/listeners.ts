@@ -22,7 +22,6 @@ import type {
   OwnersChanged,
   QueryEvent,
   Resync,
-  ResyncCause,
   SubscribersChanged,
 } from '../event-types.ts'
 import { DeliveredMembers, type DeliveredRecord } from '../members/delivered-members.ts'
@@ -31,7 +30,7 @@ import { callEach } from './call-listeners.ts'
 import { EventIterator, type EventsOptions } from './event-iterator.ts'
 import { EventQueue, type EventSink } from './event-queue.ts'
 import { OpenQueries, type OpenQuery, type SendResponse } from './open-queries.ts'
-import { isResyncCause, ResyncCauses } from './resync.ts'
+import { mayCauseResync, ResyncCauses } from './resync.ts'
 
 /** The cluster as an EventEmitter. */
 export interface Emitter {
@@ -139,7 +138,7 @@ export class Listeners implements EventSink {
    */
   emit(event: ClusterEvent, before: readonly DeliveredRecord[] = []): void {
     if (event.type === 'query') this.#openQueries.add(event)
-    if (this.#leadsToResync(event.type)) this.#resyncCauses.add(event.type, event)
+    if (this.#leadsToResync(event.type)) this.#resyncCauses.onEvent(event, before)
     const returned: unknown[] = []
     for (const iterator of this.#iterators) {
       if (!iterator.wants(event.type)) continue
@@ -273,9 +272,9 @@ export class Listeners implements EventSink {
     return this.#leadsToResync(type)
   }
 
-  #leadsToResync(type: ClusterEventType): type is ResyncCause {
+  #leadsToResync(type: ClusterEventType): boolean {
     return (
-      isResyncCause(type) &&
+      mayCauseResync(type) &&
       (this.#emitter.listenerCount('resync') > 0 || this.#mainThread.isTraced('resync'))
     )
   }

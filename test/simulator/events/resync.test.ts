@@ -58,3 +58,24 @@ test('is emitted when events cannot be recovered', async (t) => {
   await sim.until(() => causes.includes('events-lost'))
   assert.deepEqual(members.at(-1), [others[0].name])
 })
+
+test('is emitted for a starting member when it is ready or returns, and not if it only joins and leaves', async (t) => {
+  const { sim, cache, causes, members } = await scene(t)
+  const [script, service] = await sim.start(2, { ready: false })
+  await sim.advance('5s')
+  await sim.settled(script.cluster.setTags({ role: 'script' }))
+  await sim.settled(script.cluster.drain())
+  await sim.advance('5s')
+  assert.deepEqual([causes, cache.cluster.member(script.name)?.status], [[], 'left'])
+  sim.partition([service])
+  await sim.until(() => causes.length > 0)
+  sim.heal()
+  await sim.until(() => cache.cluster.member(service.name)?.status === 'alive')
+  await sim.advance('5s')
+  await sim.settled(service.cluster.setReady())
+  await sim.advance('5s')
+  assert.deepEqual(
+    [causes, members],
+    [['member-failed', 'member-join', 'member-join'], Array(3).fill([service.name])],
+  )
+})
