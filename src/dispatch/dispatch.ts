@@ -104,6 +104,11 @@ export class Dispatch implements Actor<ToDispatch> {
       case 'folding':
         this.#facades.control(mail)
         break
+      case 'await-mirrors':
+        this.#facades.awaitMirrors(JSON.stringify(mail.asker), mail.through, () =>
+          this.#context.environment.gossip.send({ type: 'mirrors-reached', asker: mail.asker }),
+        )
+        break
       case 'attach':
         this.#facades.attach(mail)
         break

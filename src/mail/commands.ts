@@ -161,8 +161,8 @@ export type GossipCommand =
   /** `operator`: the change that led to `tags`. A shared member applies it to all its processes. */
   | { type: 'set-tags'; tags: Record<string, string>; operator?: TagChange }
   /**
-   * Sends this member's tags directly to the live peers. Completes when each has acknowledged them,
-   * or after three attempts.
+   * Sends this member's tags directly to the live peers. Completes when each of them sees the tags,
+   * or after 5.6 s.
    */
   | { type: 'tell-tags' }
   | { type: 'user-event'; name: string; payload: Uint8Array | null; coalesce: boolean }

@@ -2,7 +2,7 @@
 
 import { toLatin } from '../util/bytes.ts'
 import { parseIp } from '../wire/address.ts'
-import { writeIndirectPing, writePing } from '../wire/messages/pings.ts'
+import { type ConfirmationRequest, writeIndirectPing, writePing } from '../wire/messages/pings.ts'
 import type { Self } from './mail.ts'
 
 /** A member to be pinged. */
@@ -84,7 +84,7 @@ export class LocalNode {
    * A ping message to the node named `node`. `newest`: the newest user events, packed by
    * `wire/messages/event-repair.ts`.
    */
-  ping(seqNo: number, node: Uint8Array, newest?: Uint8Array): Uint8Array {
+  ping(seqNo: number, node: Uint8Array, newest?: Uint8Array, confirmation?: ConfirmationRequest): Uint8Array {
     return writePing({
       seqNo,
       node,
@@ -92,6 +92,7 @@ export class LocalNode {
       sourcePort: this.port,
       sourceNode: this.name,
       newest,
+      confirmation,
     })
   }
 

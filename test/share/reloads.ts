@@ -26,15 +26,10 @@ const PM2 = 'pm2@7.0.4'
 export const withoutHosts = withoutNamespaces || withoutSerf
 export const withoutPm2 = withoutHosts || (await withoutRegistry())
 
-/**
- * Starts a process that sends requests to the service, and returns its functions.
- *
- * A drain gives it 250 ms to act on new tags, so other tests must not starve it. Linux divides CPU
- * time first among sessions and then by priority, so it gets its own session and a high priority.
- */
+/** Starts a process that sends requests to the service, and returns its functions. */
 async function gatewayIn(t: TestContext, namespace: string): Promise<Calls<GatewayFunctions>> {
-  const [execPath, ...execArgv] = ['nice', '-n', '-15', ...inNamespace(namespace), process.execPath]
-  const options = { execPath, execArgv, detached: true, serialization: 'advanced' } as const
+  const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath]
+  const options = { execPath, execArgv, serialization: 'advanced' } as const
   const child = fork(join(PROGRAMS, 'loading-gateway.js'), [], options)
   killAtExit(child)
   t.after(() => kill(child))

@@ -213,9 +213,11 @@ export class HostState {
     const processes = this.#processes
     switch (command.type) {
       case 'leave':
+      case 'tell-tags':
       case 'set-tags':
         if (this.#isAwaitingOthers) this.#deferred.push(() => this.command(id, command, done))
         else if (command.type === 'leave') this.#leaveProcess(id, done)
+        else if (command.type === 'tell-tags') ask(command, done)
         else if (command.operator !== undefined) this.#tags.override(command.operator, done)
         else this.#tags.setOwn(id, command.tags, done)
         break

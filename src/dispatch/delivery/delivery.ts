@@ -136,6 +136,15 @@ export class Delivery {
     if (this.hasCredit) this.#release()
   }
 
+  /** Returns the value of `appliedUpdate` from which the mirror has all events so far. */
+  syncMirror(): number {
+    return this.#mirrorUpdates.sync(this.#through)
+  }
+
+  get appliedUpdate(): number {
+    return this.#mirrorUpdates.applied
+  }
+
   /** The facade has applied the mirror updates up to this number. */
   mirrorApplied(seq: number): void {
     this.#mirrorUpdates.acknowledge(seq)

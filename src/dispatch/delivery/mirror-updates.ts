@@ -23,6 +23,7 @@ export class MirrorUpdates {
   /** Number of the last update that was sent, and of the last one that was confirmed. */
   #sent = 0
   #applied = 0
+  #isSyncDue = false
 
   constructor(deliver: (update: MirrorUpdate) => void) {
     this.#deliver = deliver
@@ -54,7 +55,20 @@ export class MirrorUpdates {
   /** The facade has applied the updates up to this number. */
   acknowledge(seq: number): void {
     this.#applied = Math.max(this.#applied, Math.min(seq, this.#sent))
-    if (this.#hasCredit && this.#through > this.#sentThrough) this.#send(this.takeAll())
+    if (this.#hasCredit && (this.#isSyncDue || this.#through > this.#sentThrough)) this.#send(this.takeAll())
+  }
+
+  get applied(): number {
+    return this.#applied
+  }
+
+  /** Sends an update even if it is empty. Once the returned number is applied, so is all that came before. */
+  sync(through: number): number {
+    const seq = this.#sent + 1
+    this.#through = through
+    if (this.#hasCredit) this.#send(this.takeAll())
+    else this.#isSyncDue = true
+    return seq
   }
 
   /** Takes the queued records, to send them together with events. */
@@ -73,6 +87,7 @@ export class MirrorUpdates {
 
   #send(bytes: Uint8Array): void {
     this.#sent += 1
+    this.#isSyncDue = false
     this.#sentThrough = this.#through
     this.#deliver({ type: 'mirror', seq: this.#sent, through: this.#through, bytes })
   }

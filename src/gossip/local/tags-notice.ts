@@ -1,16 +1,27 @@
 /**
- * Sends this node's tags directly to all live peers, for a drain that must know when they have
- * them. The detector counts their acks.
+ * Both ends of the notice with which a draining member learns that no peer routes work to it any more.
+ *
+ *     drainer                    peer: detector      gossip          dispatch      each main thread
+ *     [ping | alive] ----------> ack, at once
+ *                                tags-noticed -----> has the tags -> update -----> members() shows them
+ *     <------------------------- second ack <------------------------------------- applied
+ *
+ * Serf agents and members up to 0.5 send only the first ack, which then counts.
  */
+import type { ToGossip } from '../../mail/mail.ts'
 import { writeAlive } from '../../wire/messages/claim.ts'
+import { writeAck } from '../../wire/messages/pings.ts'
 import { Writer } from '../../wire/msgpack/writer.ts'
 import type { GossipContext } from '../context.ts'
+
+type Mail<Type extends ToGossip['type']> = Extract<ToGossip, { type: Type }>
 
 export class TagsNotice {
   readonly #context: GossipContext
   readonly #writer = new Writer()
   /** Commands that wait for the acks. */
   #commands: number[] = []
+  #incarnation = 0
 
   constructor(context: GossipContext) {
     this.#context = context
@@ -20,14 +31,44 @@ export class TagsNotice {
   start(id: number): void {
     const { members, self, outbox } = this.#context
     this.#commands.push(id)
+    this.#incarnation = members.incarnation.get(self.row)
     writeAlive(this.#writer.reset(), members.fields(self.row))
-    outbox.toDetector({ type: 'tags-changed', bytes: this.#writer.copy() })
+    outbox.toDetector({ type: 'tags-changed', bytes: this.#writer.copy(), incarnation: this.#incarnation })
   }
 
-  /** `count` peers have acknowledged the tags, and `awaited` more may. */
-  onAcknowledged(count: number, awaited: number): void {
-    if (awaited > 0) return
-    for (const id of this.#commands) this.#context.outbox.reply<'tell-tags'>(id, { told: count }, 0)
-    this.#commands = []
+  receive(mail: Mail<'tags-acked' | 'tags-noticed' | 'mirrors-reached'>): void {
+    if (mail.type === 'tags-acked') this.#onAcknowledged(mail)
+    else if (mail.type === 'tags-noticed') this.#onNoticed(mail)
+    else this.#onMirrorsReached(mail)
+  }
+
+  #onAcknowledged({ count, awaited, incarnation }: Mail<'tags-acked'>): void {
+    const { outbox, settings } = this.#context
+    if (awaited > 0 || incarnation !== this.#incarnation) return
+    for (const id of this.#commands.splice(0)) {
+      if (settings.share === undefined) outbox.reply<'tell-tags'>(id, { told: count }, 0)
+      // The other processes of the share route work too.
+      else
+        outbox.toDispatch({
+          type: 'await-mirrors',
+          through: outbox.lastEvent,
+          asker: { id, told: count + 1 },
+        })
+    }
+  }
+
+  /** If the alive message was dropped, the sender repeats both. */
+  #onNoticed({ name, incarnation, asker }: Mail<'tags-noticed'>): void {
+    const { members, outbox } = this.#context
+    const row = members.find(name, 0, name.length)
+    if (row >= 0 && members.incarnation.get(row) < incarnation) return
+    outbox.toDispatch({ type: 'await-mirrors', through: outbox.lastEvent, asker })
+  }
+
+  #onMirrorsReached({ asker }: Mail<'mirrors-reached'>): void {
+    const { outbox } = this.#context
+    if ('id' in asker) return outbox.reply<'tell-tags'>(asker.id, { told: asker.told }, 0)
+    outbox.addPlainPacket(asker.ip, asker.port, writeAck(asker.seqNo, null))
+    outbox.sendPackets()
   }
 }

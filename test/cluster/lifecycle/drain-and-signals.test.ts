@@ -102,7 +102,7 @@ test('waits in drain() until every member has acknowledged the tag', async (t) =
   assert.deepEqual(seen, ['true', 'true'])
 })
 
-test('waits for acknowledgements of the drain tag for one second at most', async (t) => {
+test('waits for acknowledgements of the drain tag for one second of a short deadline', async (t) => {
   const [one, two] = await pair(t)
   // A peer that is still listed, but receives nothing: its actors have ended, and no
   // member has noticed.

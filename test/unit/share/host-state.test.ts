@@ -327,6 +327,18 @@ describe('after a take-over', () => {
     }
   })
 
+  test('peers are told of a drain only after its tags are set', () => {
+    const host = takeOver(1)
+    host.command(HOST_ID, setTags({ draining: 'true' }))
+    host.command(HOST_ID, { type: 'tell-tags' })
+    assert.deepEqual(host.asked, [])
+    host.pass(5_000)
+    assert.deepEqual(
+      host.asked.map(({ type }) => type),
+      ['set-tags', 'tell-tags'],
+    )
+  })
+
   test('the member neither drains nor leaves before the other processes are back', () => {
     const host = takeOver(2)
     host.command(HOST_ID, setTags({ draining: 'true' }))
