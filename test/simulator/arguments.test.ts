@@ -80,8 +80,8 @@ function* variantsOf(valid: unknown, isRoot = false): Generator<unknown> {
 /** Also takes the first step of an iterator, and the result of a query. */
 async function call(target: object, method: string, given: unknown): Promise<void> {
   assert.ok(Array.isArray(given))
-  const result = await Reflect.apply(Reflect.get(target, method), target, given)
-  await (result?.finished ?? result?.next?.())
+  const result = Object(await Reflect.apply(Reflect.get(target, method), target, given))
+  await (result.finished ?? result.next?.())
 }
 
 for (const [path, calls] of Object.entries(CALLS)) {
