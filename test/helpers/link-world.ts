@@ -364,6 +364,7 @@ export class LinkProcess {
       opener: (name, offer) => host.ask<LinkOpener>({ type: 'link-opener', name, offer }),
       relay: (mail) => host.tell(mail),
       probe: (name) => this.probed.push(name),
+      callHandler: (handler, message) => handler(message),
       messagesLost: (source) => this.onLost(source),
       hasSubscribersListener: () => false,
       subscribersChanged: () => undefined,

@@ -146,6 +146,8 @@ export interface Caller {
 /** The handler of one subscription. */
 export interface Subscriber {
   readonly handler: MessageHandler
+  /** Its handler only queues the message. */
+  readonly isIterator: boolean
   readonly concurrency: number
   /** See `OWN_QUEUE`. */
   readonly hasOwnQueue: boolean

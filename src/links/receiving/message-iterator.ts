@@ -29,7 +29,7 @@ export class MessageIterators {
     const { signal, buffer } = options
     assertSignal('messages', signal)
     return new MessageIterator(this, bufferCapacity('messages', buffer), signal, (push) =>
-      this.#subscriptions.addListener(topic, push, options),
+      this.#subscriptions.addIterator(topic, push, options),
     )
   }
 

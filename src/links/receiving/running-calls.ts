@@ -83,7 +83,9 @@ export class RunningCalls {
     const { handler } = subscriber
     try {
       const message = new ReceivedMessage(call, payload)
-      const value = this.#context.inContext(() => handler(message))
+      if (subscriber.isIterator) return void handler(message)
+      const { environment, inContext } = this.#context
+      const value = inContext(() => environment.callHandler(handler, message))
       if (isThenable(value)) void this.#await(value, call, subscriber, now)
       else if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {

@@ -34,7 +34,7 @@ class Topic extends TopicSubscribers {
 interface Settings extends Selection {
   readonly concurrency: number
   readonly hasOwnQueue: boolean
-  readonly takesRequests: boolean
+  readonly isIterator: boolean
 }
 
 export class Subscriptions implements HandlerTable {
@@ -104,8 +104,7 @@ export class Subscriptions implements HandlerTable {
     assertSignal('subscribe', signal)
     const { subject, prefix } = checkFilter('subscribe', options)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
-    const takesRequests = subject === undefined && prefix === undefined
-    const settings = { subject, prefix, concurrency, hasOwnQueue: OWN_QUEUE in options, takesRequests }
+    const settings = { subject, prefix, concurrency, hasOwnQueue: OWN_QUEUE in options, isIterator: false }
     const subscription = this.#add('subscribe', name, handler, settings)
     if (signal === undefined) return subscription
     const close = (): void => {
@@ -119,9 +118,9 @@ export class Subscriptions implements HandlerTable {
   }
 
   /** Subscribes an iterator, which gets no requests. */
-  addListener(name: string, handler: MessageHandler, filter: SubjectFilter): Subscription {
+  addIterator(name: string, handler: MessageHandler, filter: SubjectFilter): Subscription {
     checkTopic('messages', name)
-    const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false, takesRequests: false }
+    const settings = { concurrency: Number.POSITIVE_INFINITY, hasOwnQueue: false, isIterator: true }
     return this.#add('messages', name, handler, { ...checkFilter('messages', filter), ...settings })
   }
 
@@ -186,7 +185,20 @@ export class Subscriptions implements HandlerTable {
     if (known === undefined && this.#topics.size >= MAX_TOPICS)
       throw new InvalidArgument(`${call}: a process can have at most ${MAX_TOPICS} topics`)
     const topic = known ?? new Topic()
-    const entry: Entry = { handler, order: ++this.#lastOrder, load: undefined, isClosed: false, ...settings }
+    const { concurrency, hasOwnQueue, subject, prefix, isIterator } = settings
+    const order = ++this.#lastOrder
+    // A spread would put the later fields into a second object.
+    const entry: Entry = {
+      handler,
+      load: undefined,
+      concurrency,
+      hasOwnQueue,
+      isClosed: false,
+      order,
+      subject,
+      prefix,
+      isIterator,
+    }
     topic.set(entry, true)
     this.#topics.set(name, topic)
     this.#onChanged(name, topic, known === undefined)

@@ -10,8 +10,9 @@ export interface Selection {
 export interface Entry extends Subscriber, Selection {
   /** Higher for each later subscription. */
   readonly order: number
-  readonly takesRequests: boolean
 }
+
+const isUnfiltered = ({ subject, prefix }: Entry): boolean => subject === undefined && prefix === undefined
 
 /** A message reads a list, so that its handlers can change the subscriptions. */
 class Group {
@@ -20,7 +21,7 @@ class Group {
   #list: readonly Entry[] | undefined
 
   get list(): readonly Entry[] | undefined {
-    if (this.entries.size > 0) this.#list ??= [...this.entries]
+    if (this.#list === undefined && this.entries.size > 0) this.#list = [...this.entries]
     return this.#list
   }
 
@@ -31,23 +32,47 @@ class Group {
   }
 }
 
+/** Subscriptions by a name. With many names each object is a cache miss, so a single one has no group. */
+class Index {
+  readonly #byName = new Map<string, Entry | Group>()
+
+  get isEmpty(): boolean {
+    return this.#byName.size === 0
+  }
+
+  get(name: string): readonly Entry[] | undefined {
+    const found = this.#byName.get(name)
+    return found instanceof Group ? found.list : found && [found]
+  }
+
+  set(name: string, entry: Entry, isMember: boolean): void {
+    const found = this.#byName.get(name)
+    if (found === undefined) return void this.#byName.set(name, entry)
+    const group = found instanceof Group ? found : new Group()
+    if (!(found instanceof Group)) group.set(found, true)
+    group.set(entry, isMember)
+    if (group.entries.size > 0) this.#byName.set(name, group)
+    else this.#byName.delete(name)
+  }
+
+  *[Symbol.iterator](): Iterator<Entry> {
+    for (const name of this.#byName.keys()) yield* this.get(name) ?? []
+  }
+}
+
 class Filters {
-  readonly subjects = new Map<string, Group>()
-  readonly prefixes = new Map<string, Group>()
+  readonly subjects = new Index()
+  readonly prefixes = new Index()
   /** How many prefixes have each length. */
   readonly prefixLengths = new Map<number, number>()
 
   set(entry: Entry, isMember: boolean): void {
-    const { subject, prefix } = entry
-    const [groups, key = ''] = subject === undefined ? [this.prefixes, prefix] : [this.subjects, subject]
-    const group = groups.get(key) ?? new Group()
-    group.set(entry, isMember)
-    if (group.entries.size > 0) groups.set(key, group)
-    else groups.delete(key)
-    if (subject !== undefined) return
-    const count = (this.prefixLengths.get(key.length) ?? 0) + (isMember ? 1 : -1)
-    if (count > 0) this.prefixLengths.set(key.length, count)
-    else this.prefixLengths.delete(key.length)
+    const { subject, prefix = '' } = entry
+    if (subject !== undefined) return this.subjects.set(subject, entry, isMember)
+    this.prefixes.set(prefix, entry, isMember)
+    const count = (this.prefixLengths.get(prefix.length) ?? 0) + (isMember ? 1 : -1)
+    if (count > 0) this.prefixLengths.set(prefix.length, count)
+    else this.prefixLengths.delete(prefix.length)
   }
 }
 
@@ -66,7 +91,7 @@ export class TopicSubscribers {
   get forRequest(): readonly Entry[] | undefined {
     if (this.#responder !== undefined || this.#responders === 0) return this.#responder
     for (const entry of this.#unfiltered.entries) {
-      if (!entry.takesRequests) continue
+      if (entry.isIterator) continue
       this.#responder = [entry]
       break
     }
@@ -77,29 +102,27 @@ export class TopicSubscribers {
   forMessage(subject: string | undefined): readonly Entry[] | undefined {
     const filters = this.#filters
     if (subject === undefined || filters === undefined) return this.#unfiltered.list
-    let found = merged(this.#unfiltered.list, filters.subjects.get(subject)?.list)
-    if (filters.prefixes.size === 0) return found
+    let found = merged(this.#unfiltered.list, filters.subjects.get(subject))
+    if (filters.prefixes.isEmpty) return found
     for (const length of filters.prefixLengths.keys())
-      if (length <= subject.length)
-        found = merged(found, filters.prefixes.get(subject.slice(0, length))?.list)
+      if (length <= subject.length) found = merged(found, filters.prefixes.get(subject.slice(0, length)))
     return found
   }
 
   set(entry: Entry, isMember: boolean): void {
     const change = isMember ? 1 : -1
     this.size += change
-    if (entry.takesRequests) this.#responders += change
+    if (isUnfiltered(entry) && !entry.isIterator) this.#responders += change
     if (entry === this.#responder?.[0]) this.#responder = undefined
-    if (entry.subject === undefined && entry.prefix === undefined)
-      return this.#unfiltered.set(entry, isMember)
+    if (isUnfiltered(entry)) return this.#unfiltered.set(entry, isMember)
     this.#filters ??= new Filters()
     this.#filters.set(entry, isMember)
   }
 
   *[Symbol.iterator](): Iterator<Entry> {
     yield* this.#unfiltered.entries
-    for (const groups of [this.#filters?.subjects, this.#filters?.prefixes])
-      for (const { entries } of groups?.values() ?? []) yield* entries
+    yield* this.#filters?.subjects ?? []
+    yield* this.#filters?.prefixes ?? []
   }
 }
 
