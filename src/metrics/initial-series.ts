@@ -20,6 +20,8 @@ const REQUEST_FAILURES: Record<RequestFailure, null> = {
   threw: null,
 }
 
+const REFUSALS = ['deadline', 'memory', 'stalled']
+
 /** Named as their actors count them. */
 const COUNTERS: Readonly<Record<ActorName | 'main', readonly MetricName[]>> = {
   detector: ['host.stalls', 'probe.started', 'probe.failed', 'memberlist.udp.sent', 'memberlist.tcp.sent'],
@@ -36,6 +38,8 @@ const COUNTERS: Readonly<Record<ActorName | 'main', readonly MetricName[]>> = {
   dispatch: [],
   main: [
     'links.messages.gaps',
+    'links.responses.dropped',
+    ...REFUSALS.map((reason): MetricName => `links.requests.refused{reason=${reason}}`),
     ...Object.keys(REQUEST_FAILURES).map((reason): MetricName => `links.requests.failed{reason=${reason}}`),
   ],
 }
@@ -44,5 +48,6 @@ export function withInitialSeries(actor: ActorName | 'main', report: Report): Re
   const counters = Object.fromEntries(COUNTERS[actor].map((name) => [name, 0]))
   const initial: Report = { counters, gauges: {}, histograms: {} }
   if (actor === 'detector') initial.histograms['memberlist.probeNode'] = new Histogram().state()
+  if (actor === 'main') initial.histograms['links.handler.wait.ms'] = new Histogram().state()
   return joinReports(initial, report)
 }

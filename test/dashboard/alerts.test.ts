@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
@@ -13,10 +14,13 @@ import { Registry } from 'prom-client'
 import { rowsOf, textOf } from '../docs/pages.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf } from '../helpers/local.ts'
-import { startMember } from '../helpers/members.ts'
+import { startMember, tolerantMember } from '../helpers/members.ts'
 import { freePort, freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent } from '../helpers/processes/serf-agent.ts'
 import { withoutProgram } from '../helpers/tools.ts'
+import { PATIENT } from '../messaging/members.ts'
+
+const MIB = 2 ** 20
 
 const section = textOf('docs/reference/metrics.md').split('## What to alert on')[1].split('\n## ')[0]
 const ALERTS = rowsOf(section)
@@ -99,6 +103,54 @@ describe('alerts and panels', { skip: withoutProgram('promtool') }, () => {
         [1, firing('members crash.*|requests fail'), false],
         [3, firing('members crash.*'), true],
         [3, firing('requests fail'), true],
+      ],
+    )
+  })
+
+  test('the first refusals and a nearly full memory budget raise their alerts', async (t) => {
+    const one = await tolerantMember(t, { nodeName: 'one', messagingMemoryLimit: 32 * MIB })
+    const scrape = await scraperOf(one)
+    const atStart = await scrape()
+    const two = await tolerantMember(t, { nodeName: 'two' })
+    await two.join([addressOf(one)])
+    one.subscribe('quick', () => 'done')
+    await two.request('one', 'quick', '', PATIENT)
+    const healthy = await scrape()
+
+    const released = new AbortController()
+    t.after(() => released.abort())
+    let running = 0
+    const hang = async () => {
+      running++
+      await once(released.signal, 'abort')
+    }
+    const topics = ['store', 'index']
+    for (const topic of topics) one.subscribe(topic, hang, { concurrency: 1 })
+    const held = topics.map((topic) => two.request('one', topic, Buffer.alloc(11 * MIB), PATIENT))
+    await eventually('both handlers run', () => running === 2)
+    let refused = 0
+    const request = () =>
+      two.request('one', 'store', '', { timeout: 1_500 }).catch(({ reason }) => {
+        if (reason === 'full') refused++
+      })
+    await eventually('50 refusals', async () => {
+      await Promise.all(Array.from({ length: 50 }, request))
+      return refused >= 50
+    })
+    const overloaded = await scrape()
+    released.abort()
+    await Promise.all(held)
+    const panels = PANELS.filter((expr) => /requests_refused|handler_wait|memory_utilization/.test(expr))
+    assert.equal(panels.length, 3)
+    evaluate(
+      t,
+      [atStart, healthy, overloaded, overloaded, await scrape()],
+      [
+        [1, firing('.*overloaded.*|.*memory limit'), false],
+        [3, firing('.*overloaded.*'), true],
+        [3, firing('.*memory limit'), true],
+        [4, firing('.*memory limit'), false],
+        ...panels.map((expr): Expectation => [3, `(${expr}) > 0`, true]),
       ],
     )
   })
