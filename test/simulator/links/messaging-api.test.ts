@@ -125,7 +125,11 @@ test('counts messages and requests, and emits handler-failed', async (t) => {
   const failed = (await sim.settled(a.metrics())).find(
     ({ name }) => name === 'folkmoot.links.requests.failed',
   )
-  assert.deepEqual(failed?.values, [{ labels: { actor: 'main', reason: 'threw' }, value: 1 }])
+  assert.ok(failed?.type === 'counter')
+  assert.deepEqual(
+    failed.values.filter(({ value }) => value > 0),
+    [{ labels: { actor: 'main', reason: 'threw' }, value: 1 }],
+  )
 })
 
 test('looks at its peers when members change, and not for other events', async (t) => {
