@@ -22,8 +22,14 @@ interface View {
 }
 
 const POLL_INTERVAL_MS = 200
-/** Concurrent joins. A member accepts at most 128 push/pulls at once. */
-const JOINS_PER_PACK = 8
+/**
+ * A join counts until most members list the newcomer. Hundreds of members share a few cores, so
+ * more joins would queue up gossip until the probes fail.
+ */
+const MAX_CONCURRENT_JOINS = 12
+const SPREAD_SHARE = 0.8
+const MAX_SPREAD_MS = 5_000
+const SPREAD_POLL_INTERVAL_MS = 25
 const JOIN_RETRY_MS = 200
 /** The time for a joined member's events to arrive. */
 const REPAIR_INTERVAL_MS = 1_000
@@ -40,6 +46,7 @@ export class LargeCluster {
   readonly #views: View[] = []
   readonly #falseFailures = new Set<number>()
   #sides = 0
+  #joins: Promise<unknown> = Promise.resolve()
 
   /** Starts a pack for each entry. Its members do not join yet. */
   async start(layout: readonly (readonly [Kind, size: number])[]): Promise<Pack[]> {
@@ -52,18 +59,29 @@ export class LargeCluster {
     return packs
   }
 
-  /** The members of these packs join the first member of the cluster. */
-  async form(packs: readonly Pack[], limitMs: number): Promise<Outcome> {
+  /** The members of these packs join the first member of the cluster. After the limit they continue. */
+  form(packs: readonly Pack[], limitMs: number): Promise<Outcome> {
     const [from, all] = [Date.now(), membersOf(this.packs)]
-    const joins = packs.flatMap((pack) => {
-      const waiting = pack.members.filter((member) => member !== all[0]).values()
-      return Array.from({ length: JOINS_PER_PACK }, async () => {
-        for (const member of waiting) while (!(await pack.join(member, all[0]))) await sleep(JOIN_RETRY_MS)
-      })
-    })
-    const outcome = await this.#listed([[all, all]], true, from, limitMs)
-    await within(from + limitMs - Date.now(), Promise.all(joins))
-    return outcome
+    const [seed] = all
+    const waiting = packs
+      .flatMap((pack) => pack.members.map((member, turn) => ({ pack, member, turn })))
+      .filter(({ member }) => member !== seed)
+      .sort((a, b) => a.turn - b.turn)
+    const joined = all.filter((one) => !waiting.some(({ member }) => member === one))
+    const next = waiting.values()
+    const joinInTurn = async () => {
+      for (const { pack, member } of next) {
+        const observers = joined.map(({ number }) => this.#views[number])
+        const hasSpread = () =>
+          observers.filter(({ isAlive }) => isAlive[member.number]).length >= SPREAD_SHARE * observers.length
+        while (!(await pack.join(member, seed))) await sleep(JOIN_RETRY_MS)
+        for (const endsAt = Date.now() + MAX_SPREAD_MS; !hasSpread() && Date.now() < endsAt; )
+          await sleep(SPREAD_POLL_INTERVAL_MS)
+        joined.push(member)
+      }
+    }
+    this.#joins = Promise.all(Array.from({ length: MAX_CONCURRENT_JOINS }, joinInTurn))
+    return this.#listed([[all, all]], true, from, limitMs)
   }
 
   /**
@@ -74,6 +92,7 @@ export class LargeCluster {
     const [endsAt, all] = [Date.now() + limitMs, membersOf(this.packs)]
     const lackedBy = (member: Member) =>
       all.find((other) => other !== member && !this.#views[member.number].isAlive[other.number])
+    await within(limitMs, this.#joins)
     while (all.some(lackedBy)) {
       if (Date.now() >= endsAt) return false
       const joins = this.packs.map(async (pack) => {

@@ -62,6 +62,9 @@ const CRASH_INTERVAL_MS = 6_000
 const EVENT_PAUSE_MS = 1_500
 const GOSSIP_INTERVAL_MS = 200
 
+/** The share of the remaining time after which a growing cluster's lists are repaired. */
+const FORM_SHARE = 0.6
+
 const PROGRAM = fileURLToPath(import.meta.url)
 
 export async function compare(order: ComparisonOrder): Promise<Trials[]> {
@@ -174,15 +177,18 @@ class Comparison {
   }
 }
 
-/** Each size has an equal share of the remaining time, and half of that to form. */
+/** Each size takes the time that it needs, so the last ones may not be tried. */
 async function runGrowth({ kind, sizes, packs, idleMs, limitMs }: GrowthOrder): Promise<Growth[]> {
   const cluster = new LargeCluster()
   const steps: Growth[] = []
-  for (const [i, members] of sizes.entries()) {
-    const settledAt = performance.now() + (limitMs - performance.now()) / (sizes.length - i) - idleMs
-    const left = () => Math.max(0, settledAt - performance.now())
+  const left = () => Math.max(0, limitMs - idleMs - performance.now())
+  for (const members of sizes) {
+    if (left() === 0) break
     const added = sizesOf(members - membersOf(cluster.packs).length, packs)
-    const formed = await cluster.form(await cluster.start(added.map((size) => [kind, size])), left() / 2)
+    const formed = await cluster.form(
+      await cluster.start(added.map((size) => [kind, size])),
+      left() * FORM_SHARE,
+    )
     const isSettled = (await cluster.repair(left())) && (await settle(cluster.packs, left()))
     const idle = await measureIdle(cluster.packs, idleMs)
     steps.push(logged(kind, { members, formed, isSettled, idle, falseFailures: cluster.takeFalseFailures() }))

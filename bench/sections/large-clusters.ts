@@ -29,20 +29,20 @@ import {
 import { hasSerfLibrary } from '../pools/serf-library-process.ts'
 
 /** Each of the packs needs two members. */
-export const MIN_MEMBERS = 20
+export const MIN_MEMBERS = 12
 
 const FULL = {
   members: 300,
-  packs: 8,
-  events: 5,
+  packs: 4,
+  events: 3,
   limitsMs: {
-    form: 40_000,
-    repair: 15_000,
+    form: 45_000,
+    repair: 60_000,
     settle: 60_000,
     event: 3_000,
     failure: 25_000,
-    partition: 60_000,
-    heal: 45_000,
+    partition: 45_000,
+    heal: 40_000,
     alone: 900_000,
     all: 885_000,
   },
@@ -69,7 +69,7 @@ const QUICK = {
 const MIXED_IDLE_MS = 30_000
 const QUICK_IDLE_MS = 2_000
 
-const FULL_GROWTH = { sizes: [500, 750, 1_000], packs: 4, idleMs: 15_000, limitMs: 285_000 }
+const FULL_GROWTH = { sizes: [500, 750, 1_000], packs: 2, idleMs: 10_000, limitMs: 285_000 }
 const QUICK_GROWTH = { sizes: [8, 16], packs: 2, idleMs: QUICK_IDLE_MS, limitMs: 4 * QUICK_LIMIT_MS }
 
 const MIN_SPEED_UP = 10
@@ -198,7 +198,7 @@ async function runLarge(context: Context): Promise<Result> {
   return {
     name: 'large',
     title: `${members} live members`,
-    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with \`threads: 'none'\`. Eight members of each process join at a time. A firewall silently drops the packets of unreachable members, and a partition heals as soon as all have detected it, or at its limit.`,
+    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with \`threads: 'none'\`. Twelve members join at a time, each until four in five list it. A firewall silently drops the packets of unreachable members, and a partition heals as soon as all have detected it, or at its limit.`,
     tables: [
       {
         title: 'Seconds until the last member has the result',
@@ -227,13 +227,13 @@ function growthRow(kind: Kind, step: Growth): Record<string, Cell> {
   }
 }
 
-function sizeAim(kind: Kind, steps: readonly Growth[]): Aim {
+function sizeAim(kind: Kind, steps: readonly Growth[], goal: number): Aim {
   const failed = steps.findIndex(({ isSettled, falseFailures }) => !isSettled || falseFailures > 0)
   const carried = failed < 0 ? steps.at(-1) : steps[failed - 1]
   return aim(
-    `this machine carries ${formatNumber(steps[steps.length - 1].members)} members of ${kind} without false failures`,
+    `this machine carries ${formatNumber(goal)} members of ${kind} without false failures`,
     carried === undefined ? `fewer than ${steps[0].members}` : formatNumber(carried.members),
-    failed < 0,
+    carried?.members === goal,
   )
 }
 
@@ -254,7 +254,7 @@ async function runLargest(context: Context): Promise<Result> {
       },
     ],
     plots: [],
-    aims: all.map(([kind, steps]) => sizeAim(kind, steps)),
+    aims: all.map(([kind, steps]) => sizeAim(kind, steps, Math.max(...scope.sizes))),
   }
 }
 
