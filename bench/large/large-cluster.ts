@@ -158,11 +158,11 @@ export class LargeCluster {
     }
   }
 
-  /** The number of members that a member that can reach them has declared failed since the last call. */
-  takeFalseFailures(): number {
-    const { size } = this.#falseFailures
+  /** The members that a member that can reach them has declared failed since the last call. */
+  takeFalseFailures(): number[] {
+    const numbers = [...this.#falseFailures]
     this.#falseFailures.clear()
-    return size
+    return numbers
   }
 
   /** Kills all packs but the isolated ones. */

@@ -148,9 +148,9 @@ class Comparison {
       this.#limit('partition'),
     )
     const partition = log('partition', detected)
-    const falseFailures = log('false failures', cluster.takeFalseFailures())
+    const falseFailures = log('false failures', cluster.takeFalseFailures().length)
     const healed = log('healed', await heal(this.#limit('heal')))
-    const falseFailuresInHealing = log('false failures in healing', cluster.takeFalseFailures())
+    const falseFailuresInHealing = log('false failures in healing', cluster.takeFalseFailures().length)
     await cluster.end()
     const failures = { unreachable, crashes, partition, healed, alone, falseFailures, falseFailuresInHealing }
     return { system, formed, isSettled, idle, events, ...failures }
@@ -191,7 +191,9 @@ async function runGrowth({ kind, sizes, packs, idleMs, limitMs }: GrowthOrder): 
     )
     const isSettled = (await cluster.repair(left())) && (await settle(cluster.packs, left()))
     const idle = await measureIdle(cluster.packs, idleMs)
-    steps.push(logged(kind, { members, formed, isSettled, idle, falseFailures: cluster.takeFalseFailures() }))
+    steps.push(
+      logged(kind, { members, formed, isSettled, idle, falseFailures: cluster.takeFalseFailures().length }),
+    )
   }
   await cluster.end()
   return steps

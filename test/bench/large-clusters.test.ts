@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { LargeCluster } from '../../bench/large/large-cluster.ts'
+import type { Pack } from '../../bench/large/pack.ts'
 import { hasSerfLibrary } from '../../bench/pools/serf-library-process.ts'
 import { large, largest } from '../../bench/sections/large-clusters.ts'
 import { eventually } from '../helpers/eventually.ts'
@@ -46,9 +47,12 @@ describe('large clusters', { concurrency: true }, () => {
       ['Folkmoot', 1],
     ])
     assert.equal((await cluster.form(cluster.packs, LIMIT_MS)).share, 1)
+    // A busy machine can starve any member, so the test only looks for these two.
+    const isFalseFailure = ({ members }: Pack) => cluster.takeFalseFailures().includes(members[0].number)
+    cluster.takeFalseFailures()
     assert.equal((await cluster.crash(killed, [others], LIMIT_MS)).share, 1)
-    assert.equal(cluster.takeFalseFailures(), 0)
+    assert.equal(isFalseFailure(killed), false)
     starved.signal('SIGSTOP')
-    await eventually('a false failure', () => cluster.takeFalseFailures() === 1, { within: LIMIT_MS })
+    await eventually('a false failure', () => isFalseFailure(starved), { within: LIMIT_MS })
   })
 })
