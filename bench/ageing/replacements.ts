@@ -31,8 +31,13 @@ async function application(cluster: Cluster): Promise<void> {
   cluster.subscribe('news', () => undefined)
   const publish = () => cluster.state === 'alive' && cluster.publish('news', 'hello', { ready: true })
   setInterval(publish, PUBLISH_INTERVAL_MS)
-  const online = await presence(cluster, 'online')
-  online.add('room', { user: cluster.localMember().name })
+  try {
+    const online = await presence(cluster, 'online')
+    online.add('room', { user: cluster.localMember().name })
+  } catch (error) {
+    // A member can be replaced while it still loads.
+    if (cluster.state !== 'shutdown') throw error
+  }
 }
 
 /**
