@@ -3,7 +3,7 @@ import { World } from '../../test/harness/simulated/simulator.ts'
 
 export interface JoinCost {
   exchanges: number
-  /** Sent over TCP by all members. */
+  /** Sent and received on the connections that the new member has opened. */
   bytes: number
 }
 
@@ -20,12 +20,19 @@ export function costOfJoin(members: number): JoinCost {
     'pods.test',
     pool.map(({ ip }) => ip),
   )
-  const sent = () => world.nodes.reduce((sum, node) => sum + (node.stats()['memberlist.tcp.sent'] ?? 0), 0)
-  const before = sent()
   const pod = world.startOne({ seeds: ['pods.test'] })
-  world.run(3_000)
+  let received = 0
+  const dial = world.network.dial.bind(world.network)
+  world.network.dial = (from, ip, port, end, opened) => {
+    const data = (bytes: Uint8Array) => {
+      received += bytes.length
+      end.data(bytes)
+    }
+    dial(from, ip, port, from === pod ? { ...end, data } : end, opened)
+  }
+  world.run(1_500)
   const stats = pod.stats()
   if (stats.members !== members + 1)
     throw new Error(`the new member lists ${stats.members} of ${members + 1} members`)
-  return { exchanges: stats['memberlist.tcp.connect'], bytes: sent() - before }
+  return { exchanges: stats['memberlist.tcp.connect'], bytes: stats['memberlist.tcp.sent'] + received }
 }
