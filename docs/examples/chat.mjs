@@ -16,6 +16,13 @@ const MAX_LENGTH = { user: 40, text: 2_000 }
 const { NAME, HOST, PORT, CLUSTER_PORT, SEEDS } = process.env
 const cluster = await Cluster.create({ nodeName: NAME, bind: `${HOST}:${CLUSTER_PORT}`, seeds: SEEDS.split(',') })
 
+// The member has shut down by itself. Exit, so that the platform starts a new process.
+for (const event of ['fatal', 'conflict-lost'])
+  cluster.on(event, (cause) => {
+    console.error(event, cause)
+    process.exit(1)
+  })
+
 const read = (file, type) => ({ type, body: readFileSync(new URL(file, import.meta.url)) })
 const files = new Map([
   ['/', read('chat.html', 'text/html')],
