@@ -94,6 +94,7 @@ export function listeners(bench: Bench): void {
     },
     restarted: () => undefined,
     dropped: () => undefined,
+    onUncountedLoss: () => undefined,
     respond: async () => undefined,
   }
   let run: (() => void) | undefined

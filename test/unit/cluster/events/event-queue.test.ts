@@ -46,6 +46,7 @@ function application() {
     emit: () => assert.fail('nobody hears this event'),
     restarted: () => undefined,
     dropped: () => undefined,
+    onUncountedLoss: () => undefined,
     respond: async () => undefined,
   }
   const later = (work: () => void) => {

@@ -67,6 +67,7 @@ class Pool {
       emit: (event: ClusterEvent) => this.#hear(event),
       restarted: () => undefined,
       dropped: () => undefined,
+      onUncountedLoss: () => undefined,
       respond,
     }
     // Each turn runs at once.
