@@ -126,3 +126,39 @@ test('rejects a budget that is no number of bytes, or too small for a message', 
       message: /a number of bytes from 33554432/,
     })
 })
+
+test('does not deadlock handlers that await publish() on their own topic', async (t) => {
+  const members = await localPair(t)
+  const [payload, handled] = ['x'.repeat(1_000), [0, 0]]
+  let lost = 0
+  for (const [index, cluster] of members.entries()) {
+    cluster.on('messages-lost', () => lost++)
+    const handler = async (): Promise<void> => {
+      await turn()
+      await cluster.publish('jobs', payload, { subject: 'done' })
+      handled[index] += 1
+    }
+    await cluster.subscribe('jobs', handler, { subject: 'new', concurrency: 1 }).ready
+  }
+  for (const _ of indexes(3_000)) await members[0].publish('jobs', payload, { subject: 'new' })
+  await eventually('all are handled', () => handled.every((count) => count === 3_000))
+  assert.equal(lost, 0)
+})
+
+test('lets the event loop turn during a loop over messages, which loses none', async (t) => {
+  const [one, two] = await localPair(t)
+  const cell = new Int32Array(new SharedArrayBuffer(4))
+  const messages = two.messages('work', { buffer: 10 })
+  for (const _ of indexes(300)) void one.publish('work', '', { name: 'two' })
+  let [handled, inTurn, mostInTurn] = [0, 0, 0]
+  for await (const _ of messages) {
+    Atomics.wait(cell, 0, 0, 2)
+    if (inTurn++ === 0)
+      setImmediate(() => {
+        inTurn = 0
+      })
+    mostInTurn = Math.max(mostInTurn, inTurn)
+    if (++handled === 300) break
+  }
+  assert.ok(mostInTurn <= 25, `${mostInTurn} messages of 2 ms were read in one turn`)
+})

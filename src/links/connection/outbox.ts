@@ -293,6 +293,14 @@ export class Outbox {
     return lane.room
   }
 
+  /** Lets the publishers of a topic continue although there is no room. Returns whether any was waiting. */
+  release(topic: string): boolean {
+    const lane = this.#lanes.get(topic)
+    if (lane?.room === undefined) return false
+    this.#endWait(lane)
+    return true
+  }
+
   /** The receiver has read something, although perhaps too little to open the window. */
   onCredit(): void {
     this.#idleTicks = 0
@@ -327,7 +335,10 @@ export class Outbox {
   }
 
   #releasePublisher(lane: Lane): void {
-    if (lane.room === undefined || this.#holdsUp(lane)) return
+    if (lane.room !== undefined && !this.#holdsUp(lane)) this.#endWait(lane)
+  }
+
+  #endWait(lane: Lane): void {
     this.#waiting.get(lane)?.()
     this.#waiting.delete(lane)
     lane.room = undefined

@@ -143,6 +143,7 @@ export class Inbox {
       this.#stuck.onSenderStalled(origin)
     }
     const fullLoads = new Set<HandlerLoad>()
+    const stalledTopics = new Set<string>()
     for (const lane of this.#backlogged) {
       const { origin, topic, backlog } = lane
       const { caller } = backlog.at(backlog.length - 1)
@@ -164,12 +165,17 @@ export class Inbox {
         this.#stuck.onTopicStalled(topic, load, origin)
       }
       const idleTicks = Math.max(lane.idleTicks, origin.idleTicks)
-      if (Math.max(idleTicks, load?.idleTicks ?? 0) < STUCK_TICKS) caller.onSlow(topic)
+      const stalledTicks = Math.max(idleTicks, load?.idleTicks ?? 0)
+      if (stalledTicks < STUCK_TICKS) caller.onSlow(topic)
+      if (stalledTicks >= STALL_TICKS) stalledTopics.add(topic)
       // The application has asked for the wait at its own `concurrency`, so only a deadline ends that.
       if (idleTicks < STALL_TICKS || load !== undefined) continue
       caller.onSaturated(topic)
       this.#failWaiting(lane, 'stalled', ({ isRequest }) => isRequest)
     }
+    // The handlers may be those publishers. Any other just sends one message more.
+    for (const topic of stalledTopics)
+      if (this.#context.releasePublishers(topic)) this.#running.scopedTopics.add(topic)
   }
 
   /** Reports the handlers that are running, and the calls that wait for one of them: the member is about to end. */

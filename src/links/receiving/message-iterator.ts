@@ -9,6 +9,7 @@ import type { LinkContext } from '../context.ts'
 import type { Message, Messages, MessagesOptions, Subscription } from '../types.ts'
 import { ReceivedMessage } from './call.ts'
 import type { Subscriptions } from './subscriptions.ts'
+import { TIME_SLICE_MS } from './turn-budget.ts'
 
 /** The iterators of a process, and the memory that they share. */
 export class MessageIterators {
@@ -17,6 +18,7 @@ export class MessageIterators {
   /** Those with unread messages, including the ones that have ended. */
   readonly behind = new Set<MessageIterator>()
   readonly #subscriptions: Subscriptions
+  #slice: { readonly endsAt: number; readonly nextTurn: Promise<void> } | undefined
 
   constructor(context: LinkContext, subscriptions: Subscriptions) {
     this.context = context
@@ -45,6 +47,21 @@ export class MessageIterators {
     }
   }
 
+  /** Undefined while readers have time in this turn. A loop over a buffer would otherwise block the event loop. */
+  pause(): Promise<void> | undefined {
+    const { now, defer } = this.context.environment
+    this.#slice ??= {
+      endsAt: now() + TIME_SLICE_MS,
+      nextTurn: new Promise((resolve) =>
+        defer(() => {
+          this.#slice = undefined
+          resolve()
+        }),
+      ),
+    }
+    return now() < this.#slice.endsAt ? undefined : this.#slice.nextTurn
+  }
+
   close(): void {
     for (const iterator of this.open) iterator.close()
   }
@@ -56,6 +73,9 @@ class MessageIterator extends AsyncQueue<Message> implements Messages {
   readonly #all: MessageIterators
   readonly #capacity: number
   #isJudging = false
+  #hasPaused = false
+  /** The reads that wait for the next turn. */
+  #paused: Promise<unknown> | undefined
 
   constructor(
     all: MessageIterators,
@@ -75,6 +95,17 @@ class MessageIterator extends AsyncQueue<Message> implements Messages {
     this.#capacity = capacity
     if (this.isClosed) subscription.close()
     else all.open.add(this)
+  }
+
+  override next(): Promise<IteratorResult<Message>> {
+    const pause = this.#paused ?? (this.buffer.length > 0 ? this.#all.pause() : undefined)
+    if (pause === undefined) return super.next()
+    this.#paused = pause
+    this.#hasPaused = true
+    return pause.then(() => {
+      if (this.#paused === pause) this.#paused = undefined
+      return super.next()
+    })
   }
 
   /** Ends the iterator. It still yields its oldest messages, up to `count`, and then throws. */
@@ -113,16 +144,24 @@ class MessageIterator extends AsyncQueue<Message> implements Messages {
     if (this.hasReader) return this.deliver(message)
     this.#all.makeRoom()
     if (this.isClosed) return
-    const { environment, memory } = this.#all.context
+    const { memory } = this.#all.context
     const isOver = this.buffer.length >= this.#capacity || this.bytes >= memory.maxIteratorBytes
     this.enqueue(message)
     this.#count(ReceivedMessage.sizeOf(message))
     if (!isOver || this.#isJudging) return
-    // One read of a socket brings thousands of messages before even a prompt reader can run.
+    this.#judgeSoon()
+  }
+
+  /** One read of a socket brings thousands of messages before even a prompt reader can run. */
+  #judgeSoon(): void {
     this.#isJudging = true
-    environment.defer(() => {
+    this.#hasPaused = false
+    this.#all.context.environment.defer(() => {
+      const isReading = this.#hasPaused || this.#paused !== undefined
       this.#isJudging = false
-      this.shortenTo(this.#capacity)
+      // A reader that only waits for its turn is limited by memory alone.
+      if (!isReading || this.bytes > this.#all.context.memory.maxIteratorBytes) this.shortenTo(this.#capacity)
+      else if (this.buffer.length > this.#capacity) this.#judgeSoon()
     })
   }
 

@@ -10,17 +10,21 @@ import { BoundedSet } from '../../util/bounded-map.ts'
 import { nextId } from '../../util/id-map.ts'
 import { isThenable } from '../../util/thenable.ts'
 import type { LinkContext } from '../context.ts'
+import type { Message, MessageHandler } from '../types.ts'
 import { type Call, DetachedCall, HandlerLoad, type Lane, ReceivedMessage, type Subscriber } from './call.ts'
 import { Cost, type TurnBudget } from './turn-budget.ts'
 
 /** Topics with handlers that can never finish. The oldest is forgotten, and then not reported as cut. */
 const MAX_ABANDONED_TOPICS = 1_024
+const MAX_SCOPED_TOPICS = 1_024
 /** Beyond this, a subscription has an estimate of its own. A topic per user could never learn one. */
 const MAX_CALLS_AT_COMMON_COST = 8
 
 export class RunningCalls {
   /** Calls with a pending promise, including detached and abandoned ones. */
   size = 0
+  /** The topics whose handlers may publish on them, and so run in the `handlerScope`. */
+  readonly scopedTopics = new BoundedSet<string>(MAX_SCOPED_TOPICS)
   readonly #context: LinkContext
   readonly #budget: TurnBudget
   readonly #onRoom: (lane: Lane, hasFinished: boolean) => void
@@ -84,13 +88,19 @@ export class RunningCalls {
     try {
       const message = new ReceivedMessage(call, payload)
       if (subscriber.isIterator) return void handler(message)
-      const { environment, inContext } = this.#context
-      const value = inContext(() => environment.callHandler(handler, message))
+      const value = this.#context.inContext(() => this.#call(handler, message))
       if (isThenable(value)) void this.#await(value, call, subscriber, now)
       else if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {
       this.#onThrown(call, error)
     }
+  }
+
+  #call(handler: MessageHandler, message: Message): unknown {
+    const { callHandler, handlerScope } = this.#context.environment
+    if (this.scopedTopics.size === 0 || !this.scopedTopics.has(message.topic) || handlerScope === undefined)
+      return callHandler(handler, message)
+    return handlerScope.run(message.topic, () => callHandler(handler, message))
   }
 
   async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber, startedAt: number) {

@@ -104,7 +104,9 @@ export class Sender {
       if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
         destination.publish(message, waits)
     }
-    if (waits.length > 0) return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
+    // A handler that waited for room on its own topic would wait for itself.
+    if (waits.length > 0 && environment.handlerScope?.getStore() !== topic)
+      return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
     this.#bytes += frame.length
     if (++this.#messages < MAX_PER_TURN.messages && this.#bytes < MAX_PER_TURN.bytes) return RESOLVED
     this.#messages = this.#bytes = 0
