@@ -67,9 +67,13 @@ io.on('connection', (socket) => {
   socket.emit('welcome', { user, instance: NAME })
 })
 
+// `closeAllConnections()` skips WebSockets, and a silent one would delay the exit by 30 s.
+const connections = new Set()
+server.on('connection', (socket) => connections.add(socket.on('close', () => connections.delete(socket))))
+
 async function closeServer() {
   await handOver()
-  server.closeAllConnections()
+  for (const socket of connections) socket.destroy()
   await io.close()
   // The entries of this instance vanish when it leaves, which would cut the delay short.
   await lastRemoval

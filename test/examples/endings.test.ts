@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from 'folkmoot'
-import { textOf } from '../docs/pages.ts'
+import { blocksOf, root, textOf } from '../docs/pages.ts'
 import { addressOf } from '../helpers/local.ts'
 import { startLocal } from '../share/local-members.ts'
 import { skip } from './instances.ts'
@@ -50,6 +52,43 @@ describe('exits after its drain although clients are silent', { skip, concurrenc
       program.child.kill('SIGTERM')
       await program.exits(0)
       await peer.waitFor({ name: 'web', status: 'left' }, 1)
+    })
+})
+
+describe('closes a silent WebSocket before it leaves', { skip, concurrency: true }, () => {
+  const snippet = blocksOf('docs/guide/socket-io.md').find(({ code }) => code.includes('handleSignals('))
+  const programs = {
+    'chat.mjs': `import '${pathToFileURL(join(root, 'docs/examples/chat.mjs'))}'`,
+    'socket-io.md': `import { Cluster } from 'folkmoot'
+      const { HOST, PORT, SEEDS } = process.env
+      const cluster = await Cluster.create({ nodeName: 'web', bind: HOST + ':0', seeds: [SEEDS] })
+      ${snippet?.code.replace('new Server(3000,', "new Server((await import('node:http')).createServer().listen(PORT, HOST),")}
+      console.log('web is ready')`,
+  }
+  for (const [name, code] of Object.entries(programs))
+    test(name, async (t) => {
+      const [peer, { env }] = [await startLocal(t, { nodeName: 'peer' }), await onLoopback()]
+      const program = start(t, code, {
+        env: { ...env, NAME: 'web', CLUSTER_PORT: '0', SEEDS: addressOf(peer) },
+      })
+      await program.prints(/web is ready/)
+      await peer.waitFor({ name: 'web' }, 1)
+      const socket = connect(Number(env.PORT), env.HOST).on('error', () => undefined)
+      t.after(() => socket.destroy())
+      const headers = [
+        'host: web',
+        'connection: upgrade',
+        'upgrade: websocket',
+        'sec-websocket-version: 13',
+        `sec-websocket-key: ${Buffer.alloc(16).toString('base64')}`,
+      ]
+      socket.write(`GET /socket.io/?EIO=4&transport=websocket HTTP/1.1\r\n${headers.join('\r\n')}\r\n\r\n`)
+      assert.match(String(await once(socket, 'data')), /^HTTP\/1.1 101/)
+      socket.resume()
+      program.child.kill('SIGTERM')
+      await peer.waitFor({ name: 'web', status: 'left' }, 1)
+      assert.ok(socket.readableEnded || socket.destroyed)
+      await program.exits(0)
     })
 })
 
