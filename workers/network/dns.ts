@@ -11,8 +11,8 @@ import { sleep } from '../../src/system/timers.ts'
 
 /** Targets of one SRV name that are resolved. More are ignored. */
 const MAX_SRV_TARGETS = 64
-/** Addresses of one name. More are ignored. */
-const MAX_ADDRESSES = 256
+/** Addresses of one name: about as many as a DNS response can hold. More are ignored. */
+const MAX_ADDRESSES = 4_096
 /** Search domains that are tried for an SRV name. More are ignored. */
 const MAX_SEARCH_DOMAINS = 8
 /** The timeout per response in milliseconds, and the number of attempts. */

@@ -312,7 +312,9 @@ export class SeedDialer {
       if (!this.#joins.has(join)) return
       join.resolving -= 1
       if (addresses.length === 0) addError(join, outcome, error === '' ? 'the name has no address' : error)
-      for (const found of addresses) {
+      // Each attempt takes another part of a long list, since its first addresses may all be stale.
+      const first = addresses.length > MAX_ADDRESSES ? this.#context.random.below(addresses.length) : 0
+      for (const found of [...addresses.slice(first), ...addresses.slice(0, first)].slice(0, MAX_ADDRESSES)) {
         // An SRV record has a port, but a port in the seed comes first.
         const foundPort = found.port === 0 || seed.port !== undefined ? port : found.port
         this.#add(join, outcome, { ip: literalOf(found.ip), port: foundPort })

@@ -57,3 +57,17 @@ test('merges separate groups behind one name', async (t) => {
   await sim.settled(pod.cluster.join(['pods.test']))
   assert.equal(pod.cluster.members({ status: 'alive' }).length, MEMBERS + 1)
 })
+
+test('reaches the last address of a name whose first 1,100 are stale', async (t) => {
+  const sim = await simulate({ nodes: 2, pool: 'apart' })
+  t.after(() => sim.end())
+  const [live, pod] = sim.nodes
+  const stale = Array.from({ length: 1_100 }, (_, i) => `127.1.${i >> 7}.${1 + (i & 127)}`)
+  sim.names.set('pods.test', [...stale, ipOf(live)])
+  for (let attempt = 0; attempt < 5 && pod.cluster.memberCount === 1; attempt++)
+    await sim.settled(
+      pod.cluster.join(['pods.test']).catch(() => undefined),
+      '10m',
+    )
+  assert.equal(pod.cluster.memberCount, 2)
+})
