@@ -103,9 +103,8 @@ test('waits in drain() until every member has acknowledged the tag', async (t) =
 })
 
 test('waits for acknowledgements of the drain tag for one second of a short deadline', async (t) => {
-  const [one, two] = await pair(t)
-  // A peer that is still listed, but receives nothing: its actors have ended, and no
-  // member has noticed.
+  const [one, two] = await pair(t, { restartGrace: 60_000 })
+  // A peer that is still listed, but receives nothing: its actors have ended, and it may restart.
   await one.shutdown()
   const begunAt = performance.now()
   let after = 0

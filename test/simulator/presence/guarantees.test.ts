@@ -10,7 +10,11 @@ const SEEDS = scaled(IS_RELEASE ? 1_000 : 20)
 test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   const sums: Record<string, number> = {}
   const failures: string[] = []
-  for (const seed of seedRange((SEED - 1) * SEEDS + 1, SEEDS)) {
+  const expected = [...FAULT_NAMES, 'messages-lost', 'member-restart', 'member-failed', 'hidden']
+  const missing = () => expected.filter((name) => sums[name] === undefined)
+  // A few seeds may not draw each fault.
+  for (const [played, seed] of seedRange((SEED - 1) * SEEDS + 1, 3 * SEEDS).entries()) {
+    if (played >= SEEDS && missing().length === 0) break
     try {
       for (const [name, count] of Object.entries(await runPresence(seed)))
         sums[name] = (sums[name] ?? 0) + count
@@ -20,11 +24,7 @@ test(`keeps the guarantees of presence over ${SEEDS} seeds`, async (t) => {
   }
   t.diagnostic(JSON.stringify(sums))
   assert.deepEqual(failures, [])
-  const expected = [...FAULT_NAMES, 'messages-lost', 'member-restart', 'member-failed', 'hidden']
-  assert.deepEqual(
-    expected.filter((name) => sums[name] === undefined),
-    [],
-  )
+  assert.deepEqual(missing(), [])
 })
 
 test('removes the entries of a presence that was reopened while its reader was blocked', async () => {
