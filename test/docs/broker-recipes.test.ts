@@ -50,7 +50,7 @@ test('keeps one member and only the newest handler across reloads', async (t) =>
   t.after(() => Promise.all([...members].map((cluster) => cluster.shutdown())))
   for (const version of ['version 1', 'version 2']) {
     const file = join(folder, `${version}.mjs`)
-    writeFileSync(file, String(recipes.get('member.mjs')).replace('version 1', version))
+    writeFileSync(file, String(recipes.get('page.mjs')).replace('version 1', version))
     const { cluster } = await import(pathToFileURL(file).href)
     members.add(cluster)
     assert.equal((await cluster.request('dev', 'page', '', { timeout: 60_000 })).text(), version)

@@ -32,7 +32,9 @@ describe('etcd', { skip: without('etcd'), concurrency: true }, () => {
     const [certFile, keyFile] = ['cert', 'key'].map((name) => join(folderOf(t), name))
     const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test`.split(' ')
     const outputs = ['-addext', `subjectAltName=IP:${ip}`, '-keyout', keyFile, '-out', certFile]
-    execFileSync('openssl', [...request, ...outputs], { stdio: 'ignore' })
+    // The openssl beside some builds of Node.js does not find its configuration.
+    const config = ['-config', '/dev/null', '-addext', 'basicConstraints=critical,CA:TRUE']
+    execFileSync('openssl', [...request, ...config, ...outputs], { stdio: 'pipe' })
     const files = [`--cert-file=${certFile}`, `--key-file=${keyFile}`, `--trusted-ca-file=${certFile}`]
     const access = [`--cacert=${certFile}`, `--cert=${certFile}`, `--key=${keyFile}`]
     const { url } = await EtcdServer.start(t, { ip, flags: ['--client-cert-auth', ...files], access })

@@ -88,7 +88,7 @@ test('the last event arrives without a push/pull after gossip has missed it', { 
     return event_time === 2 && event_queue === 0
   })
   // The detector keeps a copy for the pings of the next second.
-  const probes = async () => (await a.host.call('stats', 'a')).detector['probe.started']
+  const probes = async () => (await a.host.call('stats', 'a')).detector['probe.started'] ?? 0
   const before = await probes()
   await eventually('two further probes', async () => (await probes()) > before + 1)
   network.drop(...firewall)
