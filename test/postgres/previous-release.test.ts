@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { inspect } from 'node:util'
 import { wallClock } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { releasedFolder, withoutReleased } from '../helpers/released.ts'
@@ -12,7 +13,8 @@ import { type Scope, without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
 import { LEAD_KEY, type SeenTerm } from '../helpers/servers/store-program.ts'
 
-const TTL_MS = 4_000
+/** Long enough that no stall of the machine or its disk moves the name before the test does. */
+const TTL_MS = 15_000
 
 /** Each leader is followed by one of the other version, after a leave or a kill. Returns the last token. */
 async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirstTerm?: () => unknown) {
@@ -25,8 +27,14 @@ async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirst
     await member.call('leadFrom', 'job', TTL_MS)
     return member
   }
-  const writes = (member: StoreMember, count: number) =>
-    eventually('it writes', async () => (await member.call('terms')).find(({ writes }) => writes >= count))
+  const writes = (member: StoreMember, count: number) => {
+    let seen: readonly SeenTerm[] = []
+    const find = async () => {
+      seen = await member.call('terms')
+      return seen.find(({ writes }) => writes >= count)
+    }
+    return eventually(() => `${count} writes in ${inspect(seen)}`, find)
+  }
   const terms: SeenTerm[] = []
   let leader = await start(true)
   await writes(leader, 1)

@@ -147,6 +147,8 @@ test('warns without a logger when no seed responds, and when a join is refused',
     ...mainThread,
     sleep: (milliseconds: number, signal?: AbortSignal) => mainThread.sleep(milliseconds / 20, signal),
     showWarning: (message: string) => warnings.push(message),
+    // Members of one name stand for separate processes here.
+    noteMember: () => false,
   }
   const common: ClusterOptions = { bind: '127.0.0.1:0', ...LOAD_TOLERANT, threads: 'none' }
   const create = async (options: ClusterOptions) => {
