@@ -11,7 +11,8 @@ export interface PlantedBug extends Bug {
 
 const MESSAGING = 'src/cluster/messaging.ts'
 const LIFECYCLE = 'src/cluster/lifecycle.ts'
-const PUBLISH = 'return sender.publish(topic, payload, to, { process: processId, headers, audience })'
+const PUBLISH =
+  'return sender.publish(topic, payload, to, { process: processId, headers, subject, audience })'
 const NEVER_UNDELIVERED = ['links.ending.mayLackSince(startedAt)', 'false'] as const
 const NO_WAIT_FOR_SENDING = ['done.then(() => links.ending.finishSending())', 'done'] as const
 const MEMBERS_CHANGED = 'this.links.membersChanged(this.mirror.takeChanges())'
