@@ -40,6 +40,8 @@ async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirst
   await writes(leader, 1)
   await onFirstTerm?.()
   for (const [i, ending] of ['leave', 'leave', 'kill'].entries()) {
+    // A process that starts earlier could take the name before this one does.
+    await writes(leader, 1)
     const next = await start(i % 2 === 1)
     // The other process polls meanwhile.
     await writes(leader, (await writes(leader, 1)).writes + 10)
