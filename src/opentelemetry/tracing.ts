@@ -17,6 +17,7 @@ import type { HandlerTrace, PublishTrace, RequestTrace } from '../cluster/trace-
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_HEADERS_BYTES } from '../mail/sendable.ts'
 import { assertKnownOptions } from '../options/checks.ts'
+import { PRESENCE_TOPIC_PREFIX } from '../presence/protocol.ts'
 import { messageOf } from '../util/error-text.ts'
 import { VERSION } from '../util/version.ts'
 import { describeSpan, errorTypeOf } from './conventions.ts'
@@ -36,9 +37,6 @@ export interface TracingOptions {
 
 type SendTrace = RequestTrace | PublishTrace
 type AnyTrace = SendTrace | HandlerTrace
-
-/** Presence exchanges messages by itself, also while the application is idle. */
-const PRESENCE_TOPIC_PREFIX = 'folkmoot.presence/'
 
 /** Marks a call that has a span, so that a second registration or copy of the package adds none. */
 const HAS_SPAN = Symbol.for('folkmoot.hasSpan')
@@ -118,6 +116,7 @@ class Spans {
   #start(call: AnyTrace, kind: SpanKind, peer: string | undefined, parent: Context): Context | undefined {
     const { topic, cluster } = call
     if (HAS_SPAN in call || typeof topic !== 'string') return undefined
+    // Presence exchanges messages by itself, also while the application is idle.
     if (topic.startsWith(PRESENCE_TOPIC_PREFIX) || this.#isIgnored(topic)) return undefined
     const ownName = cluster.localMember().name
     const { subject } = 'message' in call ? call.message : call

@@ -10,6 +10,7 @@ import type { PresenceContext } from './context.ts'
 import { Entries } from './entries.ts'
 import { Owner } from './owner.ts'
 import { Peers } from './peers.ts'
+import { PRESENCE_TOPIC_PREFIX } from './protocol.ts'
 import { register } from './registry.ts'
 import type { InvalidEntry, Presence, PresenceEntry, PresenceEvents, PresenceHandle } from './types.ts'
 
@@ -26,7 +27,7 @@ export class OpenPresence extends EventEmitter<PresenceEvents> implements Presen
 
   constructor(cluster: Cluster, name: string, filter: MemberFilter, schema: StandardSchema | undefined) {
     super()
-    const topic = `folkmoot.presence/${name}`
+    const topic = PRESENCE_TOPIC_PREFIX + name
     const counters = new Counters()
     const label = `presence=${name}`
     this.#context = {

@@ -29,8 +29,10 @@ export const MAX_TIME_US = 8e15
 /** Readers check each process this often. Silence is counted in ticks, so a blocked process blames no other. */
 export const TICK_MS = 5_000
 
+/** The name of a presence follows it. */
+export const PRESENCE_TOPIC_PREFIX = 'folkmoot.presence/'
 /** No presence has an empty name. */
-export const HEARTBEAT_TOPIC = 'folkmoot.presence/'
+export const HEARTBEAT_TOPIC = PRESENCE_TOPIC_PREFIX
 
 export const PAGE_SEPARATOR = '\n\n'
 /** The brackets, the slot and the order of an entry. */
