@@ -13,18 +13,19 @@ import { type Scope, without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
 import { LEAD_KEY, type SeenTerm } from '../helpers/servers/store-program.ts'
 
-/** Long enough that no stall of the machine or its disk moves the name before the test does. */
-const TTL_MS = 15_000
+/** After a leave, only a released lock lets the next process lead during the test. */
+const TTL_MS = { leave: 600_000, kill: 4_000 }
+const ENDINGS = ['leave', 'leave', 'kill'] as const
 
 /** Each leader is followed by one of the other version, after a leave or a kill. Returns the last token. */
 async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirstTerm?: () => unknown) {
   const library = pathToFileURL(join(releasedFolder('withHello'), 'lib')).href
-  const start = async (isReleased: boolean) => {
+  const start = async (turn: number) => {
     const member = await StoreMember.start(t)
     await member.call('start', { bind: '127.0.0.1:0', threads: 'none' })
-    if (isReleased) await member.call('useReleased', library, kind, url)
+    if (turn % 2 === 0) await member.call('useReleased', library, kind, url)
     else await (kind === 'etcd' ? member.call('useEtcd', { url }) : member.call('usePostgres', url))
-    await member.call('leadFrom', 'job', TTL_MS)
+    await member.call('leadFrom', 'job', TTL_MS[ENDINGS.at(turn) ?? 'leave'])
     return member
   }
   const writes = (member: StoreMember, count: number) => {
@@ -36,16 +37,16 @@ async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirst
     return eventually(() => `${count} writes in ${inspect(seen)}`, find)
   }
   const terms: SeenTerm[] = []
-  let leader = await start(true)
+  let leader = await start(0)
   await writes(leader, 1)
   await onFirstTerm?.()
-  for (const [i, ending] of ['leave', 'leave', 'kill'].entries()) {
+  for (const [i, ending] of ENDINGS.entries()) {
     // A process that starts earlier could take the name before this one does.
     await writes(leader, 1)
-    const next = await start(i % 2 === 1)
+    const next = await start(i + 1)
     // The other process polls meanwhile.
     await writes(leader, (await writes(leader, 1)).writes + 10)
-    if (ending === 'leave') await leader.call('end', 'leave')
+    if (ending === 'leave') await Promise.all([leader.call('end', 'leave'), leader.call('released')])
     const seen = await leader.call('terms')
     terms.push(...seen.map((term) => ({ ...term, endedAt: term.endedAt || wallClock() })))
     await leader.kill()
