@@ -4,6 +4,7 @@ import { assertCluster, INTERNALS } from '../cluster/internals.ts'
 import { ClusterClosed, InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions, throwIfAborted } from '../options/checks.ts'
 import type { StandardSchema } from '../typed/standard-schema.ts'
+import { onAbort } from '../util/abort-signals.ts'
 import { OpenPresence } from './presence.ts'
 import type { Presence, PresenceOptions } from './types.ts'
 
@@ -59,7 +60,7 @@ export async function presence(
     check()
     const opened = new OpenPresence(cluster, name, filter, schema)
     const close = (): void => opened.close()
-    signal?.addEventListener('abort', close)
+    const cancels = [signal, cluster[INTERNALS].closed].map((one) => one && onAbort(one, close))
     try {
       await opened.load()
       check()
@@ -68,7 +69,7 @@ export async function presence(
       close()
       throw error
     } finally {
-      signal?.removeEventListener('abort', close)
+      for (const cancel of cancels) cancel?.()
     }
   })
 }

@@ -33,6 +33,16 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
     }
   })
 
+  test('a seed function ends its request at its signal', async (t) => {
+    const controller = new AbortController()
+    const url = await standIn(t, () => {
+      controller.abort()
+      return PAGE
+    })
+    await using store = etcd({ url })
+    await assert.rejects(store.seeds('shop')({ signal: controller.signal }), { name: 'AbortError' })
+  })
+
   test('addresses are taken as etcdctl takes them', async (t) => {
     const url = await standIn(t, () => PAGE)
     const endpoint = url.replace('http://', '')

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster } from 'folkmoot'
+import { presence } from 'folkmoot/presence'
 import { simulate } from 'folkmoot/simulator'
 
 const KEY = Buffer.alloc(32, 1).toString('base64')
@@ -26,6 +27,9 @@ const WITH_SIGNAL: Record<string, (scene: Scene) => Promise<unknown>> = {
   'responses()': ({ cluster, signal }) => exhaust(cluster.query('q', '', { signal }).responses()),
   'request()': ({ cluster, peer, signal }) => cluster.request(peer.name, 'topic', '', { signal }),
   'events()': ({ cluster, signal }) => exhaust(cluster.events({ signal })),
+  'messages()': ({ cluster, signal }) => exhaust(cluster.messages('topic', { signal })),
+  'presence()': ({ cluster, signal }) => presence(cluster, 'online', { signal }),
+  'the wait of presence() for entries': ({ cluster, signal }) => presence(cluster, 'online', { signal }),
   'pings()': ({ cluster, signal }) => exhaust(cluster.pings({ signal })),
   'keys.list()': ({ cluster, signal }) => cluster.keys.list({ signal }),
   'keys.install()': ({ cluster, signal }) => cluster.keys.install(OTHER_KEY, { signal }),
@@ -74,8 +78,8 @@ async function outcomeOf(
   return sim.settled(outcome, 100)
 }
 
-const delayOf = (name: string) => (name.includes('grace') ? 30_000 : 100)
-const isIterator = (name: string) => /^(events|pings|responses)/.test(name)
+const delayOf = (name: string) => (name.includes('grace') ? 30_000 : name.includes('entries') ? 3_000 : 100)
+const isIterator = (name: string) => /^(events|messages|pings|responses)/.test(name)
 
 for (const [name, call] of Object.entries(WITH_SIGNAL)) {
   test(`${name} ends at its signal`, async (t) => {
@@ -87,6 +91,6 @@ for (const [name, call] of Object.entries(WITH_SIGNAL)) {
 for (const [name, call] of Object.entries({ ...WITH_SIGNAL, ...WITHOUT_SIGNAL })) {
   test(`${name} ends at the shutdown`, async (t) => {
     const outcome = await outcomeOf(t, call, delayOf(name), (cluster) => cluster.shutdown())
-    assert.equal(outcome, /^(events|pings|publish)/.test(name) ? 'resolved' : 'ERR_CLUSTER_CLOSED')
+    assert.equal(outcome, /^(events|messages|pings|publish)/.test(name) ? 'resolved' : 'ERR_CLUSTER_CLOSED')
   })
 }

@@ -13,7 +13,7 @@ import { defer, warn } from '../../system/event-loop.ts'
 import { sleep } from '../../system/timers.ts'
 import { formatAddress } from '../../wire/address.ts'
 import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
-import { endingOf } from '../lead/cluster-ending.ts'
+import { endingOf, leadEndingOf } from '../lead/cluster-ending.ts'
 import type { LeadOptions } from '../lead/lead.ts'
 import { type Leading, Leads } from '../lead/leading.ts'
 import type { Term } from '../lead/term.ts'
@@ -54,11 +54,11 @@ export class Etcd implements Leading, AsyncDisposable {
   /**
    * Returns a seed function for the members registered under this name, for `join()` or `seeds`.
    */
-  seeds(clusterName: string): () => Promise<readonly string[]> {
+  seeds(clusterName: string): (call?: { signal: AbortSignal }) => Promise<readonly string[]> {
     const name = checkedName('seeds', clusterName)
     const { ask } = this.#client
-    return async function etcdSeeds(): Promise<readonly string[]> {
-      return addressesOf(ask, name)
+    return async function etcdSeeds(call): Promise<readonly string[]> {
+      return addressesOf(ask, name, call?.signal)
     }
   }
 
@@ -106,8 +106,7 @@ export class Etcd implements Leading, AsyncDisposable {
   ): Promise<void> {
     assertKnownOptions('meet', options, ['signal'])
     const { name } = cluster.localMember()
-    const leaving = endingOf(cluster, 'etcd')
-    const ending = AbortSignal.any([leaving, this.#over.signal])
+    const ending = AbortSignal.any([endingOf(cluster, 'etcd'), this.#over.signal])
     const meeting = new Meeting({
       ask: this.#client.ask,
       clusterName: checkedName('meet', clusterName),
@@ -123,8 +122,7 @@ export class Etcd implements Leading, AsyncDisposable {
       },
     })
     this.#holder = name
-    const endLeads = () => void this.#leads.end(leaving.reason)
-    leaving.addEventListener('abort', endLeads, { once: true })
+    this.#leads.endAt(leadEndingOf(cluster))
     await meeting.meet(
       CLOCK,
       options.signal === undefined ? ending : AbortSignal.any([options.signal, ending]),

@@ -197,7 +197,11 @@ export class Meeting {
 }
 
 /** The addresses of a cluster's members that etcd has. */
-export async function addressesOf(ask: AskStore, clusterName: string): Promise<string[]> {
+export async function addressesOf(
+  ask: AskStore,
+  clusterName: string,
+  signal?: AbortSignal,
+): Promise<string[]> {
   const prefix = prefixOf(clusterName)
   // The end of a range of keys with one prefix is that prefix with its last byte increased.
   const end = `${prefix.slice(0, -1)}${String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)}`
@@ -207,6 +211,7 @@ export async function addressesOf(ask: AskStore, clusterName: string): Promise<s
     body: request,
     timeout: REQUEST_TIMEOUT_MS,
     isAnswer: isOfEtcd,
+    ...(signal && { signal }),
   })
   return listAt(body, 'kvs').map((entry) => fromBase64(textAt(entry, 'value')))
 }

@@ -1,15 +1,17 @@
 /** Tells when a member leaves, so that others can take over its work before it is gone. */
 import type { Cluster } from '../../cluster/cluster.ts'
+import { INTERNALS } from '../../cluster/internals.ts'
 import { ClusterLeft, InvalidArgument } from '../../errors/errors.ts'
 import { DRAIN_TAG } from '../../options/reserved-tags.ts'
+import { linkedController } from '../../util/abort-signals.ts'
 
 /**
  * Aborts with ClusterLeft when the member begins to drain or to leave, or is shut down.
- * `call` begins the message.
+ * `call` begins the message. It also aborts after `earlier`.
  */
-export function endingOf(cluster: Cluster, call: string): AbortSignal {
+export function endingOf(cluster: Cluster, call: string, earlier?: AbortSignal): AbortSignal {
   const ending = new AbortController()
-  const found = new AbortController()
+  const { controller: found, unlink } = linkedController(earlier)
   const { name } = cluster.localMember()
   const selectors = [
     { name, tags: { [DRAIN_TAG]: 'true' } },
@@ -17,6 +19,7 @@ export function endingOf(cluster: Cluster, call: string): AbortSignal {
     { name, status: 'left' },
   ] as const
   const end = () => {
+    unlink()
     found.abort()
     ending.abort(new ClusterLeft(call))
   }
@@ -27,13 +30,13 @@ export function endingOf(cluster: Cluster, call: string): AbortSignal {
 /** A member allows a limited number of waits, so all its `lead()` calls share one signal. */
 const leadEndings = new WeakMap<Cluster, AbortSignal>()
 
-/** The ending for the option `cluster` of `lead()`. */
+/** A term belongs to a process, whose end the member does not show if it is shared or its tags are full. */
 export function leadEndingOf(cluster: Cluster): AbortSignal {
   if (typeof cluster?.waitFor !== 'function' || typeof cluster.localMember !== 'function')
     throw new InvalidArgument('lead: cluster must be a Cluster')
   const known = leadEndings.get(cluster)
   if (known !== undefined && !known.aborted) return known
-  const ending = endingOf(cluster, 'lead')
+  const ending = endingOf(cluster, 'lead', cluster[INTERNALS]?.ending)
   leadEndings.set(cluster, ending)
   return ending
 }

@@ -6,6 +6,7 @@ import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
 import { warn } from '../../system/event-loop.ts'
+import { onAbort } from '../../util/abort-signals.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { leadEndingOf } from './cluster-ending.ts'
 import { type EndTerm, type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
@@ -80,6 +81,10 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
     } finally {
       this.#running.delete(running)
     }
+  }
+
+  endAt(signal: AbortSignal): void {
+    onAbort(signal, () => void this.end(signal.reason))
   }
 
   /**

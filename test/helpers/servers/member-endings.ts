@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { test } from 'node:test'
 import type { Leading } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
+import { folderOf } from '../local.ts'
 import { startMember } from '../members.ts'
 import type { Scope } from './programs.ts'
 
@@ -11,6 +12,31 @@ import type { Scope } from './programs.ts'
 const ttl = 600_000
 
 export function testMemberEndings(start: (t: Scope) => Promise<Leading>): void {
+  test('the term ends when its process drains or leaves, although the member does not show it', async (t) => {
+    const store = await start(t)
+    const shared = { nodeName: 'web', share: folderOf(t, 'share-'), threads: 'one' } as const
+    await startMember(t, shared)
+    for (const [end, options] of [
+      ['drain', shared],
+      ['leave', shared],
+      ['drain', { tags: { full: 'x'.repeat(498) } }],
+    ] as const) {
+      const cluster = await startMember(t, options)
+      let signal: AbortSignal | undefined
+      const work = (term: { signal: AbortSignal }) => {
+        signal = term.signal
+        return once(signal, 'abort')
+      }
+      const leading = store.lead('job', work, { cluster, ttl })
+      await eventually('it leads', () => signal)
+      if (end === 'leave') await cluster.leave()
+      else assert.equal((await cluster.drain({ until: leading })).how, 'done')
+      assert.equal(signal?.reason?.code, 'ERR_CLUSTER_LEFT')
+      await leading
+      await assert.rejects(store.lead('job', work, { cluster, ttl }), { code: 'ERR_CLUSTER_LEFT' })
+    }
+  })
+
   test('the term ends when its member drains, leaves or shuts down', async (t) => {
     const store = await start(t)
     for (const end of ['drain', 'leave', 'shutdown'] as const) {
