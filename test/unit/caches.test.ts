@@ -11,7 +11,9 @@ import { MemberView } from '../../src/dispatch/member-view.ts'
 import { LiveNames } from '../../src/dispatch/queries/awaited-names.ts'
 import { SendTimes } from '../../src/gossip/broadcast/send-times.ts'
 import { SequenceTable } from '../../src/gossip/events/sequence-table.ts'
+import { FrameReader } from '../../src/links/frames/frame-reader.ts'
 import { encodeFrame, FRAME } from '../../src/links/frames/protocol.ts'
+import { MemoryBudget } from '../../src/links/memory-budget.ts'
 import { EventPositionTracker } from '../../src/mail/event-position.ts'
 import { EVENT, EventReader, STATUS, writeMemberRecord } from '../../src/mail/event-records.ts'
 import { type Member, memberOf } from '../../src/mail/member.ts'
@@ -186,6 +188,26 @@ test('encoded topics, also after a frame was overwritten', () => {
     const frame = encodeFrame(FRAME.message, 0, topic)
     assert.equal(frame.subarray(frame.length - Buffer.byteLength(topic)).toString(), topic)
     frame.fill(0)
+  }
+})
+
+test('the last decoded topic, also after its bytes were overwritten', () => {
+  const topics: string[] = []
+  const reader = new FrameReader(
+    {
+      onFrame: ({ topic }) => void topics.push(topic),
+      hasRoomFor: () => true,
+      onSkipped: () => assert.fail('a frame is skipped'),
+      onViolation: assert.fail,
+    },
+    new MemoryBudget(2 ** 30),
+  )
+  for (let call = 0; call < CALLS; call++) {
+    const topic = pick(['', 'a', 'b', 'ab', 'aa', 'é'])
+    const frame = encodeFrame(FRAME.gap, 0, topic)
+    reader.read(frame)
+    assert.deepEqual(topics.splice(0), [topic])
+    frame.fill('a')
   }
 })
 

@@ -104,3 +104,11 @@ test('text() keeps a byte order mark, and json() accepts one', async (t) => {
   assert.equal(event.text(), '\ufeff[1]')
   assert.deepEqual(event.json(), [1])
 })
+
+test('the payload null of an event or a query arrives as JSON', async (t) => {
+  const cluster = await member(t)
+  const received = Promise.all([once(cluster, 'user-event'), once(cluster, 'query')])
+  await cluster.userEvent('invalidate', null)
+  await cluster.query('load', null, PATIENT).started
+  for (const [event] of await received) assert.deepEqual([event.text(), event.json()], ['null', null])
+})

@@ -1,6 +1,8 @@
 /** Members through the public API, over real sockets, with each choice of threads. */
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
+import { promisify } from 'node:util'
 import {
   BindFailed,
   Cluster,
@@ -274,4 +276,15 @@ test('joins members over IPv6', async (t) => {
   await two.join([`[${address}]:${port}`])
   await eventually('an ack', async () => (await two.stats()).detector['probe.acked-direct'] > 0)
   assert.equal(two.member('one')?.status, 'alive')
+})
+
+test('leaves no timer for a pending seed function after shutdown()', async () => {
+  const program = `
+    const { Cluster } = await import(${JSON.stringify(import.meta.resolve('folkmoot'))})
+    const seeds = [() => new Promise(() => {})]
+    await (await Cluster.create({ bind: '127.0.0.1:0', threads: 'none', seeds })).shutdown()
+    await new Promise(setImmediate)
+    console.log(process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length + ' timers')`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
+  assert.equal(stdout.trim(), '0 timers')
 })

@@ -267,3 +267,17 @@ test('keeps no watch connection for an overlong name', () => {
   }
   assert.deepEqual([member.closedStreams, member.stats()['drop.stream-ping']], [[2], 1])
 })
+
+test('orders and repairs events whose numbers and times pass 32 bits', () => {
+  const member = new EventMember({ hasJoined: false })
+  const seqs = [2 ** 32 - 1, 2 ** 32, 2 ** 32 + 1]
+  member.join({ eventTime: seqs[0], sequences: [sequence('a', marks([seqs[0] - 1, 60_000]))] })
+  member.receive(numbered('a', seqs[0]), numbered('a', seqs[2]))
+  member.advance(500)
+  assert.ok(member.questions().some(({ ranges }) => ranges.join() === `${seqs[1]},${seqs[1]}`))
+  member.receive(answer({ events: [numbered('a', seqs[1])] }))
+  assert.deepEqual(
+    member.heard(),
+    seqs.map((seq) => `a-${seq}`),
+  )
+})

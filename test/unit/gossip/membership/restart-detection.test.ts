@@ -153,3 +153,18 @@ test('outranks an earlier process whose clock was ahead', () => {
   const own = { id: 1, generation: 2 ** 30 + 1, since: 5, incarnation: 5, isShared: false }
   assert.deepEqual(members.mark(self.row), own)
 })
+
+test('orders processes across the wrap of their generations', () => {
+  const reported = (old: number, generation: number) =>
+    reportedAfter([marked({ ...OLD, generation: old }), marked({ ...NEW, generation })])
+  assert.deepEqual([reported(2 ** 32 - 1, 0), reported(0, 2 ** 32 - 1)], [[NEW.id], []])
+
+  const lone = new LoneGossip()
+  const { members, self } = lone.gossip.context
+  const own = [1, 2, 3, 4].map((quarter) => {
+    const mark = { ...OLD, generation: quarter * 2 ** 30 - 1, incarnation: 4 * quarter }
+    lone.receive(alive({ incarnation: mark.incarnation, name: 'self', address: [127, 0, 0, 1], mark }))
+    return members.mark(self.row)?.generation
+  })
+  assert.deepEqual(own, [2 ** 30, 2 ** 31, 3 * 2 ** 30, 0])
+})
