@@ -1,30 +1,34 @@
 /** One process of the messaging benchmark. It runs the same handlers and loops for every system. */
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
 import { CLIENTS, type SystemName } from './clients/all.ts'
-import type { Address, Client, Incoming, Outgoing } from './clients/client.ts'
+import { type Address, type Client, type Incoming, type Outgoing, parseJson } from './clients/client.ts'
 
-/** An order of about 440 bytes of JSON, or a number of bytes that are read through `payload`. */
-export type Content = 'json' | number
+/** An order of about 440 bytes of JSON, by the way that it is read, or a number of binary bytes. */
+export type Content = 'json()' | 'payload' | number
 
 const RESPONSE = Buffer.alloc(100, 1)
 
 interface Order {
   id: number
+  at: number
   items: { count: number; price: number }[]
 }
 
-function orderOf(id: number): string {
+function orderOf(id: number, at = 1_790_000_000_000): string {
   const items = [1, 2, 3, 4, 5].map((count) => ({
     sku: `sku-${count}-${id % 97}`,
     count,
     price: 3.5 * count,
     note: 'gift wrap, no invoice',
   }))
-  return JSON.stringify({ id, user: 'ada@example.org', at: 1_790_000_000_000, express: id % 2 === 0, items })
+  return JSON.stringify({ id, user: 'ada@example.org', at, express: id % 2 === 0, items })
 }
 
-const read = (incoming: Incoming): Order => Object(incoming.json())
+const read = (incoming: Incoming): Order => Object(readsPayload ? parseJson(incoming.payload) : incoming.json())
+
+/** The same in all processes of a host. */
+const clockMicroseconds = (): number => Number(process.hrtime.bigint() / 1_000n)
 
 async function acceptOrder(request: Incoming): Promise<string> {
   const { id, items } = read(request)
@@ -38,7 +42,10 @@ let own = 0
 let processes = 0
 /** Undefined for JSON. */
 let bytes: Buffer | undefined
+let readsPayload = false
 let received = 0
+/** Of published messages, if they are timed. */
+let delaysMs: number[] | undefined
 let expected = { count: Number.POSITIVE_INFINITY, resolve: (): void => undefined }
 
 function onRequest(request: Incoming): Outgoing | Promise<Outgoing> {
@@ -47,7 +54,9 @@ function onRequest(request: Incoming): Outgoing | Promise<Outgoing> {
 }
 
 function onMessage(message: Incoming): void {
-  const isIntact = bytes === undefined ? read(message).items.length > 0 : message.payload[0] === 1
+  const order = bytes === undefined ? read(message) : undefined
+  if (order !== undefined) delaysMs?.push((clockMicroseconds() - order.at) / 1_000)
+  const isIntact = order === undefined ? message.payload[0] === 1 : order.items.length > 0
   if (isIntact && ++received === expected.count) expected.resolve()
 }
 
@@ -95,7 +104,8 @@ const functions = {
   /** Returns the port on which this process listens, or 0. */
   async open(system: SystemName, index: number, ip: string, brokerPort: number, content: Content) {
     own = index
-    bytes = content === 'json' ? undefined : Buffer.alloc(content, 1)
+    bytes = typeof content === 'number' ? Buffer.alloc(content, 1) : undefined
+    readsPayload = content === 'payload'
     client = await CLIENTS[system]({ index, ip, brokerPort, onRequest, onMessage })
     return client.port ?? 0
   },
@@ -113,6 +123,22 @@ const functions = {
       const room = client.publish?.(bytes ?? orderOf(id))
       if (room !== undefined) await room
     }
+  },
+
+  /** Publishes each message in a turn of its own, as a server does that gets them from its clients. */
+  async publishAtRate(perSecond: number, count: number): Promise<void> {
+    const startedAt = performance.now()
+    for (let id = 0; id < count; id++) {
+      await (performance.now() - startedAt < (id * 1_000) / perSecond ? sleep(1) : nextTurn())
+      void client.publish?.(orderOf(id, clockMicroseconds()))
+    }
+  },
+
+  /** Returns the delays of the messages since the last call. */
+  takeDelays(): number[] {
+    const taken = delaysMs ?? []
+    delaysMs = []
+    return taken
   },
 
   /** Resolves when this process has received `count` further messages. */

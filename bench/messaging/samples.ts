@@ -3,19 +3,19 @@ import { quantile } from '../../test/harness/report/statistics.ts'
 import type { SystemName } from './clients/all.ts'
 import { longPath } from './long-path.ts'
 import { LOOPBACK, System } from './system.ts'
-import type { Workload } from './workloads.ts'
+import type { Work, Workload } from './workloads.ts'
 
-/** The threads that compile, and collect garbage. Before Node.js 24 they have no name. */
-const V8_THREADS = 'V8Worker'
-/** Compiling has ended when they have less than this share of the CPU time in two samples in a row. */
-const MAX_V8_SHARE = 0.04
-/** Garbage collection alone can exceed that share. */
-const WARM_UP_SAMPLES = { min: 5, max: 20 } as const
+/** The first seconds of a paced workload, in which V8 compiles most of its code. */
+export const START_MS = 15_000
+/** On a long path the network sets the pace, and two samples open the windows. */
+const WARM_UP_SAMPLES = { paced: 15, saturated: 6, longPath: 2 } as const
 
 export interface Sample {
   perSecond: number
   /** For one operation. */
   cpuMicroseconds: number
+  /** The part of the first process, which is the publisher or the caller. */
+  senderMicroseconds: number
   /** NaN if the operations are not timed. */
   medianMicroseconds: number
   p99Microseconds: number
@@ -23,26 +23,22 @@ export interface Sample {
 
 export type Samples = Map<SystemName, Sample[]>
 
-async function sample(workload: Workload, system: System): Promise<Sample> {
+/** Runs the workload a number of times without a pause. */
+async function sample(workload: Workload, system: System, times = 1): Promise<Sample> {
   const cpuBefore = system.cpuMicroseconds()
   const startedAt = performance.now()
-  const { operations, latenciesMs = [] } = await workload.run(system, workload.sampleMs)
+  const works: Work[] = []
+  while (works.length < times) works.push(await workload.run(system, workload.sampleMs))
+  const elapsedMs = performance.now() - startedAt
+  const operations = works.reduce((sum, work) => sum + work.operations, 0)
+  const cpu = system.cpuMicroseconds().map((after, i) => (after - cpuBefore[i]) / operations)
+  const latenciesMs = works.flatMap((work) => work.latenciesMs ?? [])
   return {
-    perSecond: (operations / (performance.now() - startedAt)) * 1_000,
-    cpuMicroseconds: (system.cpuMicroseconds() - cpuBefore) / operations,
+    perSecond: (operations / elapsedMs) * 1_000,
+    cpuMicroseconds: cpu.reduce((sum, one) => sum + one),
+    senderMicroseconds: cpu[0],
     medianMicroseconds: quantile(latenciesMs, 0.5) * 1_000,
     p99Microseconds: quantile(latenciesMs, 0.99) * 1_000,
-  }
-}
-
-async function warmUp(workload: Workload, system: System): Promise<void> {
-  for (let count = 1, calm = 0; count <= WARM_UP_SAMPLES.max; count++) {
-    const [v8Before, allBefore] = [system.cpuMicroseconds(V8_THREADS), system.cpuMicroseconds()]
-    await workload.run(system, workload.sampleMs)
-    const share = (system.cpuMicroseconds(V8_THREADS) - v8Before) / (system.cpuMicroseconds() - allBefore)
-    calm = share < MAX_V8_SHARE ? calm + 1 : 0
-    // On a long path the network sets the pace, and two samples open the windows.
-    if (workload.path === undefined ? count >= WARM_UP_SAMPLES.min && calm >= 2 : count === 2) return
   }
 }
 
@@ -52,7 +48,7 @@ export async function measure(
   names: readonly SystemName[],
   rounds: number,
   start: 'warm' | 'cold',
-): Promise<Samples> {
+): Promise<{ first: Samples; samples: Samples }> {
   const ends: (() => unknown)[] = []
   try {
     const machines = workload.path
@@ -61,11 +57,16 @@ export async function measure(
     const systems = names.map((name) => new System(name, machines))
     ends.push(...systems.map((system) => () => system.stop()))
     await Promise.all(systems.map((system) => system.connect(workload.content)))
-    if (start === 'warm') for (const system of systems) await warmUp(workload, system)
+    const { isPaced, path, sampleMs } = workload
+    const first: Samples = new Map()
+    for (const system of start === 'warm' ? systems : []) {
+      if (isPaced) first.set(system.name, [await sample(workload, system, START_MS / sampleMs)])
+      await sample(workload, system, WARM_UP_SAMPLES[isPaced ? 'paced' : path ? 'longPath' : 'saturated'])
+    }
     const samples: Samples = new Map(names.map((name) => [name, []]))
     for (let round = 0; round < rounds; round++)
       for (const system of systems) samples.get(system.name)?.push(await sample(workload, system))
-    return samples
+    return { first, samples }
   } finally {
     for (const end of ends.reverse()) await end()
   }

@@ -39,9 +39,9 @@ export class System {
     await Promise.all(this.processes.map((one) => one.call('connect', this.addresses)))
   }
 
-  /** Of all processes so far, including the broker: of all threads, or of those with a name. */
-  cpuMicroseconds(threadName?: string): number {
-    return this.#children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid, threadName), 0)
+  /** Of each process so far, with the broker last. */
+  cpuMicroseconds(): number[] {
+    return this.#children.map(({ pid = 0 }) => cpuOf(pid))
   }
 
   async stop(): Promise<void> {
@@ -52,7 +52,7 @@ export class System {
     const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath, ...process.execArgv]
     const env = { ...process.env }
     if (isRelease(this.name))
-      env.FOLKMOOT_LIBRARY = pathToFileURL(`${releasedFolder('withLinks')}/lib/index.js`).href
+      env.FOLKMOOT_LIBRARY = pathToFileURL(`${env.BASELINE ?? releasedFolder('withHello')}/lib/index.js`).href
     const options = { execPath, execArgv, env, serialization: 'advanced' } as const
     const child = fork(new URL('./program.js', import.meta.url), options)
     killAtExit(child)

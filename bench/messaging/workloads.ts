@@ -19,6 +19,8 @@ export interface Workload {
   /** The network between two processes. Loopback by default. */
   path?: Path
   sampleMs: number
+  /** At a fixed rate V8 compiles for long, so the start is measured too, and the warm-up is longer. */
+  isPaced?: boolean
   run(system: System, durationMs: number): Promise<Work>
 }
 
@@ -27,8 +29,9 @@ const LARGE_BYTES = 1_000_000
 /** Both subscribers must receive a burst before the next starts, so that no broker drops a slow one. */
 const BURST_MESSAGES = 10_000
 const BURST_TIMEOUT_MS = 30_000
+const BROADCASTS_PER_SECOND = 2_000
 
-const PUBLISHERS = ['links', 'links+keys', 'release', 'release+keys', 'NATS', 'Redis', 'TCP', 'TLS'] as const
+const PUBLISHERS = ['links', 'links+keys', 'release', 'release+keys', 'NATS', 'Redis', 'Redis+TLS', 'TCP', 'TLS'] as const
 const ALL = [...PUBLISHERS, 'HTTP'] as const
 const PAIR = { systems: ALL, processes: 2, sampleMs: 500 }
 const LONE_MEMBER = { systems: ['links', 'release'], processes: 1, content: 0, sampleMs: 500 } as const
@@ -62,20 +65,50 @@ async function ping({ addresses: [address] }: System, durationMs: number): Promi
   }
 }
 
-export const WORKLOADS = {
-  service: {
-    title: 'Five processes call each other 5,000 times a second, with JSON and an async handler',
+function service(content: Content): Workload {
+  return {
+    title: `Five processes call each other 5,000 times a second, with JSON and an async handler that reads ${content}`,
     systems: ALL,
     processes: 5,
-    content: 'json',
+    content,
     sampleMs: 1_000,
+    isPaced: true,
     async run({ processes }, durationMs) {
       const all = await Promise.all(processes.map((one) => one.call('requestAtRate', 1_000, durationMs)))
       return timed(all.flat())
     },
-  },
+  }
+}
+
+function fanOut(content: Content): Workload {
+  return {
+    title: `2,000 single JSON messages a second to 16 subscribers that read ${content}`,
+    systems: ['links', 'links+keys', 'release', 'Redis', 'Redis+TLS', 'TCP'],
+    processes: 17,
+    content,
+    sampleMs: 1_000,
+    isPaced: true,
+    async run({ processes: [sender, ...subscribers] }, durationMs) {
+      const operations = (BROADCASTS_PER_SECOND * durationMs) / 1_000
+      const last = subscribers[subscribers.length - 1]
+      await last.call('takeDelays')
+      await Promise.all([
+        ...subscribers.map((one) => one.call('receive', operations, durationMs + BURST_TIMEOUT_MS)),
+        sender.call('publishAtRate', BROADCASTS_PER_SECOND, operations),
+      ])
+      return { operations, latenciesMs: await last.call('takeDelays') }
+    },
+  }
+}
+
+export const WORKLOADS = {
+  service: service('json()'),
+  'service-payload': service('payload'),
+  'fan-out': fanOut('json()'),
+  'fan-out-payload': fanOut('payload'),
   one: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
-  json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json', run: requests(64) },
+  json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json()', run: requests(64) },
+  'json-payload': { ...PAIR, title: '64 requests in flight, with JSON read from payload', content: 'payload', run: requests(64) },
   bytes: { ...PAIR, title: '64 requests in flight, with bytes', content: SMALL_BYTES, run: requests(64) },
   large: {
     ...PAIR,
@@ -89,7 +122,7 @@ export const WORKLOADS = {
     title: 'Published JSON, two subscribers',
     systems: PUBLISHERS,
     processes: 3,
-    content: 'json',
+    content: 'json()',
     run: publish,
   },
   'publish-bytes': {

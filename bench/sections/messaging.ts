@@ -13,7 +13,7 @@ import {
 import { formatCell, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { CLIENTS, isRelease, type SystemName } from '../messaging/clients/all.ts'
 import { canDelay } from '../messaging/long-path.ts'
-import { measure, type Sample, type Samples } from '../messaging/samples.ts'
+import { measure, type Sample, type Samples, START_MS } from '../messaging/samples.ts'
 import { WORKLOADS, type Workload, type WorkloadName } from '../messaging/workloads.ts'
 
 const HEADINGS: Readonly<Record<keyof Sample, string>> = {
@@ -21,6 +21,7 @@ const HEADINGS: Readonly<Record<keyof Sample, string>> = {
   medianMicroseconds: 'median, µs',
   p99Microseconds: '99%, µs',
   cpuMicroseconds: 'CPU, µs',
+  senderMicroseconds: 'first process, µs',
 }
 const PEERS: readonly SystemName[] = ['NATS', 'Redis', 'HTTP']
 
@@ -34,20 +35,30 @@ type Target = [
 ]
 
 const TARGETS: readonly Target[] = [
-  ['service', 'medianMicroseconds', 'links', PEERS, 0.6],
-  ['service', 'p99Microseconds', 'links', PEERS, 1],
-  ['service', 'cpuMicroseconds', 'links', PEERS, 0.8],
+  ...(['service', 'service-payload'] as const).flatMap((row): Target[] => [
+    [row, 'medianMicroseconds', 'links', ['Redis'], 0.6],
+    [row, 'p99Microseconds', 'links', ['Redis'], 0.9],
+    [row, 'cpuMicroseconds', 'links', ['Redis'], 0.8],
+    [row, 'medianMicroseconds', 'links+keys', ['Redis+TLS'], 0.8],
+    [row, 'p99Microseconds', 'links+keys', ['Redis+TLS'], 1],
+    [row, 'cpuMicroseconds', 'links+keys', ['Redis+TLS'], 0.95],
+  ]),
+  ...(['fan-out', 'fan-out-payload'] as const).flatMap((row): Target[] => [
+    [row, 'cpuMicroseconds', 'links', ['Redis'], 1],
+    [row, 'senderMicroseconds', 'links', ['Redis'], 1.5],
+  ]),
   ['one', 'medianMicroseconds', 'links', ['HTTP'], 0.8],
   ['one', 'cpuMicroseconds', 'links+keys', ['TLS'], 1.7],
   ['json', 'perSecond', 'links', PEERS, 1.5],
+  ['json-payload', 'perSecond', 'links', PEERS, 1.5],
   ['large', 'cpuMicroseconds', 'links', ['TCP'], 1.6],
   ['far', 'perSecond', 'links', ['TCP'], 0.9],
   ['slow', 'medianMicroseconds', 'links', ['release'], 1.1],
-  ['ping', 'cpuMicroseconds', 'links', ['release'], 0.8],
-  ['event', 'cpuMicroseconds', 'links', ['release'], 0.9],
+  ['ping', 'cpuMicroseconds', 'links', ['release'], 1.1],
+  ['event', 'cpuMicroseconds', 'links', ['release'], 1.1],
 ]
 
-function tableOf({ title }: Workload, samples: Samples): Table {
+function tableOf(title: string, samples: Samples): Table {
   const [first] = samples.values()
   const cpuOf = (own: readonly Sample[]) => valuesOf(own, 'cpuMicroseconds')
   const rows = [...samples].map(([system, own]) => ({
@@ -58,6 +69,7 @@ function tableOf({ title }: Workload, samples: Samples): Table {
       [HEADINGS.p99Microseconds]: spreadOf(valuesOf(own, 'p99Microseconds')),
     }),
     [HEADINGS.cpuMicroseconds]: spreadOf(cpuOf(own)),
+    [HEADINGS.senderMicroseconds]: spreadOf(valuesOf(own, 'senderMicroseconds')),
     'CPU ratio': ratios(cpuOf(own), cpuOf(first)),
   }))
   const note = 'CPU is the time of all processes, including the broker, for one operation.'
@@ -88,7 +100,7 @@ export function checkNames(flag: string, names: readonly string[] | undefined, k
 async function run({ size, tries, withRelease, rows, systems, log }: Context): Promise<Result> {
   checkNames('--rows', rows, WORKLOADS)
   checkNames('--systems', systems, CLIENTS)
-  const rounds = tries ?? (size === 'quick' ? 1 : 5)
+  const rounds = tries ?? (size === 'quick' ? 1 : 9)
   const isChosen = (name: SystemName) =>
     (systems?.includes(name) ?? (withRelease === true || !isRelease(name))) &&
     (!isBroker(name) || brokerVersion(name) !== undefined)
@@ -102,15 +114,16 @@ async function run({ size, tries, withRelease, rows, systems, log }: Context): P
       continue
     }
     log(`messaging: ${row}`)
-    const samples = await measure(workload, names, rounds, size === 'quick' ? 'cold' : 'warm')
-    tables.push(tableOf(workload, samples))
+    const { first, samples } = await measure(workload, names, rounds, size === 'quick' ? 'cold' : 'warm')
+    if (first.size > 0) tables.push(tableOf(`${workload.title}: the first ${START_MS / 1_000} s`, first))
+    tables.push(tableOf(workload.title, samples))
     aims.push(...TARGETS.filter(([one]) => one === row).map((target) => aimOf(target, samples)))
   }
   const version = (name: BrokerName) => brokerVersion(name) ?? '(not installed)'
   return {
     name: 'messaging',
     title: 'Requests and published messages',
-    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are unencrypted: nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is 0.4.0. Each system warms up until V8 has stopped compiling, for at most 20 samples. Then they take turns for ${rounds} rounds.`,
+    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is ${process.env.BASELINE ?? '0.5.0'}. Each system warms up for a fixed time: 30 s at a fixed rate, and otherwise about 3 s. Then they take turns for ${rounds} rounds.`,
     tables,
     plots: [],
     aims,

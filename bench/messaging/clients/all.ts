@@ -12,7 +12,8 @@ export const CLIENTS = {
   release: links('plain'),
   'release+keys': links('keys'),
   NATS: nats,
-  Redis: redis,
+  Redis: (setup) => redis(setup, 'TCP'),
+  'Redis+TLS': (setup) => redis(setup, 'TLS'),
   HTTP: http,
   TCP: bare('TCP'),
   TLS: bare('TLS'),
@@ -20,5 +21,5 @@ export const CLIENTS = {
 
 export type SystemName = keyof typeof CLIENTS
 
-/** Whether the system runs the build of 0.4.0. */
+/** Whether the system runs the previous release, or the built checkout that `BASELINE` names. */
 export const isRelease = (name: SystemName): boolean => name.startsWith('release')

@@ -46,12 +46,13 @@ export class Bytes implements Incoming {
   }
 
   json(): unknown {
-    const { payload } = this
-    const { buffer, byteOffset, length } = payload
-    return JSON.parse(
-      (Buffer.isBuffer(payload) ? payload : Buffer.from(buffer, byteOffset, length)).toString(),
-    )
+    return parseJson(this.payload)
   }
+}
+
+export function parseJson(bytes: Uint8Array): unknown {
+  const buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return JSON.parse(buffer.toString())
 }
 
 /** Passes a handler's result on, without a promise if the handler is synchronous. */

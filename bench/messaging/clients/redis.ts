@@ -1,5 +1,5 @@
 /** Redis with node-redis. It has no requests, so a header names the caller and the request. */
-import { Bytes, type Open, type Outgoing, PendingRequests, whenReady } from './client.ts'
+import { Bytes, type Client, type Outgoing, PendingRequests, type Setup, whenReady } from './client.ts'
 
 const HEADER_BYTES = 5
 
@@ -12,10 +12,13 @@ function frameOf(caller: number, id: number, payload: Outgoing): Buffer {
   return frame
 }
 
-export const redis: Open = async ({ index, ip, brokerPort, onRequest, onMessage }) => {
+export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Client> {
+  const { index, ip: host, brokerPort: port, onRequest, onMessage } = setup
+  // The benchmark's own server has a self-signed certificate.
+  const socket = protocol === 'TCP' ? { host, port } : ({ host, port, tls: true, rejectUnauthorized: false } as const)
   const { createClient } = await import('redis')
   // By default each command has its own timer.
-  const publisher = createClient({ socket: { host: ip, port: brokerPort }, commandOptions: { timeout: 0 } })
+  const publisher = createClient({ socket, commandOptions: { timeout: 0 } })
   const subscriber = publisher.duplicate()
   await Promise.all([publisher.connect(), subscriber.connect()])
   const subscribe = (channel: string, listener: (bytes: Buffer) => void) =>

@@ -1,13 +1,15 @@
 /** Servers of NATS and Redis on loopback. Debian's packages are `nats-server` and `redis-server`. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { killAtExit } from './child-process.ts'
 
 export const HOST = '127.0.0.1'
 
-export type BrokerName = 'NATS' | 'Redis'
+export type BrokerName = 'NATS' | 'Redis' | 'Redis+TLS'
 
 interface Broker {
   command: string
@@ -16,13 +18,26 @@ interface Broker {
   ready: string
 }
 
+const REDIS: Broker = {
+  command: 'redis-server',
+  args: (port) => ['--bind', HOST, '--port', port, '--save', '', '--dir', tmpdir()],
+  ready: 'Ready to accept connections',
+}
+
 const BROKERS: Readonly<Record<BrokerName, Broker>> = {
   NATS: { command: 'nats-server', args: (port) => ['-a', HOST, '-p', port], ready: 'Server is ready' },
-  Redis: {
-    command: 'redis-server',
-    args: (port) => ['--bind', HOST, '--port', port, '--save', '', '--dir', tmpdir()],
-    ready: 'Ready to accept connections',
-  },
+  Redis: REDIS,
+  'Redis+TLS': { ...REDIS, args: (port) => [...REDIS.args('0'), '--tls-port', port, ...certificateArgs()] },
+}
+
+/** Makes a self-signed certificate for Redis. */
+function certificateArgs(): string[] {
+  const directory = mkdtempSync(join(tmpdir(), 'folkmoot-redis-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  const [key, certificate] = [join(directory, 'key.pem'), join(directory, 'certificate.pem')]
+  const request = ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj', '/CN=localhost']
+  execFileSync('openssl', [...request, '-keyout', key, '-out', certificate], { stdio: 'ignore' })
+  return ['--tls-key-file', key, '--tls-cert-file', certificate, '--tls-auth-clients', 'no']
 }
 
 export function isBroker(name: string): name is BrokerName {
