@@ -3,6 +3,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
 import { CLIENTS, type SystemName } from './clients/all.ts'
 import { type Address, type Client, type Incoming, type Outgoing, parseJson } from './clients/client.ts'
+import { clockMs, TimelineRecorder } from './timeline.ts'
 
 /** An order of about 440 bytes of JSON, by the way that it is read, or a number of binary bytes. */
 export type Content = 'json()' | 'payload' | number
@@ -27,8 +28,7 @@ function orderOf(id: number, at = 1_790_000_000_000): string {
 
 const read = (incoming: Incoming): Order => Object(readsPayload ? parseJson(incoming.payload) : incoming.json())
 
-/** The same in all processes of a host. */
-const clockMicroseconds = (): number => Number(process.hrtime.bigint() / 1_000n)
+const clockMicroseconds = (): number => Math.round(clockMs() * 1_000)
 
 async function acceptOrder(request: Incoming): Promise<string> {
   const { id, items } = read(request)
@@ -43,6 +43,7 @@ let processes = 0
 /** Undefined for JSON. */
 let bytes: Buffer | undefined
 let readsPayload = false
+let recorder: TimelineRecorder | undefined
 let received = 0
 /** Of published messages, if they are timed. */
 let delaysMs: number[] | undefined
@@ -68,7 +69,9 @@ async function timeRequest(to: number, id: number, latencies: number[], lookup?:
   const isRight =
     payload === undefined ? read(response).id === id : response.payload.length === RESPONSE.length
   if (!isRight) throw new Error(`request ${id} has a wrong response`)
-  latencies.push(performance.now() - sentAt)
+  const latencyMs = performance.now() - sentAt
+  latencies.push(latencyMs)
+  recorder?.onRequest(to, sentAt, latencyMs)
 }
 
 /** Keeps `inFlight` requests to the second process in flight, and returns their latencies. */
@@ -117,6 +120,12 @@ const functions = {
 
   request,
   requestAtRate,
+
+  /** The first call starts the recording. */
+  timeline() {
+    recorder ??= new TimelineRecorder()
+    return recorder.timeline
+  },
 
   async publish(count: number): Promise<void> {
     for (let id = 0; id < count; id++) {

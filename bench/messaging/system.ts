@@ -39,9 +39,13 @@ export class System {
     await Promise.all(this.processes.map((one) => one.call('connect', this.addresses)))
   }
 
+  get pids(): number[] {
+    return this.#children.map(({ pid = 0 }) => pid)
+  }
+
   /** Of each process so far, with the broker last. */
   cpuMicroseconds(): number[] {
-    return this.#children.map(({ pid = 0 }) => cpuOf(pid))
+    return this.pids.map((pid) => cpuOf(pid))
   }
 
   async stop(): Promise<void> {

@@ -8,11 +8,12 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 const THOUSAND = 1_000
 const KIB = 1_024
 
-/** The processor time of all running threads, in microseconds. */
-export function cpuOf(pid: number): number {
+/** The processor time of all running threads, or of those with a name, in microseconds. */
+export function cpuOf(pid: number, threadName?: string): number {
   let nanoseconds = 0
   for (const task of readdirSync(`/proc/${pid}/task`)) {
     try {
+      if (threadName && readFileSync(`/proc/${pid}/task/${task}/comm`, 'utf8').trim() !== threadName) continue
       nanoseconds += Number(readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')[0])
     } catch {
       // The thread has ended meanwhile.
