@@ -58,9 +58,9 @@ export function assertOptions(call: string, options: unknown): asserts options i
  */
 export function assertKnownOptions(call: string, options: unknown, known: readonly string[]): void {
   assertOptions(call, options)
-  const unknown = Object.keys(options).find((name) => !known.includes(name))
-  if (unknown === undefined) return
-  throw new InvalidArgument(`${call}: there is no option ${unknown}, only ${known.join(', ')}`)
+  for (const name in options)
+    if (!known.includes(name) && Object.hasOwn(options, name))
+      throw new InvalidArgument(`${call}: there is no option ${name}, only ${known.join(', ')}`)
 }
 
 /**

@@ -9,16 +9,18 @@ import { Histogram, quantile } from './histogram.ts'
 import type { BareMetricName, MetricName } from './metric-names.ts'
 
 export class Counters<Name extends string = MetricName> {
-  readonly #counts = new Map<Name, number>()
+  readonly #counts = new Map<Name, { count: number }>()
   readonly #samples = new Map<Name, Histogram>()
   readonly #gauges = new Map<Name, number>()
 
   add(name: Name, amount = 1): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + amount)
+    const counter = this.#counts.get(name)
+    if (counter === undefined) this.#counts.set(name, { count: amount })
+    else counter.count += amount
   }
 
   get(name: Name): number {
-    return this.#counts.get(name) ?? 0
+    return this.#counts.get(name)?.count ?? 0
   }
 
   /** Sets a gauge that changes only on certain events. Other gauges are passed to `report`. */
@@ -40,7 +42,7 @@ export class Counters<Name extends string = MetricName> {
   }
 
   snapshot(): Record<string, number> {
-    return Object.fromEntries(this.#counts)
+    return Object.fromEntries(Array.from(this.#counts, ([name, { count }]) => [name, count]))
   }
 
   /** All metrics, plus the given gauges. */

@@ -10,7 +10,7 @@ export class Fifo<Item> {
 
   /** The oldest item; undefined if the queue is empty. */
   get first(): Item | undefined {
-    return this.#items[this.#start]
+    return this.#items.length === 0 ? undefined : this.#items[this.#start]
   }
 
   /** The item at a position below `length`, counted from the oldest. */
@@ -24,8 +24,9 @@ export class Fifo<Item> {
 
   /** Takes the oldest item. */
   shift(): Item | undefined {
+    // Most queues hold one item at a time, and keep their array this way.
+    if (this.#items.length <= 1) return this.#items.pop()
     const item = this.#items[this.#start]
-    if (this.length === 0) return undefined
     this.#start += 1
     if (this.#start * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#start)

@@ -9,6 +9,7 @@ import {
   encodePartHeader,
   FRAME,
   FRAME_COST_BYTES,
+  MAX_IDLE_LANES,
   MAX_PART_BYTES,
   MAX_PEER_TOPICS,
   OVERHEAD_BYTES,
@@ -131,7 +132,7 @@ export class Outbox {
   hasCancelled = false
   readonly #memory: MemoryBudget
   readonly #account: Account
-  /** The lanes that have frames or are throttled. */
+  /** The lanes that have frames or are throttled, and a few idle ones. */
   readonly #lanes = new Map<string, Lane>()
   /** The lanes that may be able to send, in the order of their turns. */
   readonly #turns = new Fifo<Lane>()
@@ -217,7 +218,7 @@ export class Outbox {
         this.#schedule(lane)
       }
       if (batch.cost > cost) this.#idleTicks = 0
-      this.#forgetIfEmpty(lane)
+      if (this.#lanes.size > MAX_IDLE_LANES) this.#forgetIfEmpty(lane)
       this.#releasePublisher(lane)
     }
     if (this.#isAboveHighWater && this.#unthrottledBytes <= HIGH_WATER_BYTES) this.#releasePublishers()
@@ -313,6 +314,8 @@ export class Outbox {
     this.hasCancelled = false
     this.#idleTicks = this.#unthrottledBytes > 0 ? this.#idleTicks + 1 : 0
     for (const lane of this.#throttled) lane.idleTicks += 1
+    // Topics that are no longer used make room.
+    if (this.#lanes.size === MAX_IDLE_LANES) for (const lane of this.#lanes.values()) this.#forgetIfEmpty(lane)
     this.#releasePublishers()
   }
 

@@ -95,6 +95,12 @@ export const OVERHEAD_BYTES = { frame: 320, request: 1_024, lane: 320, call: 640
 /** The cost of the frames that the peer's main thread has not read, per link and direction. */
 export const WINDOW_BYTES = MiB
 
+/**
+ * So many topics of a peer keep their lanes while they are idle. Deleting one for each request makes V8
+ * rebuild the map in the old generation, where each outgrown table keeps its young values alive.
+ */
+export const MAX_IDLE_LANES = 16
+
 /** Slow timeouts count ticks, so that they do not expire while this process is blocked itself. */
 export const TICK_INTERVAL_MS = 500
 /** A queue that has not moved for this many ticks, 1 to 1.5 s, is stalled. */

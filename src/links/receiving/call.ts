@@ -4,7 +4,7 @@ import { Fifo } from '../../util/fifo.ts'
 import { IdMap } from '../../util/id-map.ts'
 import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
-import { FRAME, FRAME_COST_BYTES, type Frame, OVERHEAD_BYTES } from '../frames/protocol.ts'
+import { FRAME, FRAME_COST_BYTES, type Frame, MAX_IDLE_LANES, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Message, MessageHandler, MessageHeaders } from '../types.ts'
 import type { Shedding } from './shedding.ts'
 import { Cost } from './turn-budget.ts'
@@ -47,11 +47,14 @@ export class Lane extends Load {
     this.topic = topic
   }
 
+  get isIdle(): boolean {
+    return this.runningHandlers + this.backlog.length === 0
+  }
+
   closeIfIdle(): void {
     const { lanes } = this.origin
     // A handler that closes a subscription may have caused the lane to be replaced.
-    if (this.runningHandlers + this.backlog.length === 0 && lanes.get(this.topic) === this)
-      lanes.delete(this.topic)
+    if (lanes.size > MAX_IDLE_LANES && this.isIdle && lanes.get(this.topic) === this) lanes.delete(this.topic)
   }
 }
 
@@ -92,7 +95,7 @@ export class HandlerLoad extends Load {
 export class Origin extends Load {
   readonly name: string
   readonly id: number
-  /** The topics that have running handlers or a backlog. */
+  /** The topics that have running handlers or a backlog, and a few idle ones. */
   readonly lanes = new Map<string, Lane>()
   /** The lanes whose backlog may be able to move, in the order of their turns. */
   readonly ready = new Fifo<Lane>()
@@ -120,6 +123,12 @@ export class Origin extends Load {
 
   get isSaturated(): boolean {
     return this.runningHandlers >= MAX_RUNNING_HANDLERS
+  }
+
+  /** Forgets the idle lanes if the sender is gone, or to make room for other topics. */
+  tick(): void {
+    if (this.links.size > 0 && this.lanes.size !== MAX_IDLE_LANES) return
+    for (const lane of this.lanes.values()) if (lane.isIdle) this.lanes.delete(lane.topic)
   }
 }
 

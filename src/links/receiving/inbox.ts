@@ -334,7 +334,7 @@ export class Inbox {
     this.#schedule(lane)
     // A saturated sender gets no turn, in which its forgotten lanes would leave the queue.
     const { ready, lanes } = lane.origin
-    if (ready.length > 2 * lanes.size) ready.keep((one) => one.runningHandlers + one.backlog.length > 0)
+    if (ready.length > 2 * lanes.size) ready.keep((one) => !one.isIdle || lanes.get(one.topic) === one)
   }
 
   #planExpiry(at: number, now: number): void {

@@ -164,8 +164,10 @@ export class Receiver implements InboundEvents {
     for (const link of this.links) link.tick()
     this.inbox.tick()
     this.#doubts.tick()
-    for (const [key, origin] of this.#origins)
+    for (const [key, origin] of this.#origins) {
+      origin.tick()
       if (origin.lanes.size + origin.links.size === 0 && !this.#doubts.has(origin)) this.#origins.delete(key)
+}
   }
 
   close(): void {

@@ -71,6 +71,7 @@ export class Throttles {
   }
 
   fill(batch: Batch): void {
+    if (this.#changed.size === 0) return
     for (const throttle of this.#changed) {
       if (batch.isFull) return
       const { topic, calls, grant, isAnnounced } = throttle
