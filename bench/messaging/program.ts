@@ -26,7 +26,8 @@ function orderOf(id: number, at = 1_790_000_000_000): string {
   return JSON.stringify({ id, user: 'ada@example.org', at, express: id % 2 === 0, items })
 }
 
-const read = (incoming: Incoming): Order => Object(readsPayload ? parseJson(incoming.payload) : incoming.json())
+const read = (incoming: Incoming): Order =>
+  Object(readsPayload ? parseJson(incoming.payload) : incoming.json())
 
 const clockMicroseconds = (): number => Math.round(clockMs() * 1_000)
 

@@ -31,7 +31,17 @@ const BURST_MESSAGES = 10_000
 const BURST_TIMEOUT_MS = 30_000
 const BROADCASTS_PER_SECOND = 2_000
 
-const PUBLISHERS = ['links', 'links+keys', 'release', 'release+keys', 'NATS', 'Redis', 'Redis+TLS', 'TCP', 'TLS'] as const
+const PUBLISHERS = [
+  'links',
+  'links+keys',
+  'release',
+  'release+keys',
+  'NATS',
+  'Redis',
+  'Redis+TLS',
+  'TCP',
+  'TLS',
+] as const
 const ALL = [...PUBLISHERS, 'HTTP'] as const
 const PAIR = { systems: ALL, processes: 2, sampleMs: 500 }
 const LONE_MEMBER = { systems: ['links', 'release'], processes: 1, content: 0, sampleMs: 500 } as const
@@ -108,7 +118,12 @@ export const WORKLOADS = {
   'fan-out-payload': fanOut('payload'),
   one: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
   json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json()', run: requests(64) },
-  'json-payload': { ...PAIR, title: '64 requests in flight, with JSON read from payload', content: 'payload', run: requests(64) },
+  'json-payload': {
+    ...PAIR,
+    title: '64 requests in flight, with JSON read from payload',
+    content: 'payload',
+    run: requests(64),
+  },
   bytes: { ...PAIR, title: '64 requests in flight, with bytes', content: SMALL_BYTES, run: requests(64) },
   large: {
     ...PAIR,

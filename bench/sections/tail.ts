@@ -28,12 +28,15 @@ function rowOf(phase: Phase, timelines: readonly Timeline[]): Record<string, Cel
   const requests = timelines.flatMap((one, caller) =>
     one.requests.filter(inPhase).map((request) => ({
       ms: lengthOf(request),
-      hasMetPause: [caller, request.receiver].some((i) => collections[i].some((span) => overlaps(span, request))),
+      hasMetPause: [caller, request.receiver].some((i) =>
+        collections[i].some((span) => overlaps(span, request)),
+      ),
     })),
   )
   const latenciesMs = requests.map(({ ms }) => ms)
   const slowMs = quantile(latenciesMs, 0.99)
-  const percentPaused = (some: typeof requests) => (100 * some.filter((one) => one.hasMetPause).length) / some.length
+  const percentPaused = (some: typeof requests) =>
+    (100 * some.filter((one) => one.hasMetPause).length) / some.length
   return {
     'median, ms': quantile(latenciesMs, 0.5),
     '99%, ms': slowMs,
@@ -47,7 +50,10 @@ function rowOf(phase: Phase, timelines: readonly Timeline[]): Record<string, Cel
 }
 
 async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string, Cell>[]> {
-  const system = new System(name, Array.from({ length: WORKLOAD.processes }, () => LOOPBACK))
+  const system = new System(
+    name,
+    Array.from({ length: WORKLOAD.processes }, () => LOOPBACK),
+  )
   const timelines = () => Promise.all(system.processes.map((one) => one.call('timeline')))
   const v8Ms = () => system.pids.reduce((sum, pid) => sum + cpuOf(pid, V8_THREADS), 0) / 1_000
   try {
@@ -60,7 +66,10 @@ async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string,
       phases.push({ from, to: clockMs(), v8Ms: v8Ms() - before })
     }
     const recorded = await timelines()
-    return phases.map((phase, i) => ({ system: `${name}, from ${(i * phaseMs) / 1_000} s`, ...rowOf(phase, recorded) }))
+    return phases.map((phase, i) => ({
+      system: `${name}, from ${(i * phaseMs) / 1_000} s`,
+      ...rowOf(phase, recorded),
+    }))
   } finally {
     await system.stop()
   }
@@ -70,10 +79,19 @@ async function run({ size, systems = ['links', 'Redis'] }: Context): Promise<Res
   checkNames('--systems', systems, CLIENTS)
   const rows: Record<string, Cell>[] = []
   for (const name of WORKLOAD.systems)
-    if (systems.includes(name)) rows.push(...(await rowsOf(name, size === 'quick' ? WORKLOAD.sampleMs : START_MS)))
-  const note = 'A request is in a collection if the main thread of its caller or receiver has paused for one meanwhile.'
+    if (systems.includes(name))
+      rows.push(...(await rowsOf(name, size === 'quick' ? WORKLOAD.sampleMs : START_MS)))
+  const note =
+    'A request is in a collection if the main thread of its caller or receiver has paused for one meanwhile.'
   const title = 'The slowest requests'
-  return { name: 'tail', title, method: `${WORKLOAD.title}.`, tables: [{ title, rows, note }], plots: [], aims: [] }
+  return {
+    name: 'tail',
+    title,
+    method: `${WORKLOAD.title}.`,
+    tables: [{ title, rows, note }],
+    plots: [],
+    aims: [],
+  }
 }
 
 export const tail: Section = { name: 'tail', run }

@@ -15,7 +15,8 @@ function frameOf(caller: number, id: number, payload: Outgoing): Buffer {
 export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Client> {
   const { index, ip: host, brokerPort: port, onRequest, onMessage } = setup
   // The benchmark's own server has a self-signed certificate.
-  const socket = protocol === 'TCP' ? { host, port } : ({ host, port, tls: true, rejectUnauthorized: false } as const)
+  const socket =
+    protocol === 'TCP' ? { host, port } : ({ host, port, tls: true, rejectUnauthorized: false } as const)
   const { createClient } = await import('redis')
   // By default each command has its own timer.
   const publisher = createClient({ socket, commandOptions: { timeout: 0 } })

@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
+import { devNull, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { killAtExit } from './child-process.ts'
 
@@ -35,7 +35,17 @@ function certificateArgs(): string[] {
   const directory = mkdtempSync(join(tmpdir(), 'folkmoot-redis-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   const [key, certificate] = [join(directory, 'key.pem'), join(directory, 'certificate.pem')]
-  const request = ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj', '/CN=localhost']
+  const request = [
+    'req',
+    '-config',
+    devNull,
+    '-x509',
+    '-newkey',
+    'ed25519',
+    '-nodes',
+    '-subj',
+    '/CN=localhost',
+  ]
   execFileSync('openssl', [...request, '-keyout', key, '-out', certificate], { stdio: 'ignore' })
   return ['--tls-key-file', key, '--tls-cert-file', certificate, '--tls-auth-clients', 'no']
 }
