@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, createServer, Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Cluster, RequestFailed } from 'folkmoot'
@@ -13,7 +13,7 @@ import { addressOf, folderOf } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
 import { inNamespace, NetworkNamespace, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { freeAddress } from '../share/local-members.ts'
-import { ENCRYPTIONS, PATIENT, remoteMember } from './members.ts'
+import { ENCRYPTIONS, localPair, PATIENT, remoteMember } from './members.ts'
 
 const KEYS = ENCRYPTIONS['with keys']
 
@@ -138,4 +138,13 @@ test('keeps a link where it is if another program has the fixed port', async (t)
 test('rejects an invalid directPort', async () => {
   for (const directPort of [-1, 65_536, 0.5, true, '80'] as never[])
     await assert.rejects(Cluster.create({ bind: '127.0.0.1:0', directPort }), /directPort/)
+})
+
+test('reads an accepted connection without a buffer for each chunk', async (t) => {
+  const [one, two] = await localPair(t)
+  two.subscribe('echo', ({ payload }) => payload)
+  assert.equal(await echoUntil(one, 'two', () => outboundPaths(one)[0] === 'direct'), undefined)
+  const { mock } = t.mock.method(Socket.prototype, 'push')
+  assert.equal((await one.request('two', 'echo', 'a needle', PATIENT)).text(), 'a needle')
+  assert.ok(!mock.calls.some((call) => String(call.arguments[0]).includes('a needle')))
 })

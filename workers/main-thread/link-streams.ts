@@ -1,5 +1,5 @@
 /** The sockets of the links that the main thread dials or accepts, or the streams of a custom transport. */
-import { isIP } from 'node:net'
+import { isIP, type OnReadOpts } from 'node:net'
 import type { LinkStreams } from '../../src/links/context.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
@@ -11,7 +11,7 @@ import { loadTransport } from '../network/custom-transport.ts'
 import { TcpConnections } from '../network/tcp-connections.ts'
 import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
-import { listenDirectly } from './direct-listener.ts'
+import { listenDirectly, readInto } from './direct-listener.ts'
 import { free } from './free.ts'
 
 /** Below about 30 reads a second, a second socket would save too little. */
@@ -34,24 +34,29 @@ export async function linkStreams(
   })
   connections.zones.bind(settings.bindIp)
   const options = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
-  // Links keep nothing of a chunk, so dialled sockets share one buffer. Accepted ones cannot.
+  // Links keep nothing of a chunk, so their sockets share one buffer.
   const readBuffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
+  const onreadOf = (stream: number): OnReadOpts => ({
+    buffer: readBuffer,
+    callback: (length) => {
+      events.data(stream, readBuffer.subarray(0, length))
+      return true
+    },
+  })
   let lastAccepted = 0
   return {
     listen: () =>
       listenDirectly(settings, (socket) => {
-        connections.adopt(++lastAccepted, socket)
-        events.accepted(lastAccepted, socket.remoteAddress ?? '', socket.remotePort ?? 0)
+        const stream = ++lastAccepted
+        const { remoteAddress = '', remotePort = 0 } = socket
+        connections.adopt(stream, readInto(socket, onreadOf(stream)))
+        events.accepted(stream, remoteAddress, remotePort)
       }),
     dial: (stream, ip, port) => {
       const localAddress = sourceAddress(settings, ip)
-      const callback = (length: number) => {
-        events.data(stream, readBuffer.subarray(0, length))
-        return true
-      }
       connections.dial(stream, ip, port, {
         ...options,
-        onread: { buffer: readBuffer, callback },
+        onread: onreadOf(stream),
         ...(localAddress !== undefined && { localAddress }),
       })
     },
