@@ -1,9 +1,10 @@
 /**
- * The bytes of heap and buffers that a packet or an event leaves as garbage once its code is
+ * The bytes of heap and buffers that a packet, an event or a request leaves as garbage once its code is
  * optimized, printed as JSON. `counts.ts` runs this program with flags that make most numbers equal
  * in every run. None changes by more than a tenth.
  */
 
+import { Cluster } from 'folkmoot'
 import { Detector } from '../src/detector/detector.ts'
 import { Gossip } from '../src/gossip/gossip.ts'
 import type { Mailbox } from '../src/mail/actor.ts'
@@ -25,6 +26,8 @@ const WARM = 20_000
  */
 const TIMES = 1_000
 const MANY_TIMES = 40_000
+const REQUESTS = 4_000
+const HOUR_MS = 3_600_000
 const EVENTS = 10
 /** From here on all Lamport times are encoded in the same number of bytes. */
 const FIRST_TIME = 100_000
@@ -38,6 +41,10 @@ function allocated(run: (i: number) => void, times = TIMES): number {
   globalThis.gc?.()
   const before = process.memoryUsage()
   for (let i = WARM; i < WARM + times; i++) run(i)
+  return bytesSince(before, times)
+}
+
+function bytesSince(before: NodeJS.MemoryUsage, times: number): number {
   const after = process.memoryUsage()
   const bytes = after.heapUsed - before.heapUsed + (after.arrayBuffers - before.arrayBuffers)
   return Math.round(bytes / times)
@@ -132,4 +139,24 @@ function actors(): Record<string, number> {
   }
 }
 
-console.log(JSON.stringify({ ...codec(), ...actors() }))
+/** Both ends of a direct link, with their sockets. */
+async function requests(): Promise<Record<string, number>> {
+  const start = (nodeName: string) =>
+    Cluster.create({ nodeName, bind: '127.0.0.1:0', threads: 'none', probeInterval: HOUR_MS })
+  const [caller, responder] = await Promise.all(['caller', 'responder'].map(start))
+  responder.subscribe('echo', async (message) => message.text())
+  await caller.join([`127.0.0.1:${responder.localMember().port}`])
+  const [text, options] = ['x'.repeat(100), { timeout: HOUR_MS }]
+  const send = async (count: number) => {
+    for (let i = 0; i < count; i++) await caller.request('responder', 'echo', text, options)
+  }
+  await send(2 * WARM)
+  globalThis.gc?.()
+  const before = process.memoryUsage()
+  await send(REQUESTS)
+  const bytes = bytesSince(before, REQUESTS)
+  await Promise.all([caller.shutdown(), responder.shutdown()])
+  return { 'allocated: a request and its response': bytes }
+}
+
+console.log(JSON.stringify({ ...codec(), ...actors(), ...(await requests()) }))

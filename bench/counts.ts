@@ -1,6 +1,6 @@
 /**
  * Counts that are the same on every machine: the length of messages, the memory of a member in the
- * tables of this package, and the garbage of a packet or an event. A test compares them with
+ * tables of this package, and the garbage of a packet, an event or a request. A test compares them with
  * `counts.json`, which `node dist/bench/counts.js` writes anew.
  */
 

@@ -155,6 +155,7 @@ export class Ending {
   /** Polling keeps these rare waits out of the path of each message. */
   async #until(isMet: () => boolean, timeout = NEVER): Promise<void> {
     const { environment } = this.#context
+    this.#sender.pacer.stop()
     const deadline = environment.now() + timeout
     while (!this.#isClosed && !isMet() && environment.now() < deadline)
       await new Promise<void>((resolve) => environment.timer(POLL_INTERVAL_MS, resolve))

@@ -18,6 +18,7 @@ import {
   type Frame,
   WINDOW_BYTES,
 } from '../frames/protocol.ts'
+import type { Writer } from '../write-schedule.ts'
 import { DirectConnection } from './direct-connection.ts'
 import type { Role } from './noise.ts'
 import { Batch, Outgoing } from './outbox.ts'
@@ -29,8 +30,14 @@ import type { Wire } from './wire.ts'
 const BATCH_BYTES = 256 * 1024
 /** The control frames that a peer may leave unread while the process has reached its limit. */
 const MAX_CONTROL_BYTES_WHEN_SHORT = 8 * 2 ** 20
+/** With more requests in flight, the rest of the turn is likely to add frames to a write. */
+const MAX_LONE_REQUESTS = 4
+/** After a few writes in a tick, which measure the round trip, a direct link confirms requests and responses in bulk. */
+const PROMPT_CREDITS_PER_TICK = 4
+const BULK_CREDIT_BYTES = 16 * 1024
 
-export abstract class Link implements FrameSink {
+export abstract class Link implements FrameSink, Writer {
+  willFlush = false
   isClosed = false
   sentBytes = 0
   receivedBytes = 0
@@ -56,7 +63,7 @@ export abstract class Link implements FrameSink {
   #dataThrough = 0
   #syncedThrough = 0
   #isCreditDue = false
-  #willFlush = false
+  #promptCredits = PROMPT_CREDITS_PER_TICK
 
   constructor(context: LinkContext) {
     this.context = context
@@ -166,6 +173,7 @@ export abstract class Link implements FrameSink {
 
   tick(): void {
     this.silentTicks += 1
+    this.#promptCredits = PROMPT_CREDITS_PER_TICK
     this.#reader.tick()
     this.#direct?.tick()
   }
@@ -189,6 +197,7 @@ export abstract class Link implements FrameSink {
       this.onAuthenticated()
       if (this.isClosed) return
     }
+    if (frame.type === FRAME.message) this.#promptCredits ||= 1
     if (frame.type === FRAME.sync) return this.sendCredit()
     if (frame.type === FRAME.moved) return this.#onMoved()
     if (frame.type !== FRAME.credit) return this.handle(frame)
@@ -251,13 +260,16 @@ export abstract class Link implements FrameSink {
 
   /** All frames of one turn go into one write. */
   flushSoon(): void {
-    if (this.#willFlush) return
-    this.#willFlush = true
-    this.context.environment.defer(this.#flushNow)
+    this.context.writes.afterTurn(this)
+  }
+
+  /** A request or a response was queued. Only a direct link is busy enough for the wait to matter. */
+  protected flushCall(inFlight: number): void {
+    if (inFlight <= MAX_LONE_REQUESTS && this.#direct !== undefined) this.context.writes.afterTask(this)
+    else this.flushSoon()
   }
 
   flush(): void {
-    this.#willFlush = false
     if (this.#isStarted && this.#session?.isEstablished !== false && !this.#direct?.isLingering) {
       while (!this.isClosed && this.#writeBatch());
     }
@@ -278,8 +290,6 @@ export abstract class Link implements FrameSink {
     this.onClosed(reason)
   }
 
-  readonly #flushNow = (): void => this.flush()
-
   /** Returns whether another batch may follow. */
   #writeBatch(): boolean {
     const batch = new Batch(Math.min(BATCH_BYTES, this.window.room), this.supports('headers'))
@@ -293,7 +303,9 @@ export abstract class Link implements FrameSink {
     if (!batch.isFull) this.fill(batch)
     this.window.onSent(batch.cost)
     if (batch.cost > controlCost) this.#dataThrough = this.window.sent
-    if (this.#reader.cost > 0 && (batch.cost > 0 || this.#isCreditDue)) {
+    const isWorthCredit = this.#promptCredits > 0 || this.#reader.cost >= BULK_CREDIT_BYTES
+    if (this.#reader.cost > 0 && ((batch.cost > 0 && isWorthCredit) || this.#isCreditDue)) {
+      if (this.#direct !== undefined && this.#promptCredits > 0) this.#promptCredits -= 1
       batch.add(encodeControl(FRAME.credit, this.#reader.cost), 0)
       this.#reader.cost = 0
     }

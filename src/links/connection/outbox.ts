@@ -315,7 +315,8 @@ export class Outbox {
     this.#idleTicks = this.#unthrottledBytes > 0 ? this.#idleTicks + 1 : 0
     for (const lane of this.#throttled) lane.idleTicks += 1
     // Topics that are no longer used make room.
-    if (this.#lanes.size === MAX_IDLE_LANES) for (const lane of this.#lanes.values()) this.#forgetIfEmpty(lane)
+    if (this.#lanes.size === MAX_IDLE_LANES)
+      for (const lane of this.#lanes.values()) this.#forgetIfEmpty(lane)
     this.#releasePublishers()
   }
 

@@ -56,6 +56,12 @@ export class Session {
   write(pieces: readonly Uint8Array[]): void {
     const cipher = this.#ciphers?.sending
     if (cipher === undefined) throw new Error('the handshake is not complete')
+    if (pieces.length > 1 || pieces[0].length > MAX_PLAINTEXT_BYTES) return this.#writeJoined(cipher, pieces)
+    const [sealed, tag] = cipher.seal(pieces[0])
+    this.#write([lengthPrefix(sealed.length + TAG_BYTES), sealed, tag])
+  }
+
+  #writeJoined(cipher: Cipher, pieces: readonly Uint8Array[]): void {
     const plain = takeBuffer()
     const records: Uint8Array[] = []
     let filled = 0
@@ -121,7 +127,10 @@ export class Session {
 }
 
 function lengthPrefix(length: number): Uint8Array {
-  return Uint8Array.of(length >> 8, length)
+  const prefix = new Uint8Array(2)
+  prefix[0] = length >> 8
+  prefix[1] = length
+  return prefix
 }
 
 /** One end has a name from its options, and the other from the wire, where it has been UTF-8. */

@@ -42,7 +42,7 @@ export class DeadlineReader {
   #least = NONE
   #lastLeast = NONE
 
-  read({ number, payload }: Frame, now: number): void {
+  read({ number, payload }: Pick<Frame, 'number' | 'payload'>, now: number): void {
     this.deadline = NONE
     if (number === 0 || payload.length < CLOCK_BYTES) return
     const difference =

@@ -2,11 +2,13 @@
 
 import { MAX_HEADERS_BYTES } from '../../mail/sendable.ts'
 import type { MemoryBudget } from '../memory-budget.ts'
+import { PayloadReads } from './payload-reads.ts'
 import {
   EMPTY,
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
+  frameOf,
   HEADER_BYTES,
   MAX_PART_BYTES,
   MAX_PAYLOAD_BYTES,
@@ -16,10 +18,14 @@ import {
 const MAX_STALLED_TICKS = 60
 /** Above this, a buffer costs little beside the copy, and a wrong guess that it is text costs more. */
 const MAX_TEXT_BYTES = 4_096
+/** Up to here, a loop copies faster than a view is made. */
+const MAX_LOOP_BYTES = 128
 const UTF8 = new TextDecoder()
 
 export interface FrameSink {
-  /** The payload has a buffer of its own, which the application may change or transfer. */
+  /** Whether the messages of a topic are read at once, and need no buffer of their own. */
+  borrows?(topic: string): boolean
+  /** Unless it is borrowed, the payload has a buffer of its own, which the application may change or transfer. */
   onFrame(frame: Frame): void
   /** Whether there is memory for a large payload. If not, its parts are skipped. */
   hasRoomFor(bytes: number): boolean
@@ -32,7 +38,7 @@ export interface FrameSink {
 /** A frame whose payload is incomplete. */
 interface Assembly {
   /** Its payload is empty while it is skipped. */
-  frame: Frame
+  readonly frame: Frame
   readonly length: number
   filled: number
 }
@@ -42,6 +48,7 @@ export class FrameReader {
   cost = 0
   readonly #sink: FrameSink
   readonly #memory: MemoryBudget
+  readonly #reads = new PayloadReads()
   /** The start of a header that continues in the next chunk. */
   #carry: Uint8Array | undefined
   /** Where the next `#missing` bytes of the stream belong. */
@@ -75,7 +82,7 @@ export class FrameReader {
     const large = this.#large
     if (large === undefined || ++this.#stalledTicks < MAX_STALLED_TICKS) return
     this.#memory.held.bytes -= large.frame.payload.length
-    large.frame = { ...large.frame, payload: EMPTY }
+    large.frame.payload = EMPTY
   }
 
   stop(): void {
@@ -96,41 +103,53 @@ export class FrameReader {
     const number = uint32At(bytes, at + 5)
     const isHeaders = type === FRAME.headers
     const topic = isHeaders ? '' : this.#topicAt(bytes, at + HEADER_BYTES, start)
-    const subject = this.#subject
+    const frame = frameOf(type, number, topic, this.#headers, this.#subject)
     this.#subject = isHeaders ? bytes.toString(undefined, at + HEADER_BYTES, start) || undefined : undefined
     this.#frameCost = type === FRAME.credit ? 0 : FRAME_COST_BYTES + (length > MAX_PART_BYTES ? 0 : length)
-    const headers = this.#headers
     this.#headers = undefined
     if (type === FRAME.part) this.#beginPart(length)
     else if (isHeaders && length > MAX_HEADERS_BYTES) this.#sink.onViolation('headers are too large')
-    else if (length > MAX_PART_BYTES)
-      this.#beginLarge({ type, number, topic, payload: EMPTY, headers, subject }, length)
+    else if (length > MAX_PART_BYTES) this.#beginLarge(frame, length)
     else if (start + length > bytes.length) {
-      this.#current = {
-        frame: { type, number, topic, payload: new Uint8Array(length), headers, subject },
-        length,
-        filled: 0,
-      }
+      frame.payload = new Uint8Array(length)
+      this.#current = { frame, length, filled: 0 }
       this.#missing = length
     } else {
       this.cost += this.#frameCost
       if (isHeaders) this.#headers = bytes.toString(undefined, start, start + length)
-      else this.#sink.onFrame(wholeFrame(type, number, topic, headers, subject, bytes, start, length))
+      else this.#sink.onFrame(this.#withPayload(frame, bytes, start, length))
       return start + length
     }
     if (this.#missing === 0) this.cost += this.#frameCost
     return start
   }
 
+  #withPayload(frame: Frame, bytes: Buffer, start: number, length: number): Frame {
+    const { type } = frame
+    const isForApplication = type === FRAME.request || type === FRAME.response || type === FRAME.message
+    if (type === FRAME.message && this.#sink.borrows?.(frame.topic)) {
+      frame.payload = bytes.subarray(start, start + length)
+      frame.isBorrowed = true
+      return frame
+    }
+    if (isForApplication && mayBeText(bytes, start, length) && this.#reads.takesText())
+      frame.text = textOf(bytes, start, length)
+    if (frame.text !== undefined) {
+      frame.textBytes = length
+      frame.reads = this.#reads
+    } else if (length > 0 || isForApplication) frame.payload = copyOf(bytes, start, length)
+    return frame
+  }
+
   #beginLarge(frame: Frame, length: number): void {
     if (length > MAX_PAYLOAD_BYTES) return this.#sink.onViolation('a payload is too large')
     if (this.#large !== undefined) return this.#sink.onViolation('two large payloads overlap')
     // Every byte is overwritten before the payload is passed on.
-    const payload = this.#sink.hasRoomFor(length)
+    frame.payload = this.#sink.hasRoomFor(length)
       ? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length)
       : EMPTY
-    this.#memory.held.bytes += payload.length
-    this.#large = { frame: { ...frame, payload }, length, filled: 0 }
+    this.#memory.held.bytes += frame.payload.length
+    this.#large = { frame, length, filled: 0 }
     this.#stalledTicks = 0
   }
 
@@ -188,35 +207,21 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-function wholeFrame(
-  type: number,
-  number: number,
-  topic: string,
-  headers: string | undefined,
-  subject: string | undefined,
-  bytes: Buffer,
-  start: number,
-  length: number,
-): Frame {
-  const isForApplication = type === FRAME.request || type === FRAME.response || type === FRAME.message
-  const text = isForApplication ? textOf(bytes, start, length) : undefined
-  const hasBytes = text === undefined && (length > 0 || isForApplication)
-  const payload = hasBytes ? copyOf(bytes, start, length) : EMPTY
-  return { type, number, topic, payload, text, textBytes: text === undefined ? 0 : length, headers, subject }
+function mayBeText(bytes: Buffer, start: number, length: number): boolean {
+  return length > 0 && length <= MAX_TEXT_BYTES && bytes[start] >= 0x20 && bytes[start] <= 0x7e
 }
 
-/**
- * A string takes a sixth of the time of a buffer, and most text is only read as such. Undefined
- * unless the bytes begin with a printable character, and can be restored from the string.
- */
+/** A string takes a sixth of the time of a buffer. Undefined unless the bytes can be restored from it. */
 function textOf(bytes: Buffer, start: number, length: number): string | undefined {
-  if (length === 0 || length > MAX_TEXT_BYTES || bytes[start] < 0x20 || bytes[start] > 0x7e) return undefined
   const text = bytes.toString(undefined, start, start + length)
   return text.includes('\ufffd') ? undefined : text
 }
 
 function copyOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
-  return length === 0 ? new Uint8Array(0) : new Uint8Array(bytes.subarray(start, start + length))
+  const copy = new Uint8Array(length)
+  if (length > MAX_LOOP_BYTES) copy.set(bytes.subarray(start, start + length))
+  else for (let i = 0; i < length; i++) copy[i] = bytes[start + i]
+  return copy
 }
 
 function uint32At(bytes: Uint8Array, at: number): number {

@@ -1,5 +1,6 @@
 /** The payload of a message or a reply. */
 import { Received } from '../../mail/payload.ts'
+import type { PayloadReads } from './payload-reads.ts'
 
 const UTF8 = new TextEncoder()
 
@@ -12,7 +13,9 @@ export class LinkPayload extends Received {
     enumerable: true,
     configurable: true,
     get() {
-      if (typeof this.#content === 'string') this.#content = UTF8.encode(this.#content)
+      if (typeof this.#content !== 'string') return this.#content
+      if (this.#reads !== undefined) this.#reads.asBytes += 1
+      this.#content = UTF8.encode(this.#content)
       return this.#content
     },
     set(payload: Uint8Array) {
@@ -22,6 +25,12 @@ export class LinkPayload extends Received {
 
   declare payload: Uint8Array
   #content: Uint8Array | string | undefined
+  #reads: PayloadReads | undefined
+
+  /** The payload as a string, if that takes no decoding. */
+  static textOf(received: object): string | undefined {
+    return #content in received && typeof received.#content === 'string' ? received.#content : undefined
+  }
 
   override text(): string {
     return typeof this.#content === 'string' ? this.#content : super.text()
@@ -32,10 +41,11 @@ export class LinkPayload extends Received {
     return { ...this }
   }
 
-  protected setPayload(content: Uint8Array | string): void {
+  protected setPayload(content: Uint8Array | string, reads: PayloadReads | undefined): void {
     if (typeof content !== 'string') this.payload = content
     else {
       this.#content = content
+      this.#reads = reads
       Object.defineProperty(this, 'payload', LinkPayload.#LAZY_PAYLOAD)
     }
   }

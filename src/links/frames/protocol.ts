@@ -13,6 +13,7 @@ import type { Member } from '../../mail/member.ts'
 import { encodeSendable } from '../../mail/sendable.ts'
 import { hasLinksMark } from '../../wire/messages/link-opener.ts'
 import type { Allocate } from './frame-memory.ts'
+import type { PayloadReads } from './payload-reads.ts'
 
 /** Frames of other types are ignored, so that later versions can add some. */
 export const FRAME = {
@@ -113,13 +114,44 @@ export interface Frame {
   readonly number: number
   readonly topic: string
   /** Empty if the frame has `text`. */
-  readonly payload: Uint8Array
-  /** The payload of a small message, request or response that is text, and its length in UTF-8. */
-  readonly text?: string | undefined
-  readonly textBytes?: number
+  payload: Uint8Array
+  /** Whether `payload` is a view of the bytes that are being read, and so valid only until the call returns. */
+  isBorrowed: boolean
+  /** The payload of a small message, request or response that is text, its length in UTF-8, and how it is read. */
+  text: string | undefined
+  textBytes: number
+  reads: PayloadReads | undefined
   /** The JSON of the `headers` frame before it. */
-  readonly headers?: string | undefined
-  readonly subject?: string | undefined
+  readonly headers: string | undefined
+  readonly subject: string | undefined
+}
+
+/** A frame without a payload. All frames have this shape, so that V8 compiles their readers once. */
+export function frameOf(
+  type: number,
+  number: number,
+  topic: string,
+  headers?: string,
+  subject?: string,
+): Frame {
+  return {
+    type,
+    number,
+    topic,
+    payload: EMPTY,
+    isBorrowed: false,
+    text: undefined,
+    textBytes: 0,
+    reads: undefined,
+    headers,
+    subject,
+  }
+}
+
+/** Call this before a frame is kept. */
+export function ownPayload(frame: Frame): void {
+  if (frame.isBorrowed) frame.payload = new Uint8Array(frame.payload)
+  frame.isBorrowed = false
 }
 
 /** The topic of a response whose handler returned null. Its payload is empty, which callers of 0.4 rely on. */
@@ -228,7 +260,14 @@ function encodeTopic(topic: string): Uint8Array {
 
 function writeHeader(frame: Buffer, type: number, length: number, number: number, topicBytes: number): void {
   frame[0] = type
-  frame.writeUInt32BE(length, 1)
-  frame.writeUInt32BE(number, 5)
+  setUint32(frame, 1, length)
+  setUint32(frame, 5, number)
   frame[9] = topicBytes
+}
+
+function setUint32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24
+  bytes[at + 1] = value >>> 16
+  bytes[at + 2] = value >>> 8
+  bytes[at + 3] = value
 }

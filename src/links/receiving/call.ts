@@ -1,7 +1,7 @@
 /** The records of the inbox: each received call, and the sender and topic that it counts toward. */
 
 import { Fifo } from '../../util/fifo.ts'
-import { IdMap } from '../../util/id-map.ts'
+import { ID_BEFORE_FIRST, IdMap } from '../../util/id-map.ts'
 import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, MAX_IDLE_LANES, OVERHEAD_BYTES } from '../frames/protocol.ts'
@@ -62,6 +62,7 @@ export class Lane extends Load {
 export class HandlerLoad extends Load {
   readonly calls = new IdMap<Call>()
   readonly cost = new Cost()
+  #lastId = ID_BEFORE_FIRST
   #responses = 0
   #responseBytes = 0
 
@@ -70,13 +71,15 @@ export class HandlerLoad extends Load {
     return this.runningHandlers * this.#responseBytes
   }
 
-  add(call: Call): void {
-    this.calls.set(call.id, call)
+  add(call: Call): number {
+    this.#lastId = this.calls.freeIdAfter(this.#lastId)
+    this.calls.set(this.#lastId, call)
     this.count(1, call.size)
+    return this.#lastId
   }
 
-  remove(call: Call): void {
-    this.calls.delete(call.id)
+  remove(id: number, call: Call): void {
+    this.calls.delete(id)
     this.count(-1, call.size)
   }
 
@@ -192,8 +195,6 @@ export class Call {
   readonly deadline: number
   /** Handlers whose promises are pending. */
   running = 0
-  /** Its key among the running calls. */
-  id = 0
   isDone = false
   detached: DetachedCall | undefined
   #controller: AbortController | undefined
@@ -280,7 +281,7 @@ export class ReceivedMessage extends LinkPayload implements Message {
     this.process = call.caller.origin.process
     this.headers = decodeHeaders(call.frame.headers)
     this.isRequest = call.isRequest
-    this.setPayload(payload)
+    this.setPayload(payload, call.frame.reads)
     this.#call = call
   }
 

@@ -11,6 +11,7 @@ import {
   encodeChecked,
   FRAME,
   type Frame,
+  frameOf,
   LAST_LINK,
   MAX_ERROR_LENGTH,
   MAX_PART_BYTES,
@@ -167,6 +168,10 @@ export class InboundLink extends Link implements Caller {
     return this.context.memory.canHold(this.origin.heldBytes, bytes)
   }
 
+  borrows(topic: string): boolean {
+    return this.#inbox.borrows(topic)
+  }
+
   onSkipped(frame: Frame): void {
     const isCall = frame.type === FRAME.message || frame.type === FRAME.request
     if (isCall && this.#claimOrigin()) this.#inbox.refuse(frame, this)
@@ -180,7 +185,7 @@ export class InboundLink extends Link implements Caller {
     const frame = encodeChecked('response', allocate, FRAME.response, number, mark, value ?? undefined)
     if (this.context.memory.responses.isFull) this.#events.onResponsesFull(this)
     this.responses.add(new Outgoing(frame, topic), this.wasHeard)
-    this.flushSoon()
+    this.flushCall(this.requests.size)
     return frame.length
   }
 
@@ -274,7 +279,7 @@ export class InboundLink extends Link implements Caller {
         return this.#inbox.receive(frame, this)
       case FRAME.skipped:
         if (this.announcer?.hasOverdueAfter(frame.number) && this.#claimOrigin())
-          this.#inbox.receive({ ...frame, type: FRAME.gap }, this)
+          this.#inbox.receive(frameOf(FRAME.gap, 0, frame.topic), this)
         return
       case FRAME.complete:
         if (!this.isReplaced && this.#claimOrigin()) this.#events.onAccounted(this)

@@ -10,7 +10,7 @@
 import { HandlerCut } from '../../errors/errors.ts'
 import { Fifo } from '../../util/fifo.ts'
 import type { LinkContext } from '../context.ts'
-import { EMPTY, FRAME, type Frame, STALL_TICKS } from '../frames/protocol.ts'
+import { FRAME, type Frame, frameOf, ownPayload, STALL_TICKS } from '../frames/protocol.ts'
 import { SPARED_BYTES } from '../memory-budget.ts'
 import { Call, type Caller, type HandlerLoad, type Lane, type Origin, type Subscriber } from './call.ts'
 import { Gates } from './gates.ts'
@@ -37,6 +37,8 @@ export interface HandlerTable {
   readonly size: number
   countOf(topic: string): number
   takesRequests(topic: string): boolean
+  /** Whether the only subscription of the topic has `BORROWS_PAYLOADS`. */
+  borrows(topic: string): boolean
   /** Those that get a frame, oldest first, or undefined for none. Later subscriptions do not change the array. */
   subscribersOf(frame: Frame): readonly Subscriber[] | undefined
   subscribers(): Iterable<Subscriber>
@@ -81,6 +83,10 @@ export class Inbox {
     return this.#running.size === 0 && this.#backlogged.size === 0
   }
 
+  borrows(topic: string): boolean {
+    return this.#table.borrows(topic) && !this.#context.environment.isTracingHandlers?.()
+  }
+
   receive(frame: Frame, caller: Caller): void {
     const { origin } = caller
     if (frame.type === FRAME.gap) return this.#receiveGap(frame.topic, caller)
@@ -97,7 +103,7 @@ export class Inbox {
     else if (waiting > 0 || !this.#mayStart(call, subscribers, lane, now)) this.#enqueue(call)
     else {
       this.#run(call, subscribers, now)
-      this.#budget.requestTurn()
+      this.#budget.onCalled()
     }
   }
 
@@ -368,6 +374,7 @@ export class Inbox {
   #enqueue(call: Call): void {
     const { arrivedAt, deadline } = call
     const lane = call.openLane()
+    ownPayload(call.frame)
     lane.backlog.push(call)
     lane.shedding ??= new Shedding(arrivedAt, this.#overloaded.get(lane.topic))
     this.#backlogged.add(lane)
@@ -387,7 +394,7 @@ export class Inbox {
     const backlog = caller.origin.lanes.get(topic)?.backlog
     if (backlog === undefined || backlog.length === 0) return false
     if (!backlog.at(backlog.length - 1).isGap)
-      this.#enqueue(new Call({ type: FRAME.gap, number: 0, topic, payload: EMPTY }, caller, 0))
+      this.#enqueue(new Call(frameOf(FRAME.gap, 0, topic), caller, 0))
     return true
   }
 
@@ -426,6 +433,7 @@ export class Inbox {
     const { hasGap } = caller.origin
     if (hasGap) this.#reportGap(caller.origin)
     // A listener of the gap may have changed the subscriptions.
+    if (hasGap) ownPayload(frame)
     const subscribers = hasGap ? this.#table.subscribersOf(frame) : known
     counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
     if (subscribers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined

@@ -5,7 +5,7 @@ import type { DirectPort } from '../connection/direct-port.ts'
 import type { Link } from '../connection/link.ts'
 import type { Wire } from '../connection/wire.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
-import { EMPTY, FRAME, HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
+import { FRAME, frameOf, HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type {
   LinkInfo,
   MessageHandler,
@@ -49,9 +49,7 @@ export class Receiver implements InboundEvents {
     )
     this.#iterators = new MessageIterators(context, this.#subscriptions)
     this.inbox = new Inbox(context, this.#subscriptions)
-    this.#doubts = new Doubts(context, (link) =>
-      this.inbox.receive({ type: FRAME.gap, number: 0, topic: '', payload: EMPTY }, link),
-    )
+    this.#doubts = new Doubts(context, (link) => this.inbox.receive(frameOf(FRAME.gap, 0, ''), link))
   }
 
   get isActive(): boolean {
@@ -167,7 +165,7 @@ export class Receiver implements InboundEvents {
     for (const [key, origin] of this.#origins) {
       origin.tick()
       if (origin.lanes.size + origin.links.size === 0 && !this.#doubts.has(origin)) this.#origins.delete(key)
-}
+    }
   }
 
   close(): void {

@@ -7,7 +7,6 @@
 
 import { HandlerCut } from '../../errors/errors.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
-import { nextId } from '../../util/id-map.ts'
 import { isThenable } from '../../util/thenable.ts'
 import type { LinkContext } from '../context.ts'
 import type { Message, MessageHandler } from '../types.ts'
@@ -33,7 +32,6 @@ export class RunningCalls {
   readonly #detached = new Set<DetachedCall>()
   /** The topics of detached calls that were collected. They remain unfinished work for a drain. */
   readonly #abandoned = new BoundedSet<string>(MAX_ABANDONED_TOPICS)
-  #lastId = 0
 
   /** `onRoom`: a handler of the lane has finished, or was detached. */
   constructor(context: LinkContext, budget: TurnBudget, onRoom: (lane: Lane, hasFinished: boolean) => void) {
@@ -105,7 +103,8 @@ export class RunningCalls {
 
   async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber, startedAt: number) {
     const lane = call.openLane()
-    const cost = this.#attach(call, lane, subscriber)
+    const id = this.#attach(call, lane, subscriber)
+    const cost = this.#costOf(subscriber)
     const sample = this.#budget.onStarted(cost, startedAt)
     try {
       const value = await promise
@@ -117,7 +116,7 @@ export class RunningCalls {
     const now = this.#context.environment.now()
     this.#budget.onFinished(cost, sample, startedAt, now)
     this.#countRunning(call, -1)
-    subscriber.load?.remove(call)
+    subscriber.load?.remove(id, call)
     if (subscriber.isClosed && call.detached !== undefined)
       return this.#holdDetached(call.detached, -call.size)
     lane.shedding?.onFinished(now - startedAt)
@@ -125,18 +124,21 @@ export class RunningCalls {
     this.#onRoom(lane, true)
   }
 
-  /** Returns the estimate that the call is charged. */
-  #attach(call: Call, lane: Lane, subscriber: Subscriber): Cost {
+  /** Returns the ID of the call in the load of its subscription. */
+  #attach(call: Call, lane: Lane, subscriber: Subscriber): number {
     this.#countRunning(call, 1)
     this.#countLoad(call, lane, 1)
     if (subscriber.isClosed) {
       this.#detach(call, lane)
-      return this.#commonCost
+      return 0
     }
     subscriber.load ??= new HandlerLoad()
-    subscriber.load.add(call)
-    return subscriber.load.runningHandlers > MAX_CALLS_AT_COMMON_COST
-      ? subscriber.load.cost
+    return subscriber.load.add(call)
+  }
+
+  #costOf({ load }: Subscriber): Cost {
+    return load !== undefined && load.runningHandlers > MAX_CALLS_AT_COMMON_COST
+      ? load.cost
       : this.#commonCost
   }
 
@@ -145,7 +147,6 @@ export class RunningCalls {
     if (call.running !== (change > 0 ? 1 : 0)) return
     this.size += change
     call.setPending(change > 0)
-    if (change > 0) call.id = this.#lastId = nextId(this.#lastId)
   }
 
   #countLoad({ size }: Call, lane: Lane, change: 1 | -1): void {

@@ -1,6 +1,7 @@
 /** The handlers of this process, and what the publishers know of them. */
 
 import { InvalidArgument } from '../../errors/errors.ts'
+import { BORROWS_PAYLOADS } from '../../mail/payload.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { BoundedSet } from '../../util/bounded-map.ts'
@@ -29,12 +30,15 @@ class Topic extends TopicSubscribers {
   ready = Promise.resolve()
   /** As announced. Only the callers of a share have a choice, so other processes never say so. */
   isForMessagesOnly = false
+  /** Whether it has only ever had one subscription, with `BORROWS_PAYLOADS`. */
+  borrows = false
 }
 
 interface Settings extends Selection {
   readonly concurrency: number
   readonly hasOwnQueue: boolean
   readonly isIterator: boolean
+  readonly borrows?: boolean
 }
 
 export class Subscriptions implements HandlerTable {
@@ -61,6 +65,8 @@ export class Subscriptions implements HandlerTable {
   readonly #silentSenders = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
   /** Removes the listeners of the subscriptions that have a signal. */
   readonly #ignoreSignals = new Set<() => void>()
+  /** Spares other processes a lookup for each message. */
+  #hasBorrowed = false
   #lastOrder = 0
   #isEnding = false
 
@@ -90,6 +96,10 @@ export class Subscriptions implements HandlerTable {
     return type === FRAME.request ? subscribers?.forRequest : subscribers?.forMessage(subject)
   }
 
+  borrows(topic: string): boolean {
+    return this.#hasBorrowed && this.#topics.get(topic)?.borrows === true
+  }
+
   *subscribers(): Iterable<Subscriber> {
     for (const topic of this.#topics.values()) yield* topic
   }
@@ -104,7 +114,14 @@ export class Subscriptions implements HandlerTable {
     assertSignal('subscribe', signal)
     const { subject, prefix } = checkFilter('subscribe', options)
     if (signal?.aborted) return subscriptionOf(Promise.resolve(), () => undefined)
-    const settings = { subject, prefix, concurrency, hasOwnQueue: OWN_QUEUE in options, isIterator: false }
+    const settings = {
+      subject,
+      prefix,
+      concurrency,
+      hasOwnQueue: OWN_QUEUE in options,
+      isIterator: false,
+      borrows: BORROWS_PAYLOADS in options,
+    }
     const subscription = this.#add('subscribe', name, handler, settings)
     if (signal === undefined) return subscription
     const close = (): void => {
@@ -200,6 +217,8 @@ export class Subscriptions implements HandlerTable {
       isIterator,
     }
     topic.set(entry, true)
+    topic.borrows = known === undefined && settings.borrows === true
+    this.#hasBorrowed ||= topic.borrows
     this.#topics.set(name, topic)
     this.#onChanged(name, topic, known === undefined)
     // Senders may have become expected after the first subscription.

@@ -69,22 +69,8 @@ export class TopicAnnouncer {
   }
 
   fill(batch: Batch): void {
-    for (const [topic, isSubscribed] of this.#changes) {
-      if (batch.isFull) return
-      this.#changes.delete(topic)
-      if (isSubscribed) this.#add(topic, batch)
-      else batch.addControl(FRAME.unsubscribe, 0, topic)
-    }
-    for (const topic of this.#updates) {
-      if (batch.isFull) return
-      this.#add(topic, batch)
-    }
-    while (this.#unsent !== undefined) {
-      if (batch.isFull) return
-      const next = this.#unsent.next()
-      if (next.done) this.#unsent = undefined
-      else this.#add(next.value, batch)
-    }
+    const hasTopics = this.#changes.size + this.#updates.size > 0 || this.#unsent !== undefined
+    if (hasTopics && !this.#addTopics(batch)) return
     // These frames refer to all subscriptions before them.
     if (this.#version !== undefined) batch.addControl(FRAME.topics, serialOnWire(this.#version))
     if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
@@ -93,6 +79,27 @@ export class TopicAnnouncer {
     this.#version = undefined
     this.#isOverdue = this.#hidesTopic = false
     this.#check = 0
+  }
+
+  /** Returns whether all of them have fitted. */
+  #addTopics(batch: Batch): boolean {
+    for (const [topic, isSubscribed] of this.#changes) {
+      if (batch.isFull) return false
+      this.#changes.delete(topic)
+      if (isSubscribed) this.#add(topic, batch)
+      else batch.addControl(FRAME.unsubscribe, 0, topic)
+    }
+    for (const topic of this.#updates) {
+      if (batch.isFull) return false
+      this.#add(topic, batch)
+    }
+    while (this.#unsent !== undefined) {
+      if (batch.isFull) return false
+      const next = this.#unsent.next()
+      if (next.done) this.#unsent = undefined
+      else this.#add(next.value, batch)
+    }
+    return true
   }
 
   #add(topic: string, batch: Batch): void {

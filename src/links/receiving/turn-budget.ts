@@ -9,6 +9,8 @@
  *   itself, and for a while only a turn of twice that length counts as long.
  * - The calls that have finished cannot have cost more than the thread has worked.
  * - While they hold back starts and the turns stay short, they decay.
+ *
+ * A cheap call on a thread that has just waited for input is neither charged nor followed by a turn.
  */
 import type { LinkEnvironment } from '../context.ts'
 
@@ -32,6 +34,9 @@ const DECAY_INTERVAL_MS = 100
 /** After a long turn, the estimates do not decay, and do not yield to a deadline, for this long. */
 const TRUSTED_MS = { decay: 500, deadline: 2_000 } as const
 const MAX_SAMPLE_MS = 2_000
+/** Less may be the time between two readings of the clock. */
+const MIN_IDLE_MS = 0.02
+const MAX_UNCHARGED = { calls: 4, costMs: 0.5 } as const
 
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -71,6 +76,10 @@ export class TurnBudget {
   #workEndsAt = 0
   /** No further handler starts in this turn. */
   #isHolding = false
+  /** The thread has waited for input since the previous call, and no turn is due. */
+  #isRested = false
+  #idleMs = 0
+  #uncharged = 0
   #willTurn = false
   #wantsTurn = false
   #cancelTimer: (() => void) | undefined
@@ -103,7 +112,7 @@ export class TurnBudget {
     return Math.max(0, this.#workEndsAt - now)
   }
 
-  /** Whether a handler may start. After a start, request a turn: it ends the time slice. */
+  /** Whether a handler may start. */
   hasTime(now: number): boolean {
     if (this.#isHolding) return false
     if (this.#workEndsAt - now >= MAX_BURST_MS) {
@@ -112,8 +121,15 @@ export class TurnBudget {
       this.#startTimer()
       return false
     }
+    this.#isRested = !this.#willTurn && this.#hasWaited(now)
+    if (this.#isRested) this.#sliceEndsAt = undefined
     this.#sliceEndsAt ??= now + TIME_SLICE_MS
     return now < this.#sliceEndsAt
+  }
+
+  /** A handler was called outside of a turn. A turn ends its time slice, unless the next wait will. */
+  onCalled(): void {
+    if (!this.#isRested) this.requestTurn()
   }
 
   requestTurn(): void {
@@ -131,7 +147,12 @@ export class TurnBudget {
 
   /** Returns the argument of `onFinished()`. */
   onStarted(cost: Cost, now: number): Sample | undefined {
-    if (this.#environment.busyMs === undefined) return undefined
+    this.#isRested &&=
+      cost.ms <= MAX_UNCHARGED.costMs && this.#running + this.#uncharged < MAX_UNCHARGED.calls
+    if (this.#isRested || this.#environment.busyMs === undefined) {
+      this.#uncharged += 1
+      return undefined
+    }
     cost.sample ??= new Sample(now, this.#busyMs())
     this.#watchedSince ??= this.#busyMs()
     if (cost.running++ === 0) this.#costs.add(cost)
@@ -143,7 +164,10 @@ export class TurnBudget {
   }
 
   onFinished(cost: Cost, sample: Sample | undefined, startedAt: number, now: number): void {
-    if (sample === undefined) return
+    if (sample === undefined) {
+      this.#uncharged -= 1
+      return
+    }
     cost.running -= 1
     cost.finished = cost.turn === this.#turn ? cost.finished + 1 : 1
     cost.turn = this.#turn
@@ -301,6 +325,13 @@ export class TurnBudget {
       this.#cancelTimer = undefined
       this.requestTurn()
     })
+  }
+
+  #hasWaited(now: number): boolean {
+    if (this.#environment.busyMs === undefined) return false
+    const before = this.#idleMs
+    this.#idleMs = Math.max(before, now - this.#busyMs())
+    return this.#idleMs - before >= MIN_IDLE_MS
   }
 
   #busyMs(): number {

@@ -6,7 +6,7 @@ import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
 import { supportsLinks } from '../frames/protocol.ts'
 import type { GapMark } from './absences.ts'
-import { Peer, type PeerGroup } from './peer.ts'
+import { Peer, type PeerGroup, type Publication } from './peer.ts'
 import { Processes } from './processes.ts'
 import type { Request } from './request.ts'
 
@@ -100,12 +100,11 @@ export class Destination implements PeerGroup {
     }
   }
 
-  /** Adds the promises of long queues to `waits`. */
-  publish(message: Outgoing, waits: Promise<void>[]): void {
+  publish(message: Outgoing, publication: Publication): void {
     this.#idleTicks = 0
     this.#hasFreshMessage = true
     if (this.member === undefined) this.#hold()
-    this.#processes.publish(message, waits)
+    this.#processes.publish(message, publication)
   }
 
   request(request: Request): void {

@@ -22,7 +22,6 @@ import {
   MAX_PEER_TOPICS,
   MAX_TOPICS,
   MESSAGES_ONLY,
-  NULL_RESPONSE,
 } from '../frames/protocol.ts'
 import { serialOnWire } from '../frames/serial-numbers.ts'
 import type { Ledger } from './ledger.ts'
@@ -35,6 +34,8 @@ const MAX_SESSION_BYTES = 2 ** 36
 const MAX_EAGER_TOPICS = 256
 /** Proxies close a connection that carries no data, from about 20 s on. TCP keep-alives do not count there. */
 const KEEP_ALIVE_TICKS = 20
+/** So many requests are worth a write of their own, unless the peer still has plenty of work. */
+const PIPELINED = { minRequests: 16, shareOfInFlight: 1 / 4 } as const
 /** JSON escapes a character in at most six bytes. */
 const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
 
@@ -82,6 +83,8 @@ export class OutboundLink extends Link implements Carrier {
   #goodbyeThrough = 0
   #batch: Batch | undefined
   #batchAt = 0
+  /** Since the last write. */
+  #queuedRequests = 0
   #takesOffer: boolean
 
   constructor(context: LinkContext, owner: LinkOwner, takesOffer: boolean) {
@@ -93,6 +96,16 @@ export class OutboundLink extends Link implements Carrier {
 
   get topicCount(): number {
     return this.hasTopics ? this.#topics.size : this.#topicsAtHello
+  }
+
+  /** The peer starts on the first part of a burst while this process makes the rest. */
+  onRequestQueued(): void {
+    const inFlight = this.requests.size
+    this.flushCall(inFlight)
+    const enough = Math.max(PIPELINED.minRequests, PIPELINED.shareOfInFlight * inFlight)
+    if (++this.#queuedRequests < enough || this.path !== 'direct') return
+    this.#queuedRequests = 0
+    this.context.writes.now(this)
   }
 
   /** Asks for the topics of the peer. A link that is not open yet waits for them. */
@@ -175,9 +188,12 @@ export class OutboundLink extends Link implements Carrier {
     if (this.#isCurrent) this.#owner.onAuthenticated(this)
   }
 
-  protected handle({ type, number, topic, payload, text }: Frame): void {
-    if (type === FRAME.response)
-      return this.requests.get(number)?.respond(text ?? payload, topic === NULL_RESPONSE)
+  protected handle(frame: Frame): void {
+    if (frame.type === FRAME.response) this.requests.get(frame.number)?.respond(frame)
+    else this.#handleControl(frame)
+  }
+
+  #handleControl({ type, number, topic, payload }: Frame): void {
     if (type === FRAME.failure) return this.#onFailure(number, topic, payload)
     if (type === FRAME.topics) this.send(FRAME.confirm, number)
     const hasTopics = this.#isCurrent && this.hasTopics
@@ -229,6 +245,7 @@ export class OutboundLink extends Link implements Carrier {
     const statement = ledger.takeStatement(this.window.sent + batch.cost + FRAME_COST_BYTES)
     if (statement !== undefined) batch.addControl(statement)
     if (this.#toldTopics !== this.context.newestTopic() && ledger.hasUnsent) this.#addOwnTopics(batch)
+    this.#queuedRequests = 0
     this.#batch = batch
     this.#batchAt = this.context.environment.now()
     if (!ledger.lateRequests.isEmpty) batch.beforeStart = this.#failIfLate

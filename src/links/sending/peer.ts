@@ -11,6 +11,7 @@ import { ANY_PROCESS, type Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { HANDSHAKE_TIMEOUT_TICKS } from '../frames/protocol.ts'
 import type { LinkInfo } from '../types.ts'
+import { MAX_HELD_BYTES } from './broadcast-pacer.ts'
 import { Ledger } from './ledger.ts'
 import { type LinkOwner, OutboundLink } from './outbound-link.ts'
 import {
@@ -30,6 +31,14 @@ import { SilenceCheck } from './silence-check.ts'
 const DIRECT_RETRY_MS = 600_000
 /** A frame for a process that was forgotten costs a new link. */
 const MAX_FORMER_PROCESSES = 16
+
+/** What the peers of one message leave to its publisher. */
+export interface Publication {
+  /** They resolve when long queues have room. */
+  readonly waits: Promise<void>[]
+  /** Links that have queued a broadcast, and have not been asked to write. */
+  readonly links: OutboundLink[]
+}
 
 /** The member that a peer belongs to. */
 export interface PeerGroup {
@@ -141,20 +150,25 @@ export class Peer implements LinkOwner {
     return isChecked && ledger.isConfirmed
   }
 
-  /** Queues a message if the peer subscribes to its topic, or might. Returns a promise if the queue is long. */
-  publish(message: Outgoing, isFiltered = message.isBroadcast): Promise<void> | undefined {
+  /** Queues a message if the peer subscribes to its topic, or might. */
+  publish(message: Outgoing, isFiltered = message.isBroadcast, publication?: Publication): void {
     const { link, ledger } = this
     if (isFiltered && !this.#group.isLocal) {
       this.#needsTopics = true
       link?.watchTopics()
     }
-    if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return undefined
-    if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return undefined
-    if (this.isGone || this.state === 'finished') return void ledger.miss()
+    if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return
+    if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return
+    if (this.isGone || this.state === 'finished') return ledger.miss()
     link?.announceSkipped(message.topic)
     ledger.queue(message)
-    this.advance()
-    return ledger.outbox.room(message.topic)
+    if (publication === undefined) return this.advance()
+    const mayWait = message.isBroadcast && this.state === 'open' && !this.#group.isLocal
+    if (mayWait && link?.willFlush === false && ledger.outbox.bytes < MAX_HELD_BYTES)
+      publication.links.push(link)
+    else this.advance()
+    const room = ledger.outbox.room(message.topic)
+    if (room !== undefined) publication.waits.push(room)
   }
 
   request(request: Request): void {
@@ -165,6 +179,7 @@ export class Peer implements LinkOwner {
     this.link?.announceSkipped(request.topic)
     request.queue = this.ledger
     outbox.push(request)
+    if (this.#state.name === 'open') return this.#state.link.onRequestQueued()
     this.retryNow()
     if (this.#state.name === 'dialling') this.#dialer.expedite(this.#state.link)
   }

@@ -6,7 +6,7 @@
 import { hashOf } from '../../util/bytes.ts'
 import { MAX_PROCESSES, SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import { ANY_PROCESS, type Outgoing } from '../connection/outbox.ts'
-import type { Peer } from './peer.ts'
+import type { Peer, Publication } from './peer.ts'
 import { Request } from './request.ts'
 
 /** A blocked process delays the first frames to the other processes of a share for up to a second. */
@@ -35,18 +35,14 @@ export class Processes {
     return this.peers.filter(({ isListed }) => isListed)
   }
 
-  /** Adds the promises of long queues to `waits`. */
-  publish(message: Outgoing, waits: Promise<void>[]): void {
+  publish(message: Outgoing, publication?: Publication): void {
     let { peers } = this
     let isFiltered = message.isBroadcast
     if (this.staged !== undefined) peers = [this.staged]
     else if (message.process !== ANY_PROCESS) peers = this.#addressedBy(message)
     // A named message spares the processes of a share that lack its topic, if another one has it.
     else isFiltered ||= peers.length > 1 && peers.some((peer) => subscribes(peer, message))
-    for (const peer of peers) {
-      const room = peer.publish(message, isFiltered)
-      if (room !== undefined) waits.push(room)
-    }
+    for (const peer of peers) peer.publish(message, isFiltered, publication)
   }
 
   request(request: Request): void {
@@ -132,7 +128,7 @@ export class Processes {
     for (const peer of this.peers) peer.ledger.inheritLoss(staged.ledger)
     for (const item of staged.ledger.outbox.remove(() => true)) {
       if (item instanceof Request) this.request(item)
-      else this.publish(item, [])
+      else this.publish(item)
     }
   }
 

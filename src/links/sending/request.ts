@@ -6,17 +6,17 @@ import type { IdMap } from '../../util/id-map.ts'
 import { type Delivery, type Outbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
-import { OVERHEAD_BYTES } from '../frames/protocol.ts'
+import { type Frame, NULL_RESPONSE, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Reply } from '../types.ts'
 import type { LateRequests } from './late-requests.ts'
 
 class ReceivedReply extends LinkPayload implements Reply {
   override readonly from: string
 
-  constructor(from: string, payload: Uint8Array | string) {
+  constructor(from: string, { text, payload, reads }: Frame) {
     super()
     this.from = from
-    this.setPayload(payload)
+    this.setPayload(text ?? payload, reads)
   }
 }
 
@@ -76,11 +76,13 @@ export class Request extends Outgoing {
     return this.startedAt + this.call.timeout
   }
 
-  respond(payload: Uint8Array | string, isNull: boolean): void {
+  respond(frame: Frame): void {
     if (!this.#settle(false)) return
     const { counters, environment } = this.#context
     counters.observe('links.request.ms', environment.now() - this.startedAt)
-    this.call.resolve(new (isNull ? NullReply : ReceivedReply)(this.call.member, payload))
+    this.call.resolve(
+      new (frame.topic === NULL_RESPONSE ? NullReply : ReceivedReply)(this.call.member, frame),
+    )
   }
 
   /** Fails the request for a reason that this process has detected. */

@@ -14,8 +14,9 @@ import { checkTopic, encodeChecked, FRAME, supportsLinks } from '../frames/proto
 import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from '../types.ts'
 import { Absences } from './absences.ts'
 import { type Audience, EVERYONE } from './audience.ts'
+import { BroadcastPacer } from './broadcast-pacer.ts'
 import { Destination } from './destination.ts'
-import type { Peer } from './peer.ts'
+import type { Peer, Publication } from './peer.ts'
 import { RecentBroadcasts } from './recent-broadcasts.ts'
 import { Request } from './request.ts'
 
@@ -24,6 +25,7 @@ const DEFAULT_TIMEOUT_MS = 5_000
 const MAX_PER_TURN = { messages: 1_024, bytes: 2 ** 20 } as const
 /** Each wake visits all pending requests, so a timeout can be late by 1 ms for every 250, up to the limit. */
 const TIMEOUT_SLACK = { requestsPerMs: 250, maxMs: 80 } as const
+const REQUEST_OPTIONS = ['timeout', 'signal', 'key', 'headers']
 const RESOLVED = Promise.resolve()
 
 export interface PublishDetails {
@@ -37,6 +39,7 @@ export interface PublishDetails {
 
 export class Sender {
   readonly requests = new IdMap<Request>()
+  readonly pacer: BroadcastPacer
   /** The topics of add-ons that would discard the messages of their own process. */
   readonly remoteTopics = new Set<string>()
   /** Set by each `publish()`. */
@@ -57,6 +60,7 @@ export class Sender {
   /** `isSubscribed`: whether this process subscribes to a topic. */
   constructor(context: LinkContext, dialer: Dialer, isSubscribed: (topic: string) => boolean) {
     this.#context = context
+    this.pacer = new BroadcastPacer(context.environment)
     this.#dialer = dialer
     this.#isSubscribed = isSubscribed
   }
@@ -92,18 +96,21 @@ export class Sender {
     const processId = checkProcess('publish', details?.process)
     const headers = details && encodeHeaders('publish', allocate, details.headers, details.subject)
     const message = new Outgoing(frame, topic, { isBroadcast, process: processId, headers })
+    const now = environment.now()
     if (isBroadcast) {
       const audience = details?.audience ?? EVERYONE
-      this.#recent.add(topic, environment.now(), audience)
+      this.#recent.add(topic, now, audience)
       this.#absences.onBroadcast(audience)
     }
-    const waits: Promise<void>[] = []
+    const publication: Publication = { waits: [], links: [] }
     counters.add('links.messages.published')
     this.hasPublished = true
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
       if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
-        destination.publish(message, waits)
+        destination.publish(message, publication)
     }
+    const { waits, links } = publication
+    if (isBroadcast) this.pacer.send(links, message.outboxes, now)
     // A handler that waited for room on its own topic would wait for itself.
     if (waits.length > 0 && environment.handlerScope?.getStore() !== topic)
       return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
@@ -265,7 +272,7 @@ function checkProcess(call: string, processId: unknown): number | undefined {
 }
 
 function checkOptions(options: RequestOptions): void {
-  assertKnownOptions('request', options, ['timeout', 'signal', 'key', 'headers'])
+  assertKnownOptions('request', options, REQUEST_OPTIONS)
   const { timeout, signal, key } = options
   if (timeout !== undefined && !(typeof timeout === 'number' && timeout > 0))
     throw new InvalidArgument('request: timeout must be a number of milliseconds above 0')

@@ -271,8 +271,14 @@ test('reads the same frames from fuzzed bytes in any chunks', () => {
       seen.push(reason)
       reader.stop()
     }
-    const note = ({ text, textBytes: _, ...frame }: Frame) =>
-      seen.push(text === undefined ? frame : { ...frame, payload: utf8(text) })
+    const note = ({ text, ...frame }: Frame) =>
+      seen.push({
+        ...frame,
+        text: undefined,
+        textBytes: 0,
+        reads: undefined,
+        payload: text === undefined ? frame.payload : utf8(text),
+      })
     const reader: FrameReader = new FrameReader(
       { onFrame: note, onSkipped: note, hasRoomFor: (bytes) => bytes % 2 === 0, onViolation: close },
       memory,
