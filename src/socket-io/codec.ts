@@ -20,7 +20,7 @@ const MEMORY = { maxBytes: 64 * MiB, objectBytes: 64, primitiveBytes: 16 } as co
 /** A buffer up to this size is kept for the next message. */
 const MAX_SCRATCH_BYTES = MiB
 
-const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
+const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, copyBuffers: true })
 const reader = new Reader()
 let scratch = Buffer.alloc(0)
 
@@ -53,13 +53,16 @@ export function senderOf(payload: Uint8Array): string {
   return bufferOf(payload).toString('latin1', 0, ID_BYTES)
 }
 
-/** Binary values become Buffers, as they do between a client and a server. Throws for any other payload. */
-export function decode(payload: Uint8Array): { message: WireMessage; text: Buffer } {
+/**
+ * Binary values become Buffers, as they do between a client and a server. The result shares no memory
+ * with the payload. Throws for any other payload.
+ */
+export function decode(payload: Uint8Array): { message: WireMessage; text: string } {
   const body = bufferOf(payload).subarray(ID_BYTES)
   // msgpackr trusts every length, and compiles code for some extensions. This check rejects both.
   reader.reset(body).skip('timestamps', MAX_DEPTH + 1)
   const packed = body.subarray(0, reader.at)
-  const text = body.subarray(reader.at)
+  const text = body.toString(undefined, reader.at)
   reader.release()
   checkMemory(packed)
   let message: unknown = packr.unpack(packed)

@@ -33,6 +33,15 @@ test('passes the values of a request and of its response', async (t) => {
   assert.deepEqual(seen, ['double', 'one', true, false])
 })
 
+test('makes no bytes of JSON that travels as text', async (t) => {
+  const [one, two] = await localPair(t)
+  typed(two, SCHEMAS).subscribe('double', ({ value }) => value.value * 2)
+  const { mock } = t.mock.method(TextEncoder.prototype, 'encode')
+  const reply = await typed(one, SCHEMAS).request('two', 'double', { value: 12_345 }, PATIENT)
+  const encoded = mock.calls.filter((call) => /12345}|^24690$/.test(String(call.arguments[0])))
+  assert.deepEqual([reply.value, encoded], [24_690, []])
+})
+
 test('sends at the call, so that values keep their order among untyped messages', async (t) => {
   const [one, two] = await localPair(t)
   const received: (number | undefined)[] = []

@@ -54,3 +54,11 @@ test('changes no prototype for the corrections of a peer, and refuses long ones'
   assert.deepEqual(packet, { ['__proto__']: { isAdmin: true }, bytes: Buffer.of(1), text: '\ufffd' })
   assert.throws(() => received(`${' '.repeat(2 ** 21)}[]`), /too many/)
 })
+
+test('keeps nothing of a payload, which the link overwrites', () => {
+  const packet = [Buffer.of(1, 2), { nested: Buffer.alloc(300, 3) }, 'text']
+  const payload = encode(ID, { type: TYPE.clientAck, data: { requestId: '1', packet } })
+  const decoded = packetOf(payload)
+  payload.fill(0)
+  assert.deepEqual(decoded, packet)
+})
