@@ -1,5 +1,5 @@
 /**
- * The code paths that docs/development.md draws: each function is where the drawing
+ * The path of a request that docs/development.md draws: each function is where the drawing
  * says, and calls the next one.
  */
 import assert from 'node:assert/strict'
@@ -16,29 +16,25 @@ interface Step {
 }
 
 /**
- * Reads the drawings: `FILE NAME what it does` for a function, `--- MAIL --->` for mail to the next
+ * Reads the drawing: `FILE NAME what it does` for a function, `--- MAIL --->` for mail to the next
  * one, `(WHAT)` for time that passes.
  */
-function waysIn(page: string): Map<string, Step[]> {
-  const ways = new Map<string, Step[]>()
-  const [, section] = page.split('## Code paths\n')
-  for (const [, title, drawing] of section.split('\n## ')[0].matchAll(/^### (.*)\n+```text\n([^`]*)```/gm)) {
-    const steps: Step[] = []
-    let by: Step['by'] = 'call'
-    for (const line of drawing.trimEnd().split('\n')) {
-      const [, sent] = /^\s*--- (\S+) --->/.exec(line) ?? []
-      const [, file, name] = /^(\S+\.ts)\s+(#?\w+)\s+\w/.exec(line) ?? []
-      if (sent !== undefined) by = { mail: sent }
-      else if (/^\s+\(.*\)$/.test(line)) by = 'time'
-      else {
-        assert.ok(file !== undefined, `a line that is no step: ${line}`)
-        steps.push({ file, name, by })
-        by = 'call'
-      }
+function stepsIn(page: string): Step[] {
+  const [, drawing] = /^## The path of a request\n[^#]*?```text\n([^`]*)```/m.exec(page) ?? assert.fail()
+  const steps: Step[] = []
+  let by: Step['by'] = 'call'
+  for (const line of drawing.trimEnd().split('\n')) {
+    const [, sent] = /^\s*--- (\S+) --->/.exec(line) ?? []
+    const [, file, name] = /^(\S+\.ts)\s+(#?\w+)\s+\w/.exec(line) ?? []
+    if (sent !== undefined) by = { mail: sent }
+    else if (/^\s+\(.*\)$/.test(line)) by = 'time'
+    else {
+      assert.ok(file !== undefined, `a line that is no step: ${line}`)
+      steps.push({ file, name, by })
+      by = 'call'
     }
-    ways.set(title, steps)
   }
-  return ways
+  return steps
 }
 
 function sourceOf(file: string): string {
@@ -54,33 +50,22 @@ function defines(source: string, name: string): boolean {
   ).test(source)
 }
 
-const ways = waysIn(textOf('docs/development.md'))
-
-test('draws six code paths', () => assert.equal(ways.size, 6))
-
-for (const [title, steps] of ways) {
-  test(`draws the code as it is: ${title}`, () => {
-    assert.ok(steps.length >= 8, `${steps.length} steps`)
-    for (const [i, { file, name, by }] of steps.entries()) {
-      const source = sourceOf(file)
-      assert.ok(defines(source, name), `${file} has no function ${name}`)
-      if (i === 0 || by === 'time') continue
-      const before = steps[i - 1]
-      const caller = sourceOf(before.file)
-      if (by === 'call') {
-        // A private function may also be handed over as a callback.
-        const call = name.startsWith('#') ? `this.${name}` : `.${name}(`
-        assert.ok(
-          caller.includes(call) || caller.includes(` ${name}(`),
-          `${before.file} does not call ${name}`,
-        )
-      } else {
-        assert.ok(caller.includes(`type: '${by.mail}'`), `${before.file} sends no mail ${by.mail}`)
-        assert.ok(
-          new RegExp(`(case|===|!==) '${by.mail}'`).test(source),
-          `${file} receives no mail ${by.mail}`,
-        )
-      }
+test('draws the path of a request as it is', () => {
+  const steps = stepsIn(textOf('docs/development.md'))
+  assert.ok(steps.length >= 8, `${steps.length} steps`)
+  for (const [i, { file, name, by }] of steps.entries()) {
+    const source = sourceOf(file)
+    assert.ok(defines(source, name), `${file} has no function ${name}`)
+    if (i === 0 || by === 'time') continue
+    const before = steps[i - 1]
+    const caller = sourceOf(before.file)
+    if (by === 'call') {
+      // A private function may also be handed over as a callback.
+      const call = name.startsWith('#') ? `this.${name}` : `.${name}(`
+      assert.ok(caller.includes(call) || caller.includes(` ${name}(`), `${before.file} does not call ${name}`)
+    } else {
+      assert.ok(caller.includes(`type: '${by.mail}'`), `${before.file} sends no mail ${by.mail}`)
+      assert.ok(new RegExp(`(case|===|!==) '${by.mail}'`).test(source), `${file} receives no mail ${by.mail}`)
     }
-  })
-}
+  }
+})
