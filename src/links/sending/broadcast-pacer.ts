@@ -17,6 +17,7 @@ export class BroadcastPacer {
   /** Of the last wide broadcast, plus the time that writes have taken since, which is no pause. */
   #lastAt = Number.NEGATIVE_INFINITY
   #isStopped = false
+  #ignoreExit: (() => void) | undefined
 
   constructor(environment: LinkEnvironment) {
     this.#environment = environment
@@ -37,10 +38,13 @@ export class BroadcastPacer {
   /** The end of a process waits for empty queues, which a steady publisher would never have. */
   stop(): void {
     this.#isStopped = true
+    this.#ignoreExit?.()
+    for (const link of this.#held ?? []) link.flushSoon()
   }
 
   #hold(link: Link): void {
     if (this.#held === undefined) this.#environment.timer(MAX_HOLD_MS, this.#release)
+    this.#ignoreExit ??= this.#environment.onExit?.(this.#release)
     this.#held ??= new Set()
     this.#held.add(link)
   }

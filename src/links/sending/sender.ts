@@ -241,6 +241,7 @@ export class Sender {
 
   /** Writes what the windows allow, and closes all links. */
   close(): void {
+    this.pacer.stop()
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
   }
