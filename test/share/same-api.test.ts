@@ -300,10 +300,14 @@ const API: Record<ApiName, Row> = {
     expected: ['members', true, true],
   },
   history: {
-    play: async ({ cluster }) => (await cluster.history('peer')).at(0)?.change,
-    expected: 'alive',
+    // Whether it begins with the join. A late ack adds a suspicion and its refutation at any time.
+    play: async ({ cluster }) => {
+      const first = (await cluster.history('peer')).at(0)
+      return first?.change === 'alive' && first.incarnation === 1
+    },
+    expected: true,
     // The history and the counters start again with each host process.
-    afterHandOver: undefined,
+    afterHandOver: false,
   },
   stats: { play: async ({ cluster }) => (await cluster.stats()).serf.members, expected: 2 },
   metrics: {

@@ -31,7 +31,8 @@ test('warns when the tags of the file and of the option differ', async (t) => {
   const logger = {
     debug: () => undefined,
     info: () => undefined,
-    warn: (text: string) => warnings.push(text),
+    // A busy machine also causes warnings about long turns.
+    warn: (text: string) => text.includes('a turn took') || warnings.push(text),
     error: () => undefined,
   }
   const options = { bind: '127.0.0.1:0', nodeName: 'deployed', threads: 'none', tagsFile, logger } as const
