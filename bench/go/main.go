@@ -8,14 +8,13 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/memberlist"
+	"./lan"
 	"github.com/hashicorp/serf/serf"
 )
 
@@ -24,14 +23,7 @@ func main() {
 	prints := len(os.Args) > 3
 	var heard int64
 	events := make(chan serf.Event, 64)
-	config := serf.DefaultConfig()
-	config.NodeName = name
-	config.EventCh = events
-	config.LogOutput = io.Discard
-	config.MemberlistConfig = memberlist.DefaultLANConfig()
-	config.MemberlistConfig.BindAddr = ip
-	config.MemberlistConfig.LogOutput = io.Discard
-	member, err := serf.Create(config)
+	member, err := lan.Create(name, ip, events)
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)

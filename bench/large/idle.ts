@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { trafficSoFar } from '../../test/harness/processes/own-network.ts'
 import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
-import { membersOf } from './large-cluster.ts'
-import type { Kind, Pack } from './pack.ts'
+import { type Kind, membersOf, type Pack } from './pack.ts'
 
 /** The means of the members of one kind that share their processes, or that do not. */
 export interface Cost {

@@ -1,16 +1,16 @@
 /** A cluster of packs, and the list of each member according to the events that it has emitted. */
+import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { cut } from './firewall.ts'
-import { type Kind, type Member, numberOf, type OnLine, Pack } from './pack.ts'
+import { settle } from './idle.ts'
+import { type Kind, type Member, membersOf, numberOf, type OnLine, Pack } from './pack.ts'
 
 /** The result of a wait. `ms` is its limit if `share`, the part that was done, is below 1. */
 export interface Outcome {
   ms: number
   share: number
 }
-
-/** Members that are expected to list other members as alive, or as failed. */
-type Pairs = readonly (readonly [observers: readonly Member[], subjects: readonly Member[]])[]
 
 interface View {
   /** By the number of the other member. */
@@ -23,21 +23,18 @@ interface View {
 
 const POLL_INTERVAL_MS = 200
 /**
- * A join counts until most members list the newcomer. Hundreds of members share a few cores, so
- * more joins would queue up gossip until the probes fail.
+ * Members join in waves, each when the packs leave CPU time unused again. Hundreds of members share
+ * a few cores, and once their probes fail, the gossip of suspicions keeps the machine saturated.
  */
-const MAX_CONCURRENT_JOINS = 12
-const SPREAD_SHARE = 0.8
-const MAX_SPREAD_MS = 5_000
-const SPREAD_POLL_INTERVAL_MS = 25
+export const JOINS_PER_WAVE = 10
+const CALM_CPU_SHARE = 0.7
+const CPU_SAMPLE_MS = 400
 const JOIN_RETRY_MS = 200
 /** The time for a joined member's events to arrive. */
 const REPAIR_INTERVAL_MS = 1_000
 const HOSTS_PER_SUBNET = 250
 
 let clusters = 0
-
-export const membersOf = (packs: readonly Pack[]): Member[] => packs.flatMap(({ members }) => members)
 
 export class LargeCluster {
   /** Those that run, and are not isolated. */
@@ -67,21 +64,17 @@ export class LargeCluster {
       .flatMap((pack) => pack.members.map((member, turn) => ({ pack, member, turn })))
       .filter(({ member }) => member !== seed)
       .sort((a, b) => a.turn - b.turn)
-    const joined = all.filter((one) => !waiting.some(({ member }) => member === one))
-    const next = waiting.values()
-    const joinInTurn = async () => {
-      for (const { pack, member } of next) {
-        const observers = joined.map(({ number }) => this.#views[number])
-        const hasSpread = () =>
-          observers.filter(({ isAlive }) => isAlive[member.number]).length >= SPREAD_SHARE * observers.length
-        while (!(await pack.join(member, seed))) await sleep(JOIN_RETRY_MS)
-        for (const endsAt = Date.now() + MAX_SPREAD_MS; !hasSpread() && Date.now() < endsAt; )
-          await sleep(SPREAD_POLL_INTERVAL_MS)
-        joined.push(member)
+    const join = async ({ pack, member }: { pack: Pack; member: Member }) => {
+      while (!(await pack.join(member, seed))) await sleep(JOIN_RETRY_MS)
+    }
+    const joinInWaves = async () => {
+      while (waiting.length > 0) {
+        await Promise.all(waiting.splice(0, JOINS_PER_WAVE).map(join))
+        await this.#calm()
       }
     }
-    this.#joins = Promise.all(Array.from({ length: MAX_CONCURRENT_JOINS }, joinInTurn))
-    return this.#listed([[all, all]], true, from, limitMs)
+    this.#joins = joinInWaves()
+    return this.#listed(all, all, true, from, limitMs)
   }
 
   /**
@@ -120,7 +113,7 @@ export class LargeCluster {
     this.#remove(victim)
     const from = Date.now()
     await victim.kill()
-    return this.#listed([[membersOf(observers), victim.members]], false, from, limitMs)
+    return this.#listed(membersOf(observers), victim.members, false, from, limitMs)
   }
 
   /** Cuts a pack off for good. Returns the waits until the others detect that, and until it does. */
@@ -129,31 +122,30 @@ export class LargeCluster {
     cut([pack], this.packs)
     const [from, others] = [Date.now(), membersOf(this.packs)]
     return {
-      others: (limitMs) => this.#listed([[others, pack.members]], false, from, limitMs),
-      itself: (limitMs) => this.#listed([[pack.members, others]], false, from, limitMs),
+      others: (limitMs) => this.#listed(others, pack.members, false, from, limitMs),
+      itself: (limitMs) => this.#listed(pack.members, others, false, from, limitMs),
     }
   }
 
-  /** Cuts these packs off from the others. `heal` ends the partition. */
+  /**
+   * Cuts these packs off from the others. The sides detect that in turn, each while the other is
+   * suspended, since together they saturate the machine. `heal` ends the partition.
+   */
   async partition(
     side: readonly Pack[],
     limitMs: number,
-  ): Promise<{ detected: Outcome; heal(limitMs: number): Promise<Outcome> }> {
+  ): Promise<{ detected: Outcome[]; heal(limitMs: number): Promise<Outcome> }> {
     const rest = this.packs.filter((pack) => !side.includes(pack))
     const [one, other] = [membersOf(side), membersOf(rest)]
     this.#move(one, ++this.#sides)
     const reconnect = cut(side, rest)
-    const across: Pairs = [
-      [one, other],
-      [other, one],
-    ]
     return {
-      detected: await this.#listed(across, false, Date.now(), limitMs),
+      detected: [await this.#lose(rest, side, limitMs), await this.#lose(side, rest, limitMs)],
       heal: (healLimitMs) => {
         const all = [...one, ...other]
         reconnect()
         this.#move(one, 0)
-        return this.#listed([[all, all]], true, Date.now(), healLimitMs)
+        return this.#listed(all, all, true, Date.now(), healLimitMs)
       },
     }
   }
@@ -167,7 +159,27 @@ export class LargeCluster {
 
   /** Kills all packs but the isolated ones. */
   async end(): Promise<void> {
-    await Promise.all(this.packs.map((pack) => pack.kill()))
+    await Promise.all(this.packs.splice(0).map((pack) => pack.kill()))
+  }
+
+  async #lose(observers: readonly Pack[], lost: readonly Pack[], limitMs: number): Promise<Outcome> {
+    const from = Date.now()
+    for (const pack of lost) pack.signal('SIGSTOP')
+    const outcome = await this.#listed(membersOf(observers), membersOf(lost), false, from, limitMs)
+    // Dead messages that are still queued would cross when the partition heals.
+    await settle(observers, from + limitMs - Date.now())
+    for (const pack of lost) pack.signal('SIGCONT')
+    return outcome
+  }
+
+  async #calm(): Promise<void> {
+    const cpuMs = () => this.packs.reduce((sum, { pid }) => sum + cpuOf(pid) / 1_000, 0)
+    for (;;) {
+      const before = cpuMs()
+      await sleep(CPU_SAMPLE_MS)
+      const cores = Math.min(availableParallelism(), this.packs.length)
+      if (cpuMs() - before <= CALM_CPU_SHARE * cores * CPU_SAMPLE_MS) return
+    }
   }
 
   #remove(pack: Pack): void {
@@ -179,15 +191,19 @@ export class LargeCluster {
     for (const { number } of members) this.#views[number].side = side
   }
 
-  #listed(pairs: Pairs, isAlive: boolean, from: number, limitMs: number): Promise<Outcome> {
+  #listed(
+    observers: readonly Member[],
+    subjects: readonly Member[],
+    isAlive: boolean,
+    from: number,
+    limitMs: number,
+  ): Promise<Outcome> {
     return poll(from, limitMs, (tally) => {
-      for (const [observers, subjects] of pairs) {
-        for (const observer of observers) {
-          const view = this.#views[observer.number]
-          for (const { number } of subjects)
-            if (number !== observer.number)
-              tally(view.isAlive[number] === isAlive ? view.changedAt[number] : undefined)
-        }
+      for (const observer of observers) {
+        const view = this.#views[observer.number]
+        for (const { number } of subjects)
+          if (number !== observer.number)
+            tally(view.isAlive[number] === isAlive ? view.changedAt[number] : undefined)
       }
     })
   }

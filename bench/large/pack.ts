@@ -30,6 +30,7 @@ let lastGid = 40_000
 
 export const nameOf = (number: number): string => `m${number}`
 export const numberOf = (name: string): number => Number(name.slice(1))
+export const membersOf = (packs: readonly Pack[]): Member[] => packs.flatMap(({ members }) => members)
 
 export class Pack {
   readonly kind: Kind

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { type Idle, measureIdle, settle } from './idle.ts'
-import { LargeCluster, membersOf, type Outcome } from './large-cluster.ts'
-import type { Kind, Pack } from './pack.ts'
+import { LargeCluster, type Outcome } from './large-cluster.ts'
+import { type Kind, membersOf, type Pack } from './pack.ts'
 
 export type System = Kind | 'mixed'
 
@@ -33,7 +33,8 @@ export interface Trials {
   events: Outcome[]
   unreachable: Outcome
   crashes: (Outcome & { kind: Kind })[]
-  partition: Outcome
+  /** For each side. */
+  partition: Outcome[]
   healed: Outcome
   alone: Outcome
   falseFailures: number

@@ -16,7 +16,7 @@ import {
 import { formatNumber } from '../../test/harness/report/statistics.ts'
 import { hasFirewall } from '../large/firewall.ts'
 import type { Cost } from '../large/idle.ts'
-import type { Outcome } from '../large/large-cluster.ts'
+import { JOINS_PER_WAVE, type Outcome } from '../large/large-cluster.ts'
 import type { Kind } from '../large/pack.ts'
 import {
   type ComparisonOrder,
@@ -36,15 +36,15 @@ const FULL = {
   packs: 4,
   events: 3,
   limitsMs: {
-    form: 45_000,
+    form: 100_000,
     repair: 60_000,
     settle: 60_000,
     event: 3_000,
     failure: 25_000,
-    partition: 45_000,
+    partition: 50_000,
     heal: 40_000,
-    alone: 900_000,
-    all: 885_000,
+    alone: 800_000,
+    all: 1_500_000,
   },
 }
 /** It suffices on a busy machine. */
@@ -119,7 +119,7 @@ const TIME_ROWS: readonly Row[] = [
   ['all detect a killed Folkmoot process', (trials) => timeCell(crashOf(trials, 'Folkmoot'))],
   ['all detect a killed Serf process', (trials) => timeCell(crashOf(trials, 'Serf'))],
   ['all detect an unreachable member', ({ unreachable }) => timeCell(unreachable)],
-  ['each half detects the loss of the other', ({ partition }) => timeCell(partition)],
+  ['each half detects the loss of the other', ({ partition }) => timeCell(middle(partition))],
   ['the partition heals, until all list all', ({ healed }) => timeCell(healed)],
   ['one member detects the loss of all others', ({ alone }) => timeCell(alone)],
   ['false failures until the partition heals', ({ falseFailures }) => falseFailures],
@@ -198,12 +198,12 @@ async function runLarge(context: Context): Promise<Result> {
   return {
     name: 'large',
     title: `${members} live members`,
-    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with \`threads: 'none'\`. Twelve members join at a time, each until four in five list it. A firewall silently drops the packets of unreachable members, and a partition heals as soon as all have detected it, or at its limit.`,
+    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with one thread each, and Go’s collector at 300%. ${JOINS_PER_WAVE} members join at a time, whenever CPU time is left. A firewall silently drops the packets of unreachable members. The halves of a partition detect it in turn, while the other is suspended, and it heals when their gossip has ended, or at the limit.`,
     tables: [
       {
         title: 'Seconds until the last member has the result',
         rows: rowsOf(TIME_ROWS, all),
-        note: `The event is the median of ${scope.events}, a kill that of up to three, and the rest is one try. The member that loses all others is Folkmoot’s in the mixed cluster. False failures are members that a member that could reach them declared failed.`,
+        note: `The event is the median of ${scope.events}, a kill that of up to three, the loss of a half the slower of two, and the rest is one try. The member that loses all others is Folkmoot’s in the mixed cluster. False failures are members that a member that could reach them declared failed.`,
       },
       {
         title: 'An idle member',

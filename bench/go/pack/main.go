@@ -5,17 +5,22 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"log"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/memberlist"
+	"../lan"
 	"github.com/hashicorp/serf/serf"
 )
 
 const flushInterval = 50 * time.Millisecond
+
+// memberlist allocates its compression tables for each packet. With the default of 100, the
+// collector takes half of the CPU time of a pack.
+const packedGCPercent = 300
 
 var lines = make(chan string, 1<<14)
 
@@ -60,14 +65,7 @@ func listen(name string, events <-chan serf.Event) {
 func start(name, ip string) *serf.Serf {
 	events := make(chan serf.Event, 1024)
 	go listen(name, events)
-	config := serf.DefaultConfig()
-	config.NodeName = name
-	config.EventCh = events
-	config.LogOutput = io.Discard
-	config.MemberlistConfig = memberlist.DefaultLANConfig()
-	config.MemberlistConfig.BindAddr = ip
-	config.MemberlistConfig.LogOutput = io.Discard
-	member, err := serf.Create(config)
+	member, err := lan.Create(name, ip, events)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -83,6 +81,11 @@ func join(member *serf.Serf, name, address string) {
 }
 
 func main() {
+	if len(os.Args) > 2 {
+		debug.SetGCPercent(packedGCPercent)
+		// One thread, like a pack of Folkmoot. More would only take turns with the other packs.
+		runtime.GOMAXPROCS(1)
+	}
 	go write()
 	members := map[string]*serf.Serf{}
 	for _, argument := range os.Args[1:] {

@@ -1,0 +1,21 @@
+// Package lan starts the members of both programs.
+package lan
+
+import (
+	"io"
+
+	"github.com/hashicorp/memberlist"
+	"github.com/hashicorp/serf/serf"
+)
+
+// Create starts a member with the defaults of the LAN profile, and without a log.
+func Create(name, ip string, events chan<- serf.Event) (*serf.Serf, error) {
+	config := serf.DefaultConfig()
+	config.NodeName = name
+	config.EventCh = events
+	config.LogOutput = io.Discard
+	config.MemberlistConfig = memberlist.DefaultLANConfig()
+	config.MemberlistConfig.BindAddr = ip
+	config.MemberlistConfig.LogOutput = io.Discard
+	return serf.Create(config)
+}
