@@ -50,7 +50,7 @@ export async function age(
   report: (checkpoint: Checkpoint) => void,
 ): Promise<void> {
   const kept = (total / 2 / BATCH.members) * BATCH.intervalMs
-  const options = { reconnectTimeout: kept, tombstoneTimeout: kept }
+  const options = { reconnectTimeout: kept, tombstoneTimeout: kept, compression: false }
   const sim = await simulate({ nodes: OLD_MEMBERS, options, program: application, isLight: true })
   const old = [...sim.nodes]
   const young = [...(await sim.start(MEMBERS - OLD_MEMBERS))]

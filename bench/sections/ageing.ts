@@ -5,26 +5,32 @@ import { promisify } from 'node:util'
 import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
 import { formatNumber, median } from '../../test/harness/report/statistics.ts'
 import type { Costs } from '../ageing/failed-members.ts'
+import { HEALINGS } from '../ageing/healing.ts'
 import type { JoinCost } from '../ageing/many-seeds.ts'
 import { BATCH, type Checkpoint, MEMBERS, OLD_MEMBERS } from '../ageing/replacements.ts'
 
 const SIZES = {
-  full: { replacements: 10_000, failed: 3_000, idleMs: 60_000, seeds: 1_000 },
-  quick: { replacements: 40, failed: 300, idleMs: 1_000, seeds: 50 },
+  full: {
+    replacements: 10_000,
+    failed: 3_000,
+    idleMs: 60_000,
+    seeds: 1_000,
+    lost: [10, 70, 300, 1_000],
+    old: 150,
+  },
+  quick: { replacements: 40, failed: 300, idleMs: 1_000, seeds: 50, lost: [10], old: 10 },
 } as const
-const MAX_RATIO = { cpu: 1.5, heap: 1.1 } as const
+const MAX_RATIO = { cpu: 1.5, heap: 1.1, healing: 1.5 } as const
 const MAX_EXCHANGES = 10
+const maxAloneSeconds = (members: number) => (members <= 10 ? 35 : 60)
 const MEGABYTE = 1_000_000
 
 async function trial<Line>(context: Context, ...args: (string | number)[]): Promise<Line[]> {
   context.log(`ageing: ${args.join(' ')}`)
   const program = join(import.meta.dirname, '..', 'ageing', 'program.js')
-  const { stdout } = await promisify(execFile)(process.execPath, [
-    '--expose-gc',
-    program,
-    ...args.map(String),
-  ])
-  return stdout
+  const running = promisify(execFile)(process.execPath, ['--expose-gc', program, ...args.map(String)])
+  running.child.stdout?.on('data', (lines) => context.log(`ageing: ${lines}`.trim()))
+  return (await running).stdout
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
@@ -35,9 +41,14 @@ function ratioAim(what: string, ratio: number, most: number) {
 }
 
 async function run(context: Context): Promise<Result> {
-  const { replacements, failed, idleMs, seeds } = SIZES[context.size]
+  const { replacements, failed, idleMs, seeds, lost, old } = SIZES[context.size]
   const [{ fresh, aged }] = await trial<{ fresh: Costs; aged: Costs }>(context, 'failed', failed, idleMs)
   const [joined] = await trial<JoinCost>(context, 'seeds', seeds)
+  const secondsOf = async (name: string, size: number) =>
+    (await trial<number>(context, name, size))[0] / 1_000
+  const alone: { members: number; seconds: number }[] = []
+  for (const members of lost) alone.push({ members, seconds: await secondsOf('alone', members) })
+  const healing = { fresh: await secondsOf('healing', 0), aged: await secondsOf('healing', old) }
   const checkpoints = await trial<Checkpoint>(context, 'replacements', replacements)
   const growth = (what: keyof Checkpoint, from: number) =>
     median(checkpoints.slice(-3).map((one) => one[what])) /
@@ -46,7 +57,7 @@ async function run(context: Context): Promise<Result> {
   return {
     name: 'ageing',
     title: 'Old clusters',
-    method: `In virtual time, ${MEMBERS} members publish and have presence entries. ${OLD_MEMBERS} stay, and ${BATCH.members} of the others are replaced under new names every ${BATCH.intervalMs} ms, a third of them by a kill. Departed members are reaped after half of the run. The calls are measured on real sockets.`,
+    method: `In virtual time, ${MEMBERS} members publish and have presence entries, without compression. ${OLD_MEMBERS} stay, and ${BATCH.members} of the others are replaced under new names every ${BATCH.intervalMs} ms, a third of them by a kill. Departed members are reaped after half of the run. The calls are measured on real sockets.`,
     tables: [
       {
         title: 'An ageing cluster',
@@ -73,6 +84,16 @@ async function run(context: Context): Promise<Result> {
         rows: [{ members: seeds, 'state exchanges': joined.exchanges, MB: joined.bytes / MEGABYTE }],
         note: 'Simulated, with compression and without tags.',
       },
+      {
+        title: 'The last reachable member lists all others as failed',
+        rows: alone,
+        note: 'Simulated, one try.',
+      },
+      {
+        title: 'A partition heals',
+        rows: [{ 's, fresh': healing.fresh, [`s with ${old} failed members`]: healing.aged }],
+        note: `Four simulated members without seeds. Means of ${HEALINGS}.`,
+      },
     ],
     plots: [],
     aims: [
@@ -92,6 +113,14 @@ async function run(context: Context): Promise<Result> {
         `a join with ${formatNumber(seeds)} addresses: at most ${MAX_EXCHANGES} exchanges`,
         String(joined.exchanges),
         joined.exchanges <= MAX_EXCHANGES,
+      ),
+      ratioAim(`healing with ${old} failed members`, healing.aged / healing.fresh, MAX_RATIO.healing),
+      ...alone.map(({ members, seconds }) =>
+        aim(
+          `the last of ${formatNumber(members)} members is alone within ${maxAloneSeconds(members)} s`,
+          `${formatNumber(seconds)} s`,
+          seconds <= maxAloneSeconds(members),
+        ),
       ),
     ],
   }
