@@ -46,6 +46,8 @@ export class MassFailure implements TimedPart {
   #stepAt = NEVER
   #nextRollCallAt = Number.NEGATIVE_INFINITY
   #isolatedUntil = Number.NEGATIVE_INFINITY
+  /** Called with a responder when a roll call shows that the silence is over. */
+  onContact: (row: number) => void = () => undefined
 
   constructor(context: GossipContext, check: (row: number) => void, verdicts: Verdicts) {
     this.#context = context
@@ -125,7 +127,9 @@ export class MassFailure implements TimedPart {
     if (!this.#context.members.isCurrent(row, instance)) return
     this.#verdicts.onAck(row)
     this.#rollCall?.onAck(row, isDirect)
-    if (this.#rollCall?.isRefuted) this.#endRollCall()
+    if (!this.#rollCall?.isRefuted) return
+    this.#endRollCall()
+    this.onContact(row)
   }
 
   #step(rollCall: RollCall): void {

@@ -30,8 +30,11 @@ const QUIET_ROUNDS = 2
 const TCP_ROUNDS = ROUNDS - QUIET_ROUNDS
 /** The rounds grow with the cluster as a suspicion does, up to this size. */
 const MAX_SCALED_MEMBERS = 50
-/** All rounds take at least this many probe intervals, however short suspicions are. */
-const MIN_INTERVALS = 20
+/**
+ * All rounds take at least this many probe intervals, however short suspicions are. With the failed
+ * probe and the sample, they outlast a block of 33 s, the longest in Lifeguard's experiments.
+ */
+const MIN_INTERVALS = 28
 
 interface Called {
   readonly instance: number

@@ -49,6 +49,21 @@ export class SuspicionTimers {
     return this.#deadlines.next
   }
 
+  /** `Infinity` if there is no suspicion. */
+  get oldestStartedAt(): number {
+    if (this.#byRow.size === 0) return Number.POSITIVE_INFINITY
+    const [oldest] = this.#byRow.values()
+    return oldest.startedAt
+  }
+
+  /** The suspects of this accuser that still lack confirmations after `ms`, the oldest first. */
+  unconfirmedOf(accuser: string, ms: number, now: number): number[] {
+    const rows: number[] = []
+    for (const [row, { startedAt, from }] of this.#byRow)
+      if (now >= startedAt + ms && from.has(accuser) && !this.isConfirmed(row)) rows.push(row)
+    return rows
+  }
+
   isRunning(row: number): boolean {
     return this.#byRow.has(row)
   }

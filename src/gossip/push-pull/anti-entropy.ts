@@ -3,7 +3,8 @@
  * repairs what gossip has missed. The interval grows with the cluster.
  *
  * When many nodes join concurrently, each broadcast misses some of them. memberlist leaves these
- * gaps until the next periodic push/pull. Here a burst of joins triggers a few extra ones.
+ * gaps until the next periodic push/pull. Here a burst of joins triggers a few extra ones. The
+ * end of an outage of this node triggers one too.
  *
  * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
  * join through it and missed events do not arrive. A member that is still alive some time after a
@@ -23,6 +24,8 @@ const JOIN_BURST_WINDOW_MS = 2_000
 /** Their interval is about the time that gossip takes to reach all members. */
 const EXTRA_PUSH_PULLS = 3
 const EXTRA_INTERVAL_MS = 800
+/** Overload looks like a series of outages, and many more push/pulls would make it worse. */
+const MAX_CATCH_UPS_PER_PERIOD = 3
 /** A member that has died is detected within this many probe intervals. */
 const DETECTION_INTERVALS = 5
 /** The minimum time between two reports, and how long a failed push/pull is remembered. */
@@ -51,6 +54,7 @@ export class AntiEntropy {
    * its state all the time.
    */
   #noExtrasBefore = Number.NEGATIVE_INFINITY
+  #noCatchUpBefore = Number.NEGATIVE_INFINITY
   #isRunning = false
   #periodicAt = Number.POSITIVE_INFINITY
   /** By address. */
@@ -77,6 +81,14 @@ export class AntiEntropy {
   runSoon(): void {
     this.#extras = EXTRA_PUSH_PULLS
     this.#extraAt = this.#context.clock.now
+  }
+
+  /** This member responds after an outage, in which gossip may have begun and ended. */
+  catchUp(row: number): void {
+    const { now } = this.#context.clock
+    if (now < this.#noCatchUpBefore || this.#interval === 0) return
+    this.#noCatchUpBefore = now + this.#period / MAX_CATCH_UPS_PER_PERIOD
+    this.#exchangeWith(row, () => undefined)
   }
 
   /**
@@ -123,7 +135,12 @@ export class AntiEntropy {
     const { members, random, self } = this.#context
     const isPartner = (row: number) => row !== self.row && members.state[row] === NODE_STATE.alive
     const [row] = chooseRows(members.list, random, 1, isPartner)
-    if (row === undefined) return false
+    if (row !== undefined) this.#exchangeWith(row, done)
+    return row !== undefined
+  }
+
+  #exchangeWith(row: number, done: () => void): void {
+    const { members } = this.#context
     const [name, ip, port] = [members.name(row).slice(), formatIp(members.address(row)), members.port[row]]
     const ended: Exchange['done'] = (error, { overload }) => {
       const address = formatAddress(ip, port)
@@ -133,7 +150,6 @@ export class AntiEntropy {
       done()
     }
     this.#pushPull.startWith(name, ip, port, { reason: 'sync', oldEvents: 'unasked', done: ended })
-    return true
   }
 
   #noteFailure(address: string, name: Uint8Array, error: string): void {

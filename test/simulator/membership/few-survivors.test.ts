@@ -50,7 +50,7 @@ const { protocolVersion, restartGrace, reconnectTimeout } = consulPoolOptions(
 )
 const VARIANTS: Record<string, { options: ClusterOptions; seconds: number }> = {
   lan: { options: {}, seconds: 35 },
-  local: { options: { profile: 'local' }, seconds: 30 },
+  local: { options: { profile: 'local' }, seconds: 35 },
   wan: { options: { profile: 'wan' }, seconds: 220 },
   'no TCP pings': { options: { tcpFallbackPings: false }, seconds: 35 },
   'no relays': { options: { indirectChecks: 0 }, seconds: 35 },
@@ -100,6 +100,46 @@ for (const profile of ['lan', 'local'] as const)
     assert.deepEqual(falseFailures(), [])
     assert.ok(sim.isOneView)
   })
+
+test('an outage of 32 s does not empty the list of a member', async (t) => {
+  const { sim, lone, failedAt, falseFailures } = await running(t, { nodes: 10 })
+  sim.partition([lone])
+  await sim.advance('32s')
+  sim.heal()
+  await sim.advance('10s')
+  // Its first two suspicions have timed out, as they do in Serf.
+  assert.ok(failedAt(lone).length <= 2, `${failedAt(lone)}`)
+  assert.deepEqual(falseFailures(), [])
+})
+
+const MISSED = {
+  crash: { cause: (node: SimulatedProcess) => node.kill(), status: 'failed' },
+  leave: {
+    cause: ({ cluster }: SimulatedProcess) => void cluster.leave().then(() => cluster.shutdown()),
+    status: 'left',
+  },
+}
+
+for (const [what, { cause, status }] of Object.entries(MISSED))
+  for (const [nodes, seconds] of [
+    [6, 3],
+    [12, 3],
+    [30, 3],
+    [12, 15],
+  ])
+    test(`one of ${nodes} members learns of a ${what} during its outage of ${seconds} s within 6 s`, async (t) => {
+      const { sim, lone, others, failedAt, falseFailures } = await running(t, { nodes })
+      const [gone] = others
+      sim.partition([lone])
+      cause(gone)
+      await sim.advance(seconds * 1_000)
+      sim.heal()
+      await within(sim, 6_000, () => lone.cluster.member(gone.name)?.status === status)
+      assert.deepEqual(
+        [...failedAt(lone), ...falseFailures()].filter((name) => name !== gone.name),
+        [],
+      )
+    })
 
 test('all of 80 members return within 5 s of the first contact after a long cut', async (t) => {
   const { sim, lone, others } = await running(t, { nodes: 80 })

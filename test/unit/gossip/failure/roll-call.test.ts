@@ -62,7 +62,7 @@ test('has no roll call among three members, and one at a time among four', () =>
   assert.deepEqual(run(silence(cluster(2)), 5_000), [])
   const lone = silence(cluster(3))
   run(lone, 20_000)
-  run(silence(lone), 8_500)
+  run(silence(lone), 12_500)
   assert.equal(failed(lone), 3)
 })
 
@@ -80,9 +80,9 @@ test('spares members that respond or refute, and uses direct responders as relay
 
 test('goes on until two rounds have brought no ack', () => {
   const lone = silence(cluster(9))
-  run(lone, 27_000)
+  run(lone, 31_000)
   ack(lone, { row: 1, instance: 1 })
-  run(lone, 6_000)
+  run(lone, 7_000)
   assert.equal(failed(lone), 0)
   run(lone, 1_500)
   assert.equal(failed(lone), 8)
@@ -122,7 +122,7 @@ test('spreads a suspicion that times out only if a member has responded', () => 
 /** All nine peers have just failed. */
 function alone(): LoneGossip {
   const lone = silence(cluster(9))
-  run(lone, 28_250)
+  run(lone, 32_250)
   assert.equal(failed(lone), 9)
   lone.dialled.length = 0
   return lone
