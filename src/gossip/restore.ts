@@ -90,7 +90,7 @@ export class Restore {
     const { name, status, statusTime } = reader
     const known = members.find(name, 0, name.length)
     if (known === self.row) {
-      this.#membership.restoreOwnAddress(reader.address)
+      this.#membership.own.restoreAddress(reader.address)
       return this.#statuses.restore(known, STATUS.alive, statusTime)
     }
     const state = STATE_OF[status]

@@ -235,7 +235,7 @@ export class AdvertisedAddress {
       this.#announcer.broadcastDown(MESSAGE.dead, self.row, incarnation, name)
       writeSuspect(this.#writer, MESSAGE.dead, { incarnation, name, from: name })
     } else {
-      this.#membership.updateSelf(members.meta(self.row).slice())
+      this.#membership.own.update(members.meta(self.row).slice())
       writeAlive(this.#writer, members.fields(self.row))
     }
     this.#message = this.#writer.copy()

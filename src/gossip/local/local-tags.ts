@@ -66,7 +66,7 @@ export class LocalTags {
     const meta = this.#encode({ ...this.#tags, ...tags })
     if (meta.length > this.#maxBytes) return false
     this.#added = tags
-    this.#membership.updateSelf(meta)
+    this.#membership.own.update(meta)
     return true
   }
 
@@ -81,13 +81,13 @@ export class LocalTags {
     const isSent = this.#statuses.counts().othersAlive === 0
     const change: PendingChange = {
       id,
-      // `updateSelf` writes the next event.
+      // `own.update` writes the next event.
       event: outbox.lastEvent + 1,
       endsAt: isSent ? clock.now : clock.now + settings.broadcastTimeout,
       isSent,
     }
     this.#changes.push(change)
-    this.#membership.updateSelf(meta, () => {
+    this.#membership.own.update(meta, () => {
       change.isSent = true
       change.endsAt = Number.NEGATIVE_INFINITY
     })

@@ -145,7 +145,7 @@ export class PushPull {
   /** Encodes this node's state. If peers would reject its size, it is rewritten while it shrinks. */
   *#encodeState(reason: Reason, ip: string, side: StreamSide): Generator<void, Uint8Array> {
     const framing = isFramed(this.#context) ? 'compressed or encrypted' : 'plain'
-    this.#membership.ownProcess.onStateSent()
+    this.#membership.own.process.onStateSent()
     for (let lastLength = Number.POSITIVE_INFINITY; ; ) {
       const { message, userStateLength }: WrittenState = yield* this.#writer.write(reason, ip)
       const encoded = yield* this.#streams.encode(message, side)

@@ -97,7 +97,7 @@ export const BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [["kind === 'install' ? next.add(key)", "kind === 'install' ? undefined"]],
   },
   'tags change and the incarnation does not': {
-    source: 'src/gossip/membership/membership.ts',
+    source: 'src/gossip/membership/own-member.ts',
     changes: [['members.incarnation.set(row, nextIncarnation(members.incarnation.get(row)))', '']],
   },
   'an event of another member is dropped': {
