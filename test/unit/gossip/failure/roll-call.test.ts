@@ -7,8 +7,8 @@ import { alive, dead, LoneGossip, leaveIntent } from '../../../helpers/actors/go
 const entry = (row: number, incarnation = 1) => alive({ incarnation, name: `m${row}`, port: 8_000 + row })
 
 /** Peers in the rows from 1 to `count`. */
-function cluster(count: number): LoneGossip {
-  const lone = new LoneGossip({ pushPullInterval: 0, reconnectInterval: 0 })
+function cluster(count: number, pushPullInterval = 0): LoneGossip {
+  const lone = new LoneGossip({ pushPullInterval, reconnectInterval: 0 })
   lone.receive(...Array.from({ length: count }, (_, i) => entry(i + 1)))
   lone.advance(10_000)
   lone.newEvents()
@@ -56,6 +56,16 @@ test('ends when over a quarter have responded, and pauses for five intervals', (
   assert.equal(run(lone, 2_000, () => true).length, 8)
   assert.deepEqual(run(silence(lone), 4_000), [])
   assert.notDeepEqual(run(silence(lone), 500), [])
+})
+
+test('exchanges state when the members respond again, at most three times in a period', () => {
+  const lone = cluster(9, 90_000)
+  const dialsAfterOutage = (ms: number) => {
+    lone.dialled.length = 0
+    run(silence(lone), ms, () => true)
+    return lone.dialled.length
+  }
+  assert.deepEqual([10_000, 21_000, 1_000].map(dialsAfterOutage), [1, 0, 1])
 })
 
 test('has no roll call among three members, and one at a time among four', () => {

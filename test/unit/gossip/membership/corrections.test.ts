@@ -164,3 +164,18 @@ test('always notifies a suspect that its own probe did not reach', () => {
     large.gossip.receive({ type: 'probe-failed', row, instance: 1, incarnation: 1 }, large.now)
   assert.equal(large.stats()['folkmoot.told-accused'], 20)
 })
+
+test('tells of a death or a leave on request, and not after a suspicion, which Serf can send', () => {
+  for (const [from, told] of [
+    ['third', 'self'],
+    ['peer', 'peer'],
+  ]) {
+    const lone = quiet()
+    lone.receive(dead('peer', 100, from))
+    settle(lone)
+    lone.receive(suspect('peer', 100, 'third'), suspect('peer', 99, 'third'))
+    assert.deepEqual(lone.sentTo(THIRD), [])
+    lone.receive(suspect('peer', 0, 'third'), suspect('peer', 0, 'third'))
+    assert.deepEqual(lone.sentTo(THIRD), [hex(dead('peer', 100, told))])
+  }
+})
