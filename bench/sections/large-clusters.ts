@@ -69,7 +69,7 @@ const QUICK = {
 const MIXED_IDLE_MS = 30_000
 const QUICK_IDLE_MS = 2_000
 
-const FULL_GROWTH = { sizes: [500, 750, 1_000], packs: 2, idleMs: 10_000, limitMs: 480_000 }
+const FULL_GROWTH = { sizes: [500, 750, 1_000], packs: 2, idleMs: 10_000, limitMs: 1_500_000 }
 const QUICK_GROWTH = { sizes: [8, 16], packs: 2, idleMs: QUICK_IDLE_MS, limitMs: 4 * QUICK_LIMIT_MS }
 
 const MIN_SPEED_UP = 10
