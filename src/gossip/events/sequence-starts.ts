@@ -34,6 +34,8 @@ const MAX_SILENCE_MS = 24 * 3_600_000
 const FULL_STATE_SEQUENCES = MAX_SEQUENCES - 96
 /** After this time, gossip no longer carries events from before the first contact. */
 export const GOSSIP_LIFETIME_MS = 10_000
+/** A peer lists this member, and may send it events, up to this long before any gossip arrives. */
+const LISTED_BEFORE_GOSSIP_MS = 1_000
 /** Other members may have received the last event of an evicted sequence this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
 /** How long a sequence waits for unlisted members: two push/pulls of the `lan` profile. */
@@ -98,16 +100,17 @@ export class SequenceStarts {
     }
   }
 
-  /** Others may list this member from now on. Gossip can find it long before its first state. */
+  /** Gossip has found this member, which can be long before its first state. */
   onContact(): void {
-    this.#firstContact ??= this.#instant()
+    const runningMs = this.#context.clock.now - (this.#started?.at ?? 0)
+    this.#firstContact ??= this.#instant(Math.min(LISTED_BEFORE_GOSSIP_MS, runningMs))
   }
 
   /** The sequences for a state of this member. The peer lists this member from then on. */
   summarize(): SequenceSummary[] {
     const { now } = this.#context.clock
     this.#isFirstExchange = this.#firstContact === undefined
-    this.onContact()
+    this.#firstContact ??= this.#instant()
     const dated = [...this.#order.table.all].filter(
       ({ history, isUndated }) => !isUndated && !history.isEmpty,
     )

@@ -412,6 +412,14 @@ test('counts events from its first contact, if the first state comes later', () 
   }
 })
 
+test('counts an event that was on its way with the first gossip, and none from before its start', () => {
+  const member = new EventMember({ hasJoined: false, options: { seeds: ['127.0.0.1:8000'] } })
+  member.advance(500)
+  member.receive(alive({ incarnation: 1, name: 'near', port: 9_000 }))
+  member.join({ origin: 'push', sequences: [sequence('a', marks([4, 700], [5, 20]))] })
+  assert.equal(firstOfA(member), 5)
+})
+
 test('counts events from while its host was suspended, which stops the monotonic clock', () => {
   const member = new EventMember({ hasJoined: false })
   member.suspendedMs += 3_600_000
