@@ -2,6 +2,7 @@
 import { dropAnnouncements } from '../../src/simulator/preformed-pool.ts'
 import { World } from '../../test/harness/simulated/simulator.ts'
 
+const MIN_PREFORMED_MEMBERS = 20
 const SETTLE_MS = 3_000
 const POLL_INTERVAL_MS = 100
 const LIMIT_MS = 600_000
@@ -18,8 +19,9 @@ export function msUntilAlone(members: number): number {
       return false
     },
   })
-  const [last, ...others] = world.preformedPool(members)
-  dropAnnouncements([last, ...others])
+  const [last, ...others] =
+    members < MIN_PREFORMED_MEMBERS ? world.pool(members) : world.preformedPool(members)
+  if (members >= MIN_PREFORMED_MEMBERS) dropAnnouncements([last, ...others])
   world.run(SETTLE_MS)
   world.split([last], others)
   for (const node of others) node.kill()
