@@ -4,7 +4,7 @@
  */
 
 import { Gossip } from '../../src/gossip/gossip.ts'
-import type { LinkStreams } from '../../src/links/context.ts'
+import type { LinkEnvironment, LinkStreams } from '../../src/links/context.ts'
 import { Links } from '../../src/links/links.ts'
 import type { MessageHandler, RequestOptions, SubscribeOptions } from '../../src/links/types.ts'
 import type { Reply } from '../../src/mail/actor.ts'
@@ -98,6 +98,8 @@ export class LinkWorld {
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
   /** Whether processes that are added from now on know how long they have worked, as real ones do. */
   measuresWork = false
+  /** Replaces parts of the environment of the processes that are added from now on. */
+  environment: Partial<LinkEnvironment> = {}
   alive: readonly Member[] = []
   #members: readonly Member[] = []
 
@@ -318,6 +320,7 @@ export class LinkProcess {
   readonly failures: [topic: string, reason: string, error: unknown][] = []
   readonly stuck: [topic: string, source: string, runningHandlers: number][] = []
   readonly probed: string[] = []
+  readonly timers = new Set<unknown>()
   onLost: (source: string) => unknown = () => this.log.push('lost')
   hasLeft = false
   /** Added to the clock, to stand for the time that synchronous handlers take. */
@@ -348,11 +351,10 @@ export class LinkProcess {
       busyMs: world.measuresWork ? () => this.#workedMs : undefined,
       defer: (run) => this.defer(run),
       timer: (milliseconds, run) => {
-        let isActive = true
-        schedule.at(this.#time + milliseconds, () => this.#run(() => isActive && run()))
-        return () => {
-          isActive = false
-        }
+        const timer = (): unknown => this.timers.delete(timer) && run()
+        this.timers.add(timer)
+        schedule.at(this.#time + milliseconds, () => this.#run(timer))
+        return () => void this.timers.delete(timer)
       },
       randomKey: () => Uint8Array.from({ length: 32 }, () => random.below(256)),
       streams: async (events) => this.#streams(events),
@@ -370,6 +372,7 @@ export class LinkProcess {
       subscribersChanged: () => undefined,
       handlerFailed: (topic, reason, error) => this.failures.push([topic, reason, error]),
       topicStuck: (...warning) => this.stuck.push(warning),
+      ...world.environment,
     })
   }
 

@@ -1,9 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DeliveredMembers, memberIn } from '../../../../src/cluster/members/delivered-members.ts'
 import { MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
-import { EVENT, type MemberEventKind, writeMemberRecord } from '../../../../src/mail/event-records.ts'
+import {
+  EVENT,
+  EventReader,
+  type MemberEventKind,
+  STATUS,
+  writeMemberRecord,
+} from '../../../../src/mail/event-records.ts'
+import type { Member } from '../../../../src/mail/member.ts'
 import { ByteBuffer } from '../../../../src/util/byte-buffer.ts'
+import { SeededRandom } from '../../../../src/util/random.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
 import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
@@ -14,12 +23,13 @@ function record(
   name: string,
   tags: Record<string, string> = {},
   instance = 1,
+  status: number = STATUS.alive,
 ): Uint8Array {
   const pack = new ByteBuffer()
   writeMemberRecord(pack, kind, {
     row,
     incarnation: 1,
-    status: 1,
+    status,
     instance,
     statusTime: 3,
     port: 7946,
@@ -177,4 +187,87 @@ test('keeps sorted and filtered lists right through joins, updates and reaps', (
     }
   })
   fc.assert(property)
+})
+
+const described = (members: readonly (Member | undefined)[]) =>
+  members.map((one) => `${one?.name}${one?.tags.v ?? ''}`).join()
+
+test('shows listeners the members of the records that were delivered, however far the mirror is ahead', () => {
+  const [mirror, behind, random] = [new Mirror(), new Mirror(), new SeededRandom(1)]
+  const delivered = new DeliveredMembers(mirror)
+  const queue: Uint8Array[] = []
+  for (let step = 0; step < 300; step++) {
+    const next = random.below(2) === 0 ? queue.shift() : undefined
+    if (next === undefined) {
+      const row = random.below(4)
+      const kind = mirror.memberAt(row)
+        ? [EVENT.memberUpdate, EVENT.memberReap][random.below(2)]
+        : EVENT.memberJoin
+      const bytes = record(kind, row, 'cadb'[row], { v: String(step) })
+      queue.push(bytes)
+      mirror.apply(bytes, mirror.through + 1)
+    } else {
+      const reader = new EventReader(next)
+      assert.deepEqual(memberIn(delivered.before(reader)), behind.memberAt(reader.row))
+      delivered.deliver(reader)
+      behind.apply(next, behind.through + 1)
+      if (step % 2 === 0) delivered.caughtUp(behind.through)
+    }
+    assert.deepEqual(described(delivered.members()), described(behind.members()))
+    assert.deepEqual(
+      [delivered.isCurrentAt(behind.through), mirror.changes],
+      [queue.length === 0, mirror.through],
+    )
+    if (queue.length === 0) assert.equal(delivered.members(), mirror.members())
+  }
+})
+
+test('shows listeners the old members until a restart is finished, and counts the silent changes', async () => {
+  const mirror = new Mirror()
+  const delivered = new DeliveredMembers(mirror)
+  const restore = (names: string) =>
+    Buffer.concat([...names].map((name, row) => record(EVENT.memberRestored, row, name)))
+  mirror.apply(restore('abcd'), 4)
+  assert.deepEqual(Buffer.from(mirror.pack()), restore('abcd'))
+  mirror.apply(record(EVENT.memberUpdate, 0, 'a', { v: '2' }), 5)
+  const waiting = mirror.reached(9)
+  assert.deepEqual([mirror.member('b')?.name, mirror.alive().length, mirror.isStale], ['b', 4, false])
+  delivered.keepAcrossRestart()
+  mirror.keepAcrossRestart()
+  await waiting
+  mirror.apply(restore('ea'), 1)
+  assert.deepEqual(
+    [
+      described(delivered.members()),
+      delivered.isCurrentAt(9),
+      mirror.through,
+      mirror.rows,
+      mirror.member('b'),
+    ],
+    ['a,b,c,d', false, 1, 2, undefined],
+  )
+  assert.deepEqual(
+    [delivered.finishRestart(), described(delivered.members()), described(mirror.alive())],
+    [4, 'a,e', 'a,e'],
+  )
+})
+
+test('names the members that have joined, and how failed ones were listed, once', () => {
+  const mirror = new Mirror()
+  const changes = (...records: Uint8Array[]) => {
+    mirror.apply(Buffer.concat(records), 1)
+    const { joined, failures } = mirror.takeChanges()
+    return [joined(), [...failures].map(([name, before]) => `${name}:${before?.tags.v}`)]
+  }
+  const failed = (v: string) => record(EVENT.memberFailed, 0, 'a', { v }, 1, STATUS.failed)
+  const left = record(EVENT.memberLeave, 1, 'b', {}, 1, STATUS.left)
+  assert.deepEqual(changes(record(EVENT.memberJoin, 0, 'a'), record(EVENT.memberJoin, 1, 'b')), [
+    ['a', 'b'],
+    [],
+  ])
+  assert.deepEqual(changes(failed('1'), left), [[], ['a:undefined']])
+  const alive = mirror.alive()
+  assert.deepEqual(changes(failed('2'), failed('3'), left), [[], ['a:1']])
+  assert.equal(mirror.alive(), alive)
+  assert.deepEqual(changes(record(EVENT.memberJoin, 2, 'c'), record(EVENT.memberReap, 2, 'c')), [[], []])
 })
