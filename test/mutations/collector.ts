@@ -23,7 +23,12 @@ export function describe(_name: string, ...rest: [() => void] | [{ skip?: unknow
 export async function runBody(body: Body): Promise<void> {
   const cleanups: (() => unknown)[] = []
   try {
-    await body({ mock, after: (cleanup: () => unknown) => cleanups.push(cleanup), diagnostic: () => {} })
+    await body({
+      mock,
+      after: (cleanup: () => unknown) => cleanups.push(cleanup),
+      diagnostic: () => {},
+      test: (_name: string, subtest: Body) => runBody(subtest),
+    })
   } finally {
     try {
       for (const cleanup of cleanups) await cleanup()

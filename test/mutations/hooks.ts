@@ -1,4 +1,4 @@
-/** Module hooks that load one module with other code, and `node:test` from another module. */
+/** Module hooks that load some modules with other code, and `node:test` from another module. */
 import type { LoadHook, ResolveHook } from 'node:module'
 
 export interface Replacement {
@@ -7,7 +7,7 @@ export interface Replacement {
 }
 
 export interface HookData {
-  replacement: Replacement | undefined
+  replacement: Replacement | readonly Replacement[] | undefined
   /** The URL of the module that stands in for `node:test`. */
   collector?: string
 }
@@ -24,7 +24,7 @@ export const resolve: ResolveHook = (specifier, context, next) => {
   return next(isRedirected ? collector : specifier, context)
 }
 
-export const load: LoadHook = (url, context, next) =>
-  url === data.replacement?.url
-    ? { format: 'module', source: data.replacement.code, shortCircuit: true }
-    : next(url, context)
+export const load: LoadHook = (url, context, next) => {
+  const source = [data.replacement].flat().find((one) => one?.url === url)?.code
+  return source === undefined ? next(url, context) : { format: 'module', source, shortCircuit: true }
+}

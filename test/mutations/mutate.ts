@@ -1,10 +1,10 @@
-/** Removes each condition of a source file in turn, and finds those that no unit test needs. */
+/** Switches on one mutant at a time, and finds those with which no test fails. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkout } from '../helpers/checkout.ts'
-import { instrument, type Mutant } from './conditions.ts'
+import { instrument, type Mutant, mutantsOf } from './mutants.ts'
 import { readSource, replacement } from './replacement.ts'
-import { TestThread } from './test-thread.ts'
+import { TestThread, TIMEOUT } from './test-thread.ts'
 
 export interface Target {
   source: string
@@ -15,13 +15,15 @@ export interface Target {
 }
 
 export interface Survivor extends Mutant {
-  /** False if the condition already has the forced value in all tests, or no test evaluates it. */
+  /** False if the expression has the same value with the mutant in all tests, or no test evaluates it. */
   isReached: boolean
 }
 
 export interface Result {
   total: number
   survivors: Survivor[]
+  /** The mutants that were caught because a test did not end. */
+  endless: Mutant[]
 }
 
 interface Baseline {
@@ -33,11 +35,14 @@ interface Baseline {
 /** A test is taken to loop when it needs this much more than without a mutant. */
 const TIMEOUT_FACTOR = 5
 const TIMEOUT_MARGIN_MS = 2_000
+/** A timeout counts only if it repeats in a new thread, with so many times the limit. */
+const CONFIRMATION_FACTOR = 3
 
-function testFiles(path: string): string[] {
+/** `path` is a file, or a directory with a final slash. */
+export function filesOf(path: string, suffix: string): string[] {
   if (!path.endsWith('/')) return [path]
   return readdirSync(join(checkout, path), { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.test.ts'))
+    .filter((file) => file.endsWith(suffix))
     .sort()
     .map((file) => path + file)
 }
@@ -53,37 +58,56 @@ async function runBaseline(thread: TestThread): Promise<Baseline[]> {
   return baselines.sort((a, b) => a.ms - b.ms)
 }
 
-async function isCaught(thread: TestThread, mutant: number, tests: readonly Baseline[]): Promise<boolean> {
+/** Returns the first failure that the mutant causes. */
+async function failureOf(
+  thread: TestThread,
+  mutant: number,
+  tests: readonly Baseline[],
+): Promise<string | undefined> {
   for (const { test, ms } of tests) {
     const limitMs = ms * TIMEOUT_FACTOR + TIMEOUT_MARGIN_MS
-    if ((await thread.run(test, mutant, limitMs)).failure === undefined) continue
-    if ((await thread.run(test)).failure === undefined) return true
-    // The test now fails without the mutant too, so an earlier run has left state behind.
+    const first = (await thread.run(test, mutant, limitMs)).failure
+    if (first === undefined) continue
+    if (first !== TIMEOUT && (await thread.run(test)).failure === undefined) return first
+    // The test was slow, or now fails without the mutant too: an earlier run may have left state behind.
     await thread.stop()
-    const { failure } = await thread.run(test, mutant, limitMs)
+    const { failure } = await thread.run(test, mutant, limitMs * CONFIRMATION_FACTOR)
     await thread.stop()
-    if (failure !== undefined) return true
+    if (failure !== undefined) return failure
   }
-  return false
+  return undefined
 }
 
-export async function mutate({ source, tests }: Target): Promise<Result> {
-  const { mutants, text } = instrument(readSource(source))
-  if (mutants.length === 0) return { total: 0, survivors: [] }
-  const thread = new TestThread(tests.flatMap(testFiles), replacement(source, text))
+export async function runMutants(mutants: readonly Mutant[], tests: Target['tests']): Promise<Result> {
+  const result: Result = { total: mutants.length, survivors: [], endless: [] }
+  if (mutants.length === 0) return result
+  const thread = new TestThread(
+    tests.flatMap((path) => filesOf(path, '.test.ts')),
+    [...instrument(mutants)].map(([source, text]) => replacement(source, text)),
+  )
   try {
     const baselines = await runBaseline(thread)
-    const survivors: Survivor[] = []
     for (const [index, mutant] of mutants.entries()) {
       // The other tests take the same path with and without this mutant.
       const reaching = baselines.filter(({ affected }) => affected.has(index))
-      if (!(await isCaught(thread, index, reaching)))
-        survivors.push({ ...mutant, isReached: reaching.length > 0 })
+      const failure = await failureOf(thread, index, reaching)
+      if (failure === undefined) result.survivors.push({ ...mutant, isReached: reaching.length > 0 })
+      if (failure === TIMEOUT) result.endless.push(mutant)
     }
-    return { total: mutants.length, survivors }
+    return result
   } finally {
     await thread.stop()
   }
+}
+
+/** Removes each condition of the target. */
+export function mutate({ source, tests }: Target): Promise<Result> {
+  const conditions = mutantsOf(source, readSource(source)).filter(({ kind }) => kind === 'condition')
+  return runMutants(conditions, tests)
+}
+
+export function describeSurvivor({ source, line, name, isReached }: Survivor): string {
+  return `${source}:${line} ${isReached ? 'survived' : 'not reached'}  ${name}`
 }
 
 export function summary({ source, accepted = {} }: Target, { total, survivors }: Result): string {
@@ -96,11 +120,7 @@ export function summary({ source, accepted = {} }: Target, { total, survivors }:
 /** Lists the survivors that are not accepted, and the accepted mutants that do not survive. */
 export function problems({ source, accepted = {} }: Target, { survivors }: Result): string[] {
   return [
-    ...survivors
-      .filter(({ name }) => !(name in accepted))
-      .map(
-        ({ line, name, isReached }) => `${source}:${line} ${isReached ? 'survived' : 'not reached'}  ${name}`,
-      ),
+    ...survivors.filter(({ name }) => !(name in accepted)).map(describeSurvivor),
     ...Object.keys(accepted)
       .filter((name) => !survivors.some((survivor) => survivor.name === name))
       .map((name) => `${source} accepted, but caught or gone  ${name}`),

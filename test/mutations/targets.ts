@@ -4,6 +4,7 @@ import type { Bug } from './replacement.ts'
 import * as client from './targets/client.ts'
 import * as events from './targets/events.ts'
 import * as failures from './targets/failures.ts'
+import * as messaging from './targets/messaging.ts'
 import * as share from './targets/share.ts'
 
 export interface UnitBug extends Bug {
@@ -15,4 +16,4 @@ export interface UnitBug extends Bug {
 const SUBJECTS = [failures, events, share, client]
 
 export const TARGETS: readonly Target[] = SUBJECTS.flatMap(({ TARGETS }) => TARGETS)
-export const BUGS: readonly UnitBug[] = SUBJECTS.flatMap(({ BUGS }) => BUGS)
+export const BUGS: readonly UnitBug[] = [...SUBJECTS, messaging].flatMap(({ BUGS }) => BUGS)

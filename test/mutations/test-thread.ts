@@ -1,13 +1,13 @@
-/** Runs single unit tests in a thread in which one module is replaced. */
+/** Runs single unit tests in a thread in which some modules are replaced. */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { modulePath } from '../helpers/checkout.ts'
-import { SWITCH } from './conditions.ts'
-import type { Replacement } from './hooks.ts'
+import type { HookData } from './hooks.ts'
+import { SWITCH } from './mutants.ts'
 
 export interface Setup {
   files: readonly string[]
-  replacement: Replacement | undefined
+  replacement: HookData['replacement']
   switchName: string
 }
 
@@ -22,10 +22,12 @@ export interface Request {
 }
 
 export interface Outcome {
-  /** The mutants that would have changed the value of a condition in this test. */
+  /** The mutants that would have changed a result in a test that ran without one. */
   affected: number[]
   failure?: string
 }
+
+export const TIMEOUT = 'timeout'
 
 const MAX_HEAP_MB = 512
 const WATCH_INTERVAL_MS = 100
@@ -35,7 +37,7 @@ export class TestThread {
   readonly #setup: Setup
   #worker: Worker | undefined
 
-  constructor(files: readonly string[], replacement?: Replacement) {
+  constructor(files: readonly string[], replacement?: Setup['replacement']) {
     this.#setup = { files, replacement, switchName: SWITCH }
   }
 
@@ -63,18 +65,23 @@ export class TestThread {
     if (this.#worker === undefined) await this.start()
     const worker = this.#worker as Worker
     const cpu = process.cpuUsage()
-    const loop = worker.performance.eventLoopUtilization()
-    const spentMs = (): number =>
-      Math.max(process.cpuUsage(cpu).user / 1000, worker.performance.eventLoopUtilization(loop).idle)
+    const idleMs = (): number => worker.performance.eventLoopUtilization().idle
+    let [lastIdleMs, waitedMs] = [idleMs(), 0]
+    const spentMs = (): number => Math.max(process.cpuUsage(cpu).user / 1000, waitedMs)
     const timeout = new AbortController()
-    const watch = setInterval(() => spentMs() > limitMs && timeout.abort(), WATCH_INTERVAL_MS)
+    const watch = setInterval(() => {
+      // The idle time also grows while the process is stopped or gets no CPU time.
+      waitedMs += Math.min(WATCH_INTERVAL_MS, idleMs() - lastIdleMs)
+      lastIdleMs = idleMs()
+      if (spentMs() > limitMs) timeout.abort()
+    }, WATCH_INTERVAL_MS)
     try {
       worker.postMessage({ test, mutant } satisfies Request)
       const [outcome] = await once(worker, 'message', { signal: timeout.signal })
       return { ...outcome, ms: spentMs() }
     } catch (error) {
       await this.stop()
-      return { affected: [], failure: timeout.signal.aborted ? 'timeout' : String(error), ms: limitMs }
+      return { affected: [], failure: timeout.signal.aborted ? TIMEOUT : String(error), ms: limitMs }
     } finally {
       clearInterval(watch)
     }

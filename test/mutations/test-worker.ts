@@ -8,17 +8,24 @@ import { collected, runBody } from './collector.ts'
 import type { HookData } from './hooks.ts'
 import type { Outcome, Request, Setup, TestName } from './test-thread.ts'
 
+const MAX_MUTANTS = 2 ** 16
+
 const { files, replacement, switchName }: Setup = workerData
 const port = parentPort as MessagePort
 const urlOf = (source: string): string => pathToFileURL(modulePath(source)).href
 
 let active: number | undefined
-const affected = new Set<number>()
-Reflect.set(globalThis, switchName, (mutant: number, forced: boolean, value: unknown): unknown => {
-  if (Boolean(value) === forced) return value
-  affected.add(mutant)
-  return mutant === active ? forced : value
+/** Indexed by mutant: a Set would dominate the time of hot paths. */
+const isAffected = new Uint8Array(MAX_MUTANTS)
+Reflect.set(globalThis, switchName, (mutant: number, right: unknown, wrong: unknown): unknown => {
+  if (Object.is(right, wrong)) return right
+  isAffected[mutant] = 1
+  return mutant === active ? wrong : right
 })
+
+function* affected(): Generator<number> {
+  for (let at = isAffected.indexOf(1); at >= 0; at = isAffected.indexOf(1, at + 1)) yield at
+}
 
 const data: HookData = { replacement, collector: urlOf('test/mutations/collector.ts') }
 register(urlOf('test/mutations/hooks.ts'), { data })
@@ -35,7 +42,7 @@ process.on('beforeExit', () => fail('the test waits for a promise that never set
 
 async function run({ test, mutant }: Request): Promise<Outcome> {
   active = mutant
-  affected.clear()
+  isAffected.fill(0)
   try {
     await new Promise((resolve, reject) => {
       fail = reject
@@ -44,7 +51,7 @@ async function run({ test, mutant }: Request): Promise<Outcome> {
         .finally(() => setImmediate())
         .then(resolve, reject)
     })
-    return { affected: [...affected] }
+    return { affected: mutant === undefined ? [...affected()] : [] }
   } catch (error) {
     return { affected: [], failure: String(error) }
   }
