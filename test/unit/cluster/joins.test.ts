@@ -16,7 +16,7 @@ const SEED = '127.0.0.1:1'
 function scene(keepsSeeds = true) {
   const state = { alive: 1, timers: 0, hasLeft: false }
   const log: string[] = []
-  const sleeps: { ms: number; wake(): void }[] = []
+  const sleeps: { ms: number; signal: AbortSignal | undefined; wake(): void }[] = []
   const asked: {
     command: Record<string, unknown>
     resolve(value: unknown): void
@@ -34,7 +34,7 @@ function scene(keepsSeeds = true) {
         },
         sleep: (ms, signal) =>
           new Promise((wake, reject) => {
-            sleeps.push({ ms, wake })
+            sleeps.push({ ms, signal, wake })
             signal?.addEventListener('abort', reject)
           }),
       },
@@ -187,4 +187,19 @@ test('waits for the first call of the functions, and rejects after a leave meanw
   functions.end()
   state.hasLeft = true
   assert.ok((await settle(waited, 'alone')) instanceof ClusterClosed)
+})
+
+test('describes a function that has failed as a seed that was not reached', async () => {
+  const { functions } = scene()
+  assert.deepEqual((await functions.addressesOf([() => []], undefined)).failed, [
+    { seed: 'a function', addresses: [], reached: false, own: false, error: 'it names no address' },
+  ])
+})
+
+test('cancels its pause at the end', async () => {
+  const { functions, sleeps } = scene()
+  functions.add([() => [SEED]])
+  await setImmediate()
+  functions.end()
+  assert.equal(sleeps[0].signal?.aborted, true)
 })

@@ -78,7 +78,7 @@ for (const error of [TOO_LARGE, TIMEOUT])
     const drained = own.setDraining()
     assert.deepEqual([await reply(TOO_LARGE), await reply(error)], ['large', 'large,draining'])
     if (error === TOO_LARGE) assert.equal(await reply(), 'old,draining')
-    assert.deepEqual(await drained, error === TOO_LARGE)
+    assert.equal(await drained, error === TOO_LARGE)
   })
 
 test('keeps the later of two changes whose replies overtake each other', async () => {
@@ -135,3 +135,14 @@ for (const share of [undefined, 'web'])
     void own.setDraining()
     assert.equal(await reply(), 'merged,draining')
   })
+
+test('keeps the reserved tags of the application beside those that it adds itself', async () => {
+  const { own, reply } = scene({ ready: false, hostStall: { action: 'tag' } })
+  void own.set({ draining: 'true', 'host-stalled': 'true' })
+  assert.equal(await reply(), 'draining,starting')
+  const other = scene()
+  void other.own.setDraining()
+  await other.reply()
+  void other.own.set({ starting: 'true' })
+  assert.equal(await other.reply(), 'starting,draining')
+})

@@ -131,3 +131,9 @@ test('accepts options up to their limits, and only the ping among the names of S
   assertProtocolSupported(4)
   assert.throws(() => assertProtocolSupported(3), { name: 'FeatureNotSupported' })
 })
+
+test('forgets a query that has ended', () => {
+  const { queries, end } = start()
+  end()
+  queries.end(() => assert.fail('a query is still open'))
+})

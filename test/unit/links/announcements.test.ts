@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 import { InvalidArgument } from '../../../src/errors/errors.ts'
 import type { LinkEnvironment } from '../../../src/links/context.ts'
-import { never } from './scene.ts'
+import { MiB, never } from './scene.ts'
 import { accepted, hello, Script, watch } from './scripted.ts'
 
 const WATCH = [hello(), 'watch']
@@ -213,4 +213,70 @@ test('closes a link that confirms a version from the future', async () => {
   const { a, link } = await watched()
   await link.send(`confirm #${link.numbersOf('topics')[0] + 1}`)
   assert.deepEqual([link.isClosed, a.stats['links.violations']], [true, 1])
+})
+
+test('delivers by subject and prefix while subscriptions end, and reports their running calls', async () => {
+  const { a, link, hold } = await accepted()
+  const filters = [
+    { subject: 'ab' },
+    { subject: 'ab' },
+    { prefix: 'a' },
+    { prefix: 'b' },
+    { prefix: 'ab' },
+    { prefix: 'abc' },
+  ]
+  const all = filters.map((filter, index) =>
+    a.subscribe(
+      't',
+      () => {
+        a.log.push(String(index))
+        return never()
+      },
+      filter,
+    ),
+  )
+  const reached = async () => {
+    await link.send('headers ab ={}', 'message t', 'message t')
+    return a.log.splice(0).join('')
+  }
+  await link.send('headers b ={}', 'message t')
+  hold('u', { subject: 's' })
+  await link.send('headers s ={}', 'message u')
+  a.links.receiver.inbox.cut()
+  assert.deepEqual([a.log.splice(0), a.failures.length], [['3'], 2])
+  for (const [closed, expected] of [
+    [3, '0124'],
+    [0, '124'],
+    [2, '14'],
+    [1, '4'],
+    [4, ''],
+  ] as const) {
+    all[closed].close()
+    assert.deepEqual(await reached(), expected)
+  }
+})
+
+test('is ready without a turn if nobody watches', async () => {
+  const { a } = await accepted()
+  const ready = watch(a.record('t').ready)
+  await Promise.resolve()
+  assert.equal(ready.state, 'resolved')
+})
+
+test('makes the frames of its topics only as the window allows', async () => {
+  const { a, link, run, timeOf } = await watched()
+  a.subscribe('fill', () => Buffer.alloc(MiB - 100))
+  await run()
+  await link.confirm()
+  link.isPaused = true
+  await link.send('request fill #1')
+  link.take()
+  const [, { close, ready }] = ['t', 'u'].map((topic) => a.record(topic))
+  await timeOf(ready)
+  await link.send('skipped t')
+  await link.confirm(link.unconfirmed - MiB + 1)
+  assert.deepEqual([link.take(), a.log], ['subscribe t', ['lost']])
+  close()
+  await link.confirm()
+  assert.equal(link.take(), 'overdue')
 })

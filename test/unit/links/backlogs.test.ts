@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import { OWN_QUEUE } from '../../../src/links/receiving/subscriptions.ts'
-import { MiB, numbers } from './scene.ts'
-import { accepted, inParts, type Remote, Script } from './scripted.ts'
+import { MiB, never, numbers } from './scene.ts'
+import { accepted, hello, inParts, type Remote, Script, watch } from './scripted.ts'
 
 /** The next requests have `ms` left when the clock of their caller shows `clock`. */
 function deadline(ms: number, clock: number): Buffer {
@@ -499,6 +499,14 @@ test('derives each limit from a small budget, and reports the fullest part', () 
     [memory.maxIteratorBytes, memory.requestBacklogBytes, memory.maxHeldBytes],
     [160, 10, { sender: 1_024, reserve: 80 }],
   )
+  assert.deepEqual(
+    [memory.maxQueuedBytes, memory.maxRunningBytes, memory.congestionBytes],
+    [
+      { topic: 320, peer: 480 },
+      { topic: 160, sender: 320 },
+      { topic: 80, link: 320 },
+    ],
+  )
   for (const account of accounts) account.bytes = 80
   assert.deepEqual(
     ['memory.used.bytes', 'queued.bytes', 'memory.utilization'].map((name) => a.stats[`links.${name}`]),
@@ -530,4 +538,211 @@ test('keeps a reserve for senders that hold little', () => {
     assert.equal(memory.canHold(0, 1), false)
     part.bytes = 0
   }
+})
+
+test('grants what it refuses, and reports the refusal behind the backlog of its own topic only', async () => {
+  const { a, link, hold } = await accepted(SMALL)
+  const { finish } = hold('t', { concurrency: 1 })
+  await link.send('message t', 'message t', 'gap u')
+  link.take()
+  await link.send(sized('message t', 65_000))
+  assert.deepEqual([link.take(), a.log], ['throttle t #65064', ['lost']])
+  await finish()
+  await link.send('message t', 'gap u')
+  await finish()
+  assert.equal(a.log.length, 3)
+})
+
+test('counts waiting calls toward the memory, and measures their wait', async () => {
+  const { a, link, run, hold } = await accepted()
+  const { finish } = hold('t', { concurrency: 1 })
+  await run(100)
+  await link.send(...requests(3))
+  assert.equal(a.stats['links.held.bytes'], 3 * 641)
+  await run(30)
+  await finish()
+  assert.deepEqual([a.stats['links.held.bytes'], a.stats['links.handler.wait.ms.max']], [2 * 641, 30])
+})
+
+test('gives the reserve only to a sender whose running and waiting calls are small', async () => {
+  const { a, link, hold } = await accepted()
+  hold('t', { concurrency: 1 })
+  a.links.memory.held.bytes = a.links.memory.held.maxBytes
+  await link.send(...requests(3).map((one) => sized(one, 30_000)))
+  assert.deepEqual(link.numbersOf('failure'), [3])
+})
+
+test('starts the next call at a concurrency without a turn of the event loop', async () => {
+  const { a, link, hold } = await accepted()
+  const { calls, finish } = hold('t', { concurrency: 1 })
+  await link.send(...requests(2))
+  a.block()
+  await finish()
+  assert.equal(calls.length, 2)
+})
+
+test('starts the calls of all waiting senders when the limit is gone, before a later one', async () => {
+  const { a, link, run, dial, hold } = await accepted()
+  const { close } = hold('t', { concurrency: 1 })
+  a.record('t')
+  const others = [await dial('c'), await dial('d'), await dial('e')]
+  for (const [index, one] of [link, others[0], others[1]].entries()) await one.send(`message t =${index}`)
+  others[2].write(encodeFrame(FRAME.message, 0, 't', '3'))
+  close()
+  await run()
+  assert.deepEqual(a.log, ['0', '1', '2', '3'])
+})
+
+test('passes a message on at once beside a handler with its own queue, also behind requests', async () => {
+  const { a, link, hold } = await accepted()
+  const { finish } = hold('t', QUEUEING)
+  a.record('t')
+  await link.send(...requests(3))
+  await finish()
+  await link.send('message t =1')
+  await link.send('message t =2')
+  assert.deepEqual([a.log, link.count('throttle')], [['1', '2'], 2])
+})
+
+test('starts each backlog without the estimates of the last one', async () => {
+  const { link, offer } = await standing(steps(16, 20), 0)
+  await link.send('message t')
+  assert.equal(await offer(30), '')
+})
+
+test('refuses a request that has expired behind a synchronous call, and then one that is at risk', async () => {
+  const { a, link, run } = await accepted()
+  a.subscribe('t', () => {
+    a.busyMs += 100
+  })
+  await run(1_000)
+  await link.send(
+    deadline(1, 0),
+    'message t',
+    'message t',
+    ...[224, 324, 325].flatMap((ms) => [deadline(ms, 0), `request t #${ms}`]),
+  )
+  assert.deepEqual([link.numbersOf('failure'), link.numbersOf('response')], [[224, 324], [325]])
+})
+
+test('refuses requests whose deadlines are within 5 ms together', async () => {
+  const { link, timeUntil, hold } = await accepted()
+  hold('t', { concurrency: 1 })
+  await link.send('message t', deadline(125, 0), 'request t #1', deadline(120, 0), 'request t #2')
+  assert.deepEqual([await timeUntil(() => link.count('failure') > 0), link.count('failure')], [100, 2])
+})
+
+test('counts a message with two handlers as running until both have finished', async () => {
+  const { a, link, run, hold } = await accepted()
+  const [one, two, three] = [hold('t'), hold('t'), hold('t')]
+  await link.send('message t')
+  assert.equal(a.links.describe()[0].pending, 0)
+  const handled = watch(a.links.ending.handled())
+  one.close()
+  two.close()
+  for (const [{ finish }, left] of [
+    [three, 2],
+    [one, 1],
+    [two, 0],
+  ] as const) {
+    assert.equal(handled.state, 'pending')
+    await finish()
+    await run(5)
+    assert.deepEqual(a.stats['links.held.bytes'], left * 641)
+  }
+  await link.send('complete')
+  await link.close()
+  await run(500)
+  assert.deepEqual([handled.state, a.links.isActive], ['resolved', false])
+})
+
+test('takes a handler that closes its own subscription out of the limit of its topic', async () => {
+  const { a, link } = await accepted(SMALL)
+  const first = a.subscribe('t', (): unknown => {
+    first.close()
+    return never()
+  })
+  a.record('t')
+  await link.send(sized('request t #1', 10_000), 'message t =next')
+  assert.deepEqual(a.log, ['next'])
+})
+
+test('keeps less for a caller that is stalled, or has never read', async () => {
+  const { link, run, dial, answer, dropped } = await unread()
+  const silent = await dial('c', 8, [])
+  await silent.send(hello(), 'request fill #99')
+  await answer(silent, 8)
+  assert.equal(dropped(), 1)
+  await silent.close()
+  await answer(link, 1)
+  await run(1_500)
+  await answer(link, 7)
+  assert.equal(dropped(), 2)
+})
+
+test('measures how long a caller has not read from the moment when much waits for it', async () => {
+  const { link, run, dial, answer, dropped } = await unread()
+  await answer(link, 2)
+  await link.resume()
+  await link.confirm()
+  link.isPaused = true
+  await link.send('request fill #99')
+  await answer(link, 1)
+  await run(200)
+  const other = await dial('c')
+  await answer(link, 1)
+  await run(60)
+  await answer(link, 12)
+  await answer(other, 1)
+  assert.equal(dropped(), 0)
+  await run(60)
+  await answer(other, 1)
+  assert.equal(dropped(), 7)
+})
+
+test('frees a response that was sent in part when its link ends', async () => {
+  const { a, link } = await accepted()
+  a.subscribe('t', () => Buffer.alloc(2 * MiB))
+  link.isPaused = true
+  await link.send('request t #1')
+  await link.close()
+  assert.equal(a.stats['links.queued.bytes'], 0)
+})
+
+test('sends no throttle for a backlog that has ended before it could', async () => {
+  const { link, hold } = await unread()
+  const { finish } = hold('t', { concurrency: 1 })
+  await link.send('message t', 'message t')
+  await finish()
+  link.take()
+  await link.confirm()
+  assert.equal(link.take(), '')
+})
+
+test('warns of at most 100 stuck topics', async () => {
+  const { a, link, run, hold } = await accepted()
+  for (const topic of numbers(101)) hold(topic, { concurrency: 1 })
+  await link.send(...numbers(101).flatMap((topic) => [`message ${topic}`, `message ${topic}`]))
+  await run(31_000)
+  assert.equal(a.stuck.length, 100)
+})
+
+test('expects a call to take at most half of the time of a request', async () => {
+  const { link, run, offer, finish } = await standing([300], 0)
+  await link.send('message t', 'message t')
+  await run(400)
+  await offer(20)
+  await run(20)
+  await finish()
+  await finish()
+  // The next backlog inherits the mean of 210 ms.
+  for (const [timeMs, waitMs] of [
+    [200, 74],
+    [202, 76],
+  ]) {
+    await offer(timeMs)
+    await run(waitMs)
+    await finish()
+  }
+  assert.deepEqual(link.numbersOf('failure'), [20, 202])
 })

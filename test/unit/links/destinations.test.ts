@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member } from '../../../src/mail/member.ts'
+import { memberRecord } from '../../helpers/member-record.ts'
 import { numbers } from './scene.ts'
 import { linked, Script, watch } from './scripted.ts'
 
@@ -218,4 +219,71 @@ test('keeps no state for itself, an agent or a departed member as newcomers', ()
   world.list('d', 'alive')
   a.links.membersChanged({ joined: () => ['a', 'b', 'c', 'gone'], failures: new Map([['gone', undefined]]) })
   assert.equal(a.links.isActive, false)
+})
+
+test('holds nothing more for a member that was alive in between', async () => {
+  const { b, link, run, publish, request } = await linked()
+  b.list('left')
+  await publish('t', '', 'b')
+  b.answer = 'greeting'
+  await link.close()
+  b.list('alive')
+  const reply = await request()
+  b.list('failed')
+  await run()
+  assert.equal(reply.state, 'not-alive')
+})
+
+test('drops what it holds for an unknown member at the shutdown', async () => {
+  const { a, publish } = new Script()
+  await publish('t', '', 'unknown')
+  await a.links.close(new Error())
+  assert.equal(a.stats['links.queued.bytes'], 0)
+})
+
+test('does not take a member that returns after a short failure for a newcomer', async () => {
+  const listed = { member: { ...memberRecord('b'), address: '127.0.0.1', port: 10_001 } }
+  const { a, b, link, run, publish } = await linked({
+    member: (name) => (name === 'b' ? listed.member : undefined),
+  })
+  await publish('t')
+  await link.confirm()
+  for (const status of ['failed', 'alive'] as const) {
+    listed.member = { ...listed.member, status }
+    a.links.membersChanged(JOINED)
+  }
+  await run()
+  assert.equal(b.link.take(), 'complete')
+})
+
+test('keeps what a new member has missed until a link has brought its topics', async () => {
+  const { a, b, run } = new Script()
+  void a.links.sender.publish('t', '', [])
+  b.answer = 'reset'
+  a.links.membersChanged(JOINED)
+  await run()
+  b.answer = 'hello'
+  b.hello = { joinedForMs: 50 }
+  b.topics = ['t', ...numbers(300)]
+  await run(50)
+  assert.equal(b.link.take(), 'gap')
+})
+
+test('keeps an old topic apart when 1,024 are remembered', async () => {
+  const { a, b, run } = new Script()
+  for (const topic of numbers(1_024)) publishFor(a, 'db', topic)
+  publishFor(a, 'web', '0')
+  b.list('alive', { tags: { role: 'web' } })
+  a.links.membersChanged(JOINED)
+  await run()
+  assert.equal(b.link.take(), '')
+})
+
+test('keeps an idle link whose message is unconfirmed', async () => {
+  const { b, link, run, publish } = await linked()
+  link.isPaused = true
+  b.answer = 'greeting'
+  await publish('t')
+  await run(302_000)
+  assert.equal(link.isClosed, false)
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readHello } from '../../../src/links/frames/hello.ts'
 import { writeGreeting } from '../../../src/wire/messages/link-opener.ts'
-import { numbers } from './scene.ts'
+import { numbers, pair, WITH_KEY } from './scene.ts'
 import { hello, linked, Script, watch } from './scripted.ts'
 
 test('doubles the delay between failed dials up to 5 s, and asks for one probe', async () => {
@@ -370,3 +370,82 @@ test('introduces itself with the time since its join', async () => {
   const { joinedForMs, process } = readHello(b.link.frames[0].payload)
   assert.deepEqual([joinedForMs, process], [250, a.id])
 })
+
+test('needs no topics for a named message, and no check or goodbye to replace an unused link', async () => {
+  const { b, publish, request } = new Script()
+  b.topics = numbers(300)
+  await request()
+  const first = b.link
+  await first.confirm()
+  first.take()
+  await first.send('retire')
+  await publish('t', '', 'b')
+  assert.deepEqual(
+    [first.take('sync', 'unknown', 'complete'), b.link.take('watch', 'message')],
+    ['', 'message t'],
+  )
+})
+
+test('starts its backoff anew when the member has failed or moved', async () => {
+  const { a, b, run, publish } = new Script()
+  b.answer = 'reset'
+  await publish('t')
+  await run(200)
+  b.list('failed')
+  b.list('alive')
+  await run(100)
+  assert.deepEqual(
+    [b.dialTimes, a.probed],
+    [
+      [0, 50, 150, 200, 250],
+      ['b', 'b'],
+    ],
+  )
+})
+
+test('fails a request at once if a link ends in its handshake', async () => {
+  const { b, request } = new Script()
+  b.answer = 'greeting'
+  const reply = await request()
+  await b.link.close()
+  assert.equal(reply.state, 'unreachable')
+})
+
+test('sends nothing more on a link that it has replaced', async () => {
+  const { world, a, b, link, run, request } = await linked()
+  await request()
+  await link.send('retire')
+  await request()
+  link.take()
+  void link.send('sync')
+  world.schedule.at(world.now, () => void a.publish('t'))
+  await run()
+  assert.deepEqual([link.take(), b.link.take()], ['', 'request t, message t'])
+})
+
+test('shows the error of the next link only for that one', async () => {
+  const { a, b, link, run, publish, request } = await linked()
+  await request()
+  b.answer = 'reset'
+  await link.send('retire')
+  await publish('t')
+  await run(2_500)
+  assert.deepEqual(
+    a.links.describe().map(({ state, error }) => [state, error !== undefined]),
+    [
+      ['closing', false],
+      ['retrying', true],
+    ],
+  )
+})
+
+for (const [options, connections] of [
+  [WITH_KEY, 2],
+  [{}, 1],
+] as const)
+  test(`uses ${connections} links for more than 64 GiB ${connections > 1 ? 'with' : 'without'} encryption`, async () => {
+    const { world, a, result } = await pair(options)
+    Object.assign(a.links.sender.peers[0].link ?? {}, { sentBytes: 2 ** 35, receivedBytes: 2 ** 35 })
+    for (const text of numbers(3)) assert.equal(await result(a.request('b', 'echo', text)), text)
+    assert.deepEqual(world.connections.length, connections)
+  })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MiB, numbers } from './scene.ts'
-import { inParts, linked, Script, watch } from './scripted.ts'
+import { hello, inParts, linked, Script, watch } from './scripted.ts'
 
 const KiB = 1_024
 /** Its frame costs 64 KiB. */
@@ -298,4 +298,141 @@ test('frees a large frame after its last receiver, unless a socket may still rea
   world.connections[0].isBackedUp = true
   await publish('t', Buffer.alloc(90_000))
   assert.deepEqual(freed, [70_011, 80_011])
+})
+
+test('states the deadline of a large request before its last part', async () => {
+  const { link, request } = await linked()
+  await request('t', { payload: Buffer.alloc(140_000), timeout: 100 })
+  assert.equal(
+    link.take('request', 'part', 'deadline').replace(/ =[^,]+/g, ''),
+    'request t, part, part, deadline #100, part',
+  )
+})
+
+test('spends no grant on a request that has timed out in the queue', async () => {
+  const { a, link, run, publish, request } = await linked()
+  await link.send('throttle t')
+  await request('t', { timeout: 1 })
+  await publish('t')
+  await publish('t')
+  await run(1)
+  await link.send('throttle t #64')
+  assert.deepEqual([link.take(), a.links.describe()[0].pending], ['message t', 0])
+})
+
+test('does not count the queue of a throttled topic against the publishers of others', async () => {
+  const { b, link, run, publish } = await linked()
+  link.isPaused = true
+  await publish('t', Buffer.alloc(2 * MiB))
+  await link.send('throttle t')
+  assert.equal((await publish('u', '', 'b')).state, 'resolved')
+  await link.send('resume t')
+  const waiting = await publish('u', '', 'b')
+  assert.equal(waiting.state, 'pending')
+  b.list('failed')
+  await run()
+  assert.equal(waiting.state, 'resolved')
+})
+
+test('makes a publisher wait again after a stall has ended, and until its topic is resumed', async () => {
+  const { link, run, publish } = await linked()
+  link.isPaused = true
+  await publish('fill', Buffer.alloc(MiB - 100), 'b')
+  await link.send('throttle t', 'throttle u')
+  await publish('t', Buffer.alloc(600 * KiB))
+  await run(1_500)
+  await link.send('throttle t')
+  const published = await publish('t')
+  assert.equal(published.state, 'pending')
+  await link.send('resume t')
+  assert.equal(published.state, 'resolved')
+})
+
+test('adds the round trip to the time after which a receiver counts as stalled', async () => {
+  const { b, run, timeUntil, publish, request } = new Script()
+  b.isPaused = true
+  await request()
+  await run(1_000)
+  await b.link.confirm()
+  const published = await publish('t', Buffer.alloc(2 * MiB), 'b')
+  assert.equal(await timeUntil(() => published.state === 'resolved'), 2_500)
+})
+
+test('counts that time from the opening of a slow link', async () => {
+  const { b, run, timeUntil, publish } = new Script()
+  b.answer = 'greeting'
+  const published = await publish('t', Buffer.alloc(2 * MiB), 'b')
+  await run(1_000)
+  await b.link.send(hello())
+  assert.equal(await timeUntil(() => published.state === 'resolved'), 1_500)
+})
+
+test('queues for other topics while one is at its limit', async () => {
+  const { link, publish, request } = await linked({ memoryLimitBytes: 40_000 })
+  await link.send('throttle t', 'throttle u')
+  await publish('t', Buffer.alloc(10_000 - 651))
+  assert.deepEqual([(await request('t')).state, (await request('u')).state], ['full', 'pending'])
+})
+
+test('queues 2 MiB for a peer that keeps up while others fill the queues, and only shared frames for a stalled one', async () => {
+  const { a, link, run, member, publish } = await linked()
+  const [c, payload] = [member('c'), Buffer.alloc(MiB)]
+  c.answer = 'greeting'
+  await publish('t')
+  await run(1_500)
+  await link.send('throttle t')
+  a.links.memory.queued.bytes += a.links.memory.queued.maxBytes
+  const dropped = []
+  for (const name of ['c', undefined, 'b', 'b']) {
+    await publish('t', payload, name)
+    dropped.push(a.stats['links.messages.dropped'])
+  }
+  assert.deepEqual(dropped, [1, 1, 1, 2])
+})
+
+test('releases a handler that waits to publish on its own stalled topic, and lets later ones pass', async () => {
+  let current: string | undefined
+  const handlerScope = {
+    getStore: () => current,
+    run<Result>(topic: string, call: () => Result) {
+      current = topic
+      try {
+        return call()
+      } finally {
+        current = undefined
+      }
+    },
+  }
+  const { world, a, link, run, dial, hold } = await linked({ handlerScope })
+  const inbound = await dial()
+  const endedAt: number[] = []
+  for (const topic of ['t', 'u'])
+    a.subscribe(topic, () => a.publish(topic, Buffer.alloc(MiB), 'b').then(() => endedAt.push(world.now)), {
+      concurrency: 1,
+    })
+  hold('v', { concurrency: 1 })
+  await link.send('throttle t', 'throttle v')
+  await inbound.send('message t', 'message t', 'message v', 'message v')
+  for (let i = 0; i < 4; i++) {
+    await run(500)
+    await link.send('throttle t', 'throttle u')
+  }
+  await inbound.send('message u')
+  assert.deepEqual(endedAt, [1_500, 1_500])
+  a.links.receiver.inbox.cut()
+  assert.deepEqual(a.failures.map(([topic]) => topic).sort(), ['u', 'v', 'v'])
+})
+
+test('remembers a miss for each topic', async () => {
+  const { link, run, request } = await linked()
+  await link.send('throttle t', 'throttle u')
+  const all = []
+  for (const timeout of [100, 150])
+    for (const topic of ['t', 'u']) all.push(await request(topic, { timeout }))
+  await run(110)
+  await link.send('resume t', 'resume u')
+  assert.deepEqual(
+    all.map(({ state }) => state),
+    ['timeout', 'timeout', 'full', 'full'],
+  )
 })

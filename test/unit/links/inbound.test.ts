@@ -296,3 +296,46 @@ for (const [thrown, json] of [
     await link.send('request t #1', 'message t')
     assert.deepEqual([link.take(), a.failures.length], [`failure threw #1 =${json}`, 2])
   })
+
+test('does not forget a missing goodbye because a later link fails to open', async () => {
+  const { a, link, timeUntil, dial } = await accepted()
+  a.record('t')
+  await link.send('message u')
+  await link.close()
+  await (await dial('b', 7, [])).close()
+  await dial()
+  assert.equal(await timeUntil(() => a.log.length > 0), 3_000)
+})
+
+test('takes a cancellation on an expired link', async () => {
+  const { a, link, hold } = await accepted()
+  const { calls } = hold('t')
+  await link.send('request t #1')
+  a.receive({ type: 'link-expired', stream: 0 })
+  await link.send('cancel #1')
+  assert.equal(calls[0].signal.aborted, true)
+})
+
+test('sends credit with the next response', async () => {
+  const { a, link, run } = await accepted()
+  a.record('t')
+  await run(500)
+  link.take()
+  await link.send('message t')
+  await link.send('request t #1')
+  assert.equal(link.take('response', 'credit'), 'response #1, credit #128')
+})
+
+test('counts no closed link among the handshakes of a member', async () => {
+  const { dial } = new Script()
+  const first = await dial('b', 7, [])
+  for (let i = 0; i < 256; i++) await (await dial('b', 7, [])).close()
+  assert.equal(first.isClosed, false)
+})
+
+test('sets no timer after its shutdown', async () => {
+  const { a, publish } = await linked()
+  await a.links.close(new Error())
+  await publish('t', '', 'unknown')
+  assert.equal(a.timers.size, 0)
+})

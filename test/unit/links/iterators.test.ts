@@ -97,3 +97,37 @@ test('still ends a reader that has kept up with an earlier burst', async () => {
     assert.deepEqual(a.links.receiver.isSubscribed('t'), isSubscribed)
   }
 })
+
+test('keeps the order of reads across a pause', async () => {
+  const { world, a, link, run } = await accepted()
+  const iterator = a.links.receiver.messages('t')
+  await link.send(...messages('t', 3))
+  const reads = [iterator.next()]
+  a.busyMs += 10
+  reads.push(iterator.next())
+  world.schedule.step(world.now)
+  reads.push(iterator.next())
+  await run()
+  assert.deepEqual(
+    (await Promise.all(reads)).map(({ value }) => Number(value.text())),
+    [0, 1, 2],
+  )
+})
+
+test('ends a busy reader that exceeds its memory', async () => {
+  const { world, a, link } = await accepted({ memoryLimitBytes: 80_000 })
+  world.microtasks = 40
+  const reader = read(a.links.receiver.messages('t'), () => (a.busyMs += 10))
+  await link.send(...messages('t', 18))
+  assert.deepEqual([reader.count + reader.dropped, reader.dropped > 0], [18, true])
+})
+
+test('yields nothing after return(), or after it has lost its messages to the memory limit', async () => {
+  const { a, link } = await accepted({ memoryLimitBytes: 80_000 })
+  const [returned, flooded] = ['t', 'u'].map((topic) => a.links.receiver.messages(topic))
+  await link.send(...messages('t', 1))
+  await returned.return()
+  await link.send(...messages('u', 21))
+  assert.deepEqual([(await returned.next()).done, a.stats['links.memory.used.bytes']], [true, 0])
+  await assert.rejects(flooded.next(), SubscriptionOverflow)
+})

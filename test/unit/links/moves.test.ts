@@ -225,3 +225,45 @@ test('closes a link for a malformed offer, and for a move without a connection',
     assert.deepEqual([link.isClosed, a.stats['links.violations']], [true, 1])
   }
 })
+
+test('keeps the port open for a second offer', async () => {
+  const { world, dial, identify } = await offered()
+  await (await dial('c', 8, [DIRECT])).send('sync')
+  await identify()
+  assert.equal(world.listeners.size, 2)
+})
+
+test('takes no further offer after a port has closed the connection', async () => {
+  const { link, request, directs, offer } = await offering()
+  await directs[0].close()
+  await link.close()
+  await request()
+  await offer()
+  assert.equal(directs.length, 1)
+})
+
+test('closes the sockets of both ports at the shutdown', async (t) => {
+  const streams = {
+    dial() {},
+    write() {},
+    destroy() {},
+    close: t.mock.fn(async () => undefined),
+    listen: async () => ({ port: 1, close() {} }),
+  }
+  const { a, request } = await offered({ streams: async () => streams })
+  await request()
+  await a.links.close(new Error())
+  assert.equal(streams.close.mock.callCount(), 2)
+})
+
+test('writes a keep-alive to the first connection every 10 s', async (t) => {
+  const { b, link, timeUntil, directs } = await offering()
+  // The direct connection answers no ping, so the peer must look blocked.
+  b.answer = 'greeting'
+  await directs[0].send(TOKEN)
+  await link.send('moved')
+  const read = t.mock.method(link, 'read')
+  for (const count of [1, 2]) {
+    assert.equal(await timeUntil(() => read.mock.callCount() === count), 10_000)
+  }
+})

@@ -195,3 +195,77 @@ test('does not take the work between two bursts for a long turn', async () => {
   await link.send(...Array(50).fill('message t'))
   assert.equal(await turns(2), '25 0')
 })
+
+for (const [count, expected] of [
+  [3, 25],
+  [4, 31],
+  [8, 31],
+])
+  test(`starts ${expected} at once after ${count} calls have shown that the first eight of a subscription are cheap`, async () => {
+    const { link, turn } = await loop(Array(count).fill('message t'))
+    await turn({ finish: ALL })
+    await link.send(...Array(60).fill('message t'))
+    assert.deepEqual(await turn(), expected)
+  })
+
+for (const [finish, expected] of [
+  [7, 25],
+  [8, 29],
+])
+  test(`starts ${expected} at once after ${finish} of 8 calls have taken 1 ms each`, async () => {
+    const { link, turn } = await loop(Array(8).fill('message t'))
+    await turn({ finish, each: 1, idle: 20 })
+    await link.send(...Array(60).fill('message t'))
+    assert.deepEqual(await turn(), expected)
+  })
+
+test('measures the cost anew after 2 s', async () => {
+  const { link, turn } = await loop(Array(4).fill('message t'))
+  await turn({ finish: ALL, each: 7, idle: 1_972 })
+  await link.send(...Array(4).fill('message t'))
+  await turn({ finish: ALL })
+  await link.send(...Array(60).fill('message t'))
+  assert.equal(await turn(), 31)
+})
+
+test('blames only the handlers that still run for a long turn in which none has finished', async () => {
+  const { turn } = await loop()
+  assert.deepEqual([await turn({ finish: 5, idle: 24 }), await turn({ work: 320 }), await turn()], [12, 0, 5])
+})
+
+for (const [idle, expected] of [
+  [9, 0],
+  [10, 25],
+])
+  test(`${idle < 10 ? 'adds' : 'does not add'} the calls of a turn of ${idle} ms to those of the next`, async () => {
+    const { turn } = await loop()
+    await turn({ idle, finish: 2 })
+    assert.deepEqual(await turn({ finish: 2, work: 60 }), expected)
+  })
+
+test('starts nothing ahead if the next calls would resume before the running ones are done', async () => {
+  const { turn } = await loop()
+  assert.equal(await turn({ idle: 1, finish: 16, each: 2, isComplete: false }), 0)
+  assert.equal(await turn({ finish: 1, each: 2, isComplete: false }), 18)
+})
+
+test('does not hurry for the deadline of an earlier backlog', async () => {
+  const { link, turn, turns } = await loop(withDeadline(800).slice(0, 31))
+  await turn({ idle: 10 })
+  await turn({ idle: 10 })
+  await turn({ idle: 200, finish: 1 })
+  await link.send(...Array(100).fill('message t'))
+  assert.deepEqual([await turn(), await turns(2, { idle: 10 })], [25, '5 5'])
+})
+
+test('hurries at most every 5 ms', async () => {
+  const { turn } = await loop(withDeadline(40))
+  assert.deepEqual([await turn({ idle: 4, finish: 1 }), await turn({ idle: 1, finish: 1 })], [2, 76])
+})
+
+test('keeps nothing running when its handlers have finished', async () => {
+  const { turn, turns, tasks } = await loop(Array(4).fill('message t'))
+  await turn({ finish: ALL })
+  await turns(2)
+  assert.deepEqual(tasks, [])
+})

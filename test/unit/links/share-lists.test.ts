@@ -290,3 +290,96 @@ test('lists its link to itself only as the process of a share', async () => {
     assert.equal(a.links.describe().length, 'share' in options ? 2 : 0)
   }
 })
+
+test('asks the member anew when its last known process is gone, and passes on the gap', async () => {
+  const { b, run, publish } = share({ processes: [1] })
+  await publish('t')
+  const first = b.link
+  b.processes = [1, 2]
+  await first.send(processes(1, 2))
+  await b.linkTo(2).send(processes(1))
+  b.linkTo(2).isPaused = true
+  b.processes = [0]
+  b.answer = 'reset'
+  await publish('t')
+  await first.send(processes(2))
+  b.answer = 'hello'
+  await run(3_000)
+  assert.equal(b.linkTo(0).take(), 'gap')
+})
+
+test('closes the idle links of a share although a process that has left has missed messages', async () => {
+  const { b, run, publish, relist } = share()
+  await publish('t')
+  await relist(2, 1)
+  await publish('t')
+  await run(301_000)
+  assert.equal(b.linkTo(1).isClosed, true)
+})
+
+test('keeps the latest loss of any process in the mark of a failed member', async () => {
+  const { a, b, run, publish } = share()
+  await publish('t')
+  await b.linkTo(1).confirm()
+  b.list('failed')
+  await run(61_000)
+  assert.equal(a.links.ending.mayLackSince(0), true)
+})
+
+test('dials a process at once that has called while the first frames are held', async () => {
+  const { b, run, publish, dial } = share({ blocked: [1, 2] })
+  await publish('t')
+  b.processes = [1, 2, 3]
+  await dial('b', 3)
+  await run(1_000)
+  assert.equal(b.linkTo(3).take(), 'message t')
+})
+
+test('sends a process that an address has only guessed no other request', async () => {
+  const { b, request, publishTo } = share({ processes: [1] })
+  await request()
+  await b.link.send('unsubscribe t')
+  b.answer = 'silence'
+  await publishTo(9)
+  await request()
+  assert.equal(b.linkTo(1).count('request'), 2)
+})
+
+test('tells a process that appears after all of a message that was addressed to it', async () => {
+  const { b, request, publishTo, relist } = share({ processes: [1] })
+  await request()
+  await publishTo(2)
+  await relist(1, 1, 2)
+  assert.equal(b.linkTo(2).take(), 'gap')
+})
+
+test('keeps the keys of a process with an open link that another one does not list', async () => {
+  const { b, keyed, relist } = share()
+  await keyed()
+  const count = b.linkTo(2).count('request')
+  await relist(1, 1)
+  await keyed()
+  assert.equal(b.linkTo(2).count('request'), 2 * count)
+})
+
+for (const [frames, expected] of [
+  [['subscribe t', 'topics'], 'pending'],
+  [['topics'], 'unreachable'],
+] as const)
+  test(`finds a key ${expected} that has waited for "${frames}", and sends other requests anyway`, async () => {
+    const { b, run, request } = share({ blocked: [2], topics: [] })
+    const all = [await request('t', { key: 'k' }), await request()]
+    await run(1_000)
+    await b.linkTo(2).send(hello({ process: 2 }), ...frames)
+    assert.deepEqual(
+      all.map(({ state }) => state),
+      [expected, 'pending'],
+    )
+  })
+
+test('sends a keyed request to a member that is not shared, whatever its topics', async () => {
+  const { a, b, request } = new Script()
+  void a.publish('t')
+  await request('u', { key: 'k' })
+  assert.equal(b.link.count('request'), 1)
+})

@@ -1,7 +1,7 @@
 /** What a sender tells a receiver about missing messages, and what it counts as lost itself. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { numbers } from './scene.ts'
+import { MiB, numbers } from './scene.ts'
 import { hello, linked, Script } from './scripted.ts'
 
 test('starts the next link with complete if the broken one was confirmed', async () => {
@@ -328,3 +328,132 @@ for (const [sender, expected] of [
     await b.link.send(hello(), 'topics #1')
     assert.deepEqual(b.link.take(), expected)
   })
+
+test('names its new topics as far as the window allows, and marks those without requests', async () => {
+  const { a, link, publish, dial } = await linked({ isShared: true })
+  const inbound = await dial('b', 7, [hello(), 'watch'])
+  inbound.isPaused = link.isPaused = true
+  await publish('t', Buffer.alloc(MiB - 17 * 64 - 1))
+  link.take()
+  a.links.receiver.messages('one')
+  a.record('two')
+  await publish('t')
+  assert.equal(link.take(), 'subscribed one =\u0001')
+  await link.confirm()
+  await link.confirm()
+  assert.deepEqual([link.take(), link.isClosed], ['subscribed two, message t', false])
+})
+
+test('names only the topics after the first list to a peer that has confirmed none', async () => {
+  const { a, link, request, dial } = await linked()
+  await dial('c', 8, [hello(), 'watch'])
+  a.record('old')
+  const inbound = await dial()
+  inbound.isPaused = true
+  await inbound.send('watch')
+  a.record('new')
+  await request()
+  assert.equal(link.take(), 'subscribed new, request t')
+})
+
+test('sends a broadcast unfiltered until the new link has the topics', async () => {
+  const { b, link, publish, request } = await linked()
+  b.isPaused = true
+  await link.close()
+  await request()
+  await publish('u')
+  assert.equal(b.link.take(), 'request t, message u')
+})
+
+test('leaves the choice to the next link while one retires', async () => {
+  const { b, link, publish } = await linked()
+  link.isPaused = true
+  await publish('t')
+  await link.send('retire')
+  await publish('u')
+  b.topics = ['u']
+  await link.resume()
+  assert.equal(b.link.take(), 'message u')
+})
+
+test('does not take the topics of a replaced link for current', async () => {
+  const { b, link, publish, request } = await linked()
+  await request()
+  await link.send('retire')
+  await publish('u')
+  await link.send('subscribe u', 'overdue #1')
+  assert.equal(b.link.take(), 'gap')
+})
+
+for (const [frame, last, next] of [
+  ['retire', '', 'gap'],
+  ['retire #1', 'gap', ''],
+])
+  test(`reports a loss after "${frame}" on ${last ? 'that' : 'the next'} link`, async () => {
+    const { b, link, publish } = await linked()
+    link.isPaused = true
+    await publish('u')
+    await link.send(frame)
+    await link.send('overdue')
+    await link.resume()
+    assert.deepEqual([link.take(), b.link.take()], [last, next])
+  })
+
+test('counts a skipped message as no loss for a successor', async () => {
+  const { a, b, link, run, publish } = await linked()
+  await publish('u')
+  b.hello = { process: 8 }
+  await link.close()
+  await run(50)
+  await b.link.send('overdue')
+  await run(500)
+  assert.deepEqual([b.link.take(), a.links.ending.mayLackSince(0)], ['gap', false])
+})
+
+test('counts what a member has missed before its first link as lost', async () => {
+  const { a, b, run, publish } = new Script()
+  b.list('failed')
+  await publish('t')
+  b.list('alive')
+  await run(500)
+  assert.equal(a.links.ending.mayLackSince(0), true)
+})
+
+test('counts no loss for a member that has left', async () => {
+  const { a, b, link, publish } = await linked()
+  await publish('t')
+  b.list('left')
+  await link.close()
+  assert.equal(a.links.ending.mayLackSince(0), false)
+})
+
+test('repeats a check that was lost with its link when it ends', async () => {
+  const { a, link, run, timeOf, publish } = await linked()
+  link.isPaused = true
+  await publish('u')
+  await run(3_000)
+  await link.close()
+  await run(50)
+  assert.equal(await timeOf(a.links.ending.flush()), 0)
+})
+
+test('flushes until a skipped topic is checked, not only until the check is read', async () => {
+  const { a, link, run, timeOf, publish } = await linked()
+  link.isPaused = true
+  await publish('u')
+  const flushed = a.links.ending.flush()
+  await run()
+  await link.confirm()
+  assert.equal(await timeOf(flushed), 1_000)
+})
+
+test('sends to itself only what it subscribes to, unless an add-on would discard it', async () => {
+  const { world, a, publish } = new Script()
+  world.list('a', 'alive')
+  a.record('remote')
+  a.links.sender.remoteTopics.add('remote')
+  assert.equal(a.links.sender.hasPublished, false)
+  await publish('remote')
+  await publish('t')
+  assert.equal(a.links.receiver.isActive, false)
+})

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { numbers } from './scene.ts'
-import { hello, Script } from './scripted.ts'
+import { hello, processes, Script } from './scripted.ts'
 
 function scene() {
   const listener = { isOn: true, topics: [] as string[] }
@@ -164,3 +164,52 @@ for (const end of ['stopCalls', 'close'] as const)
     b.list('alive')
     assert.deepEqual([await events(), (await dial()).isClosed], ['', true])
   })
+
+test('forgets the topics of a process when a link reaches its successor', async () => {
+  const { b, request, list } = scene()
+  await request()
+  b.topics = numbers(300)
+  b.hello = { process: 8 }
+  await b.link.close()
+  await request()
+  assert.equal(await list(), '')
+})
+
+test('reports at once a restart, and a process that leaves its share', async () => {
+  const { a, b, member, list, events } = scene()
+  const c = member('c')
+  c.processes = [1, 2]
+  await list()
+  await c.linkTo(2).send(processes(1))
+  assert.equal(await events(), 't')
+  await b.link.close()
+  b.answer = 'silence'
+  await events()
+  a.links.memberRestarted('b', 8)
+  assert.equal(await events(), 't')
+})
+
+test('reads the members once for all topics of a filter, and not for other topics or without a listener', async (t) => {
+  const { world, a, b, run, publish, listener } = scene()
+  const members = t.mock.fn(() => world.alive)
+  await publish('t')
+  for (const topic of ['t', 'u']) await a.links.subscribers.list(topic, { key: '', members })
+  await a.links.subscribers.list('v', { key: 'other', members: () => world.alive })
+  await b.link.send('subscribe v', 'subscribe w')
+  await b.link.send('subscribe u', 'unsubscribe t')
+  listener.isOn = false
+  b.list('alive')
+  await run(1_000)
+  assert.equal(members.mock.callCount(), 3)
+})
+
+test('reports to a later listener although it has had no link so far', async () => {
+  const { b, run, list, events, listener } = scene()
+  b.list('left')
+  listener.isOn = false
+  await list()
+  b.list('alive')
+  await run(2_000)
+  listener.isOn = true
+  assert.match(await events(500), /^t/)
+})

@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import type { ClusterEvent } from '../../../../src/cluster/event-types.ts'
+import { mayCauseResync, ResyncCauses } from '../../../../src/cluster/events/resync.ts'
 import { DeliveredMembers, memberIn } from '../../../../src/cluster/members/delivered-members.ts'
 import { MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
@@ -16,6 +19,7 @@ import { SeededRandom } from '../../../../src/util/random.ts'
 import { encodeTags } from '../../../../src/wire/tags.ts'
 import { utf8 } from '../../../harness/text.ts'
 import fc from '../../../helpers/fast-check.ts'
+import { memberRecord } from '../../../helpers/member-record.ts'
 
 function record(
   kind: MemberEventKind,
@@ -271,3 +275,58 @@ test('names the members that have joined, and how failed ones were listed, once'
   assert.equal(mirror.alive(), alive)
   assert.deepEqual(changes(record(EVENT.memberJoin, 2, 'c'), record(EVENT.memberReap, 2, 'c')), [[], []])
 })
+
+test('stays stale through an empty batch, and counts no change for a member that is restored as it was', () => {
+  const mirror = new Mirror()
+  const delivered = new DeliveredMembers(mirror)
+  assert.equal(mirror.isStale, false)
+  mirror.apply(record(EVENT.memberRestored, 0, 'a'), 1)
+  assert.equal(memberIn(delivered.before(new EventReader(record(EVENT.memberUpdate, 0, 'a'))))?.name, 'a')
+  delivered.keepAcrossRestart()
+  mirror.keepAcrossRestart()
+  mirror.apply(new Uint8Array(0), 0)
+  assert.deepEqual([mirror.isStale, mirror.size], [true, 1])
+  mirror.apply(record(EVENT.memberRestored, 1, 'a'), 1)
+  assert.equal(delivered.finishRestart(), 0)
+})
+
+test('passes on the same objects for the members that listeners are not behind on', () => {
+  const mirror = new Mirror()
+  const delivered = new DeliveredMembers(mirror)
+  mirror.apply(Buffer.concat([record(EVENT.memberRestored, 0, 'a'), record(EVENT.memberJoin, 1, 'b')]), 2)
+  assert.equal(delivered.members()[0], mirror.member('a'))
+})
+
+const STARTING = { starting: 'true' }
+
+for (const [type, name, before, tags, isCause] of [
+  ['member-join', 'a ready newcomer', undefined, {}, true],
+  ['member-join', 'a starting newcomer', undefined, STARTING, false],
+  [
+    'member-join',
+    'a starting member that had failed',
+    record(EVENT.memberFailed, 0, 'a', {}, 1, STATUS.failed),
+    STARTING,
+    true,
+  ],
+  ['member-update', 'a member that becomes ready', record(EVENT.memberJoin, 0, 'a', STARTING), {}, true],
+  [
+    'member-update',
+    'a member that is still starting',
+    record(EVENT.memberJoin, 0, 'a', STARTING),
+    STARTING,
+    false,
+  ],
+  ['member-update', 'a member that was ready', record(EVENT.memberJoin, 0, 'a'), {}, false],
+  ['member-failed', 'any member', undefined, {}, true],
+  ['member-leave', 'any member', undefined, {}, false],
+] as const)
+  test(`the delivered record makes ${type} of ${name} ${isCause ? 'a' : 'no'} cause of resync`, async () => {
+    const emitted: unknown[] = []
+    const causes = new ResyncCauses({ defer: queueMicrotask }, ({ members }) => emitted.push(members))
+    causes.add('lagged')
+    causes.clear()
+    causes.onEvent({ type, members: [{ ...memberRecord('a'), tags }] } as unknown as ClusterEvent, [before])
+    await setImmediate()
+    assert.deepEqual([emitted, mayCauseResync(type)], [isCause ? [['a']] : [], type !== 'member-leave'])
+  })

@@ -105,3 +105,21 @@ test('gives the same owners on all members, and reports changes', async (t) => {
   await eventually('the other one is gone', () => changes.at(-1) === 'one')
   assert.ok(some.every((key) => one.owner(key)?.name === 'one'))
 })
+
+test('hashes each name once, and visits a known list only for the owner', () => {
+  let reads = 0
+  const counted = <Target extends object>(target: Target) =>
+    new Proxy(target, {
+      get: (one, key) => {
+        reads += 1
+        return Reflect.get(one, key)
+      },
+    })
+  const all = ['a', 'b', 'c'].map((name) => counted({ name }))
+  const list = counted(all)
+  ownerOf('k', list)
+  reads = 0
+  ownerOf('k', list)
+  ownerOf('k', [...all])
+  assert.equal(reads, 1)
+})

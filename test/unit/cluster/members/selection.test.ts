@@ -80,3 +80,23 @@ for (const [scope, expected] of [
     changes.forget()
     assert.deepEqual([after({}), after({})], [1, 0])
   })
+
+test('finds a member ready unless it is gone, tagged, or known to drain', () => {
+  const tagged = ['starting', 'draining', 'host-stalled'].map((tag) => ({
+    ...memberRecord(tag),
+    tags: { [tag]: 'true' },
+  }))
+  const [selection, members] = [
+    new MemberSelection(),
+    [memberRecord('a'), memberRecord('b'), memberRecord('c', 'left'), ...tagged],
+  ]
+  assert.deepEqual(
+    [undefined, 'a', 'b'].map((draining) =>
+      selection
+        .select(members, { ready: true }, draining)
+        .map(({ name }) => name)
+        .join(),
+    ),
+    ['a,b', 'b', 'a'],
+  )
+})
