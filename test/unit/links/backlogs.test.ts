@@ -746,3 +746,42 @@ test('expects a call to take at most half of the time of a request', async () =>
   }
   assert.deepEqual(link.numbersOf('failure'), [20, 202])
 })
+
+test('counts unread control frames toward the memory', async () => {
+  const { a, link } = await unread()
+  await link.send(...requests(10))
+  assert.ok(a.stats['links.queued.bytes'] >= 10 * 320)
+  await link.confirm()
+  assert.equal(a.stats['links.queued.bytes'], 0)
+})
+
+test('keeps the order of a backlog when a call ends beside other busy topics', async () => {
+  const { link, hold } = await accepted(SMALL)
+  const { calls, finish } = hold('t')
+  hold('u')
+  await link.send('message u', 'message t =0', sized('message t', 10_000), 'message t =2')
+  await finish()
+  await link.send('message t =3')
+  assert.equal(calls.length, 2)
+  await finish()
+  assert.deepEqual(
+    calls.slice(2).map((one) => one.text()),
+    ['2', '3'],
+  )
+})
+
+test('reports no cut for a call of a closed subscription that has finished before it is collected', async () => {
+  const collectors: (() => void)[] = []
+  const { a, link, hold } = await accepted({ whenCollected: (_call, run) => collectors.push(run) })
+  const { close, finish } = hold('t')
+  hold('u')
+  await link.send('message t', 'message u')
+  close()
+  await finish()
+  collectors[0]()
+  a.links.receiver.inbox.cut()
+  assert.deepEqual(
+    a.failures.map(([topic]) => topic),
+    ['u'],
+  )
+})

@@ -235,3 +235,28 @@ test('asks a sender of 0.5 to retire only after a round trip has brought little,
   await link.confirm(link.unconfirmed - 63)
   assert.equal(await asked(), 'retire #1')
 })
+
+test('checks its peers once for the confirmations of a turn', async (t) => {
+  const { a, link, run, member, publish } = await linked()
+  const c = member('c')
+  await publish('t')
+  link.isPaused = c.link.isPaused = true
+  void a.links.ending.flush()
+  await run()
+  const checks = t.mock.getter(a.links.sender, 'peers')
+  await Promise.all([link.confirm(1), c.link.confirm(1)])
+  assert.equal(checks.mock.callCount(), 1)
+})
+
+test('finishReceiving() waits for a handler whose link has ended', async () => {
+  const { a, link, run, hold } = await accepted()
+  const { finish } = hold('t')
+  await link.send('message t', 'complete')
+  await link.close()
+  const ended = watch(a.links.ending.finishReceiving())
+  await run(20)
+  assert.equal(ended.state, 'pending')
+  await finish()
+  await run(5)
+  assert.equal(ended.state, 'resolved')
+})

@@ -5,8 +5,8 @@ import { InvalidArgument } from '../../../src/errors/errors.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import type { FromRelay } from '../../../src/mail/mail.ts'
 import { LinkWorld } from '../../helpers/link-world.ts'
-import { MiB, pair, resultOf, WITH_KEY } from './scene.ts'
-import { accepted, inParts, linked } from './scripted.ts'
+import { MiB, numbers, pair, resultOf, WITH_KEY } from './scene.ts'
+import { accepted, inParts, linked, Script } from './scripted.ts'
 
 test('counts headers in the window and in the memory, up to 8 KiB of them', async () => {
   const { a, link, run } = await linked()
@@ -229,4 +229,32 @@ test('takes only a string or a number as the code of a remote error', async () =
     await link.send(`failure threw #last ={"code":${code}}`)
     assert.deepEqual(await failed, expected)
   }
+})
+
+test('checks and encodes a topic once, and forgets it after thousands of others', (t) => {
+  const { a } = new Script()
+  const from = t.mock.method(Buffer, 'from')
+  const use = (topic: string) => void a.links.sender.publish(topic, '', [])
+  for (const topic of ['cached', 'other', 'cached']) use(topic)
+  from.mock.resetCalls()
+  use('other')
+  use('cached')
+  assert.equal(from.mock.callCount(), 0)
+  from.mock.restore()
+  for (const topic of numbers(8_192)) use(`new ${topic}`)
+  const again = t.mock.method(Buffer, 'from')
+  use('cached')
+  assert.ok(again.mock.callCount() > 0)
+})
+
+test('does not decode the topic of consecutive frames again', async (t) => {
+  const { link } = await accepted()
+  const frame = encodeFrame(FRAME.message, 0, 'repeated')
+  await link.send(frame)
+  const decode = t.mock.method(Buffer.prototype, 'toString')
+  await link.send(frame, frame)
+  assert.deepEqual(
+    decode.mock.calls.filter(({ result }: { result: unknown }) => result === 'repeated'),
+    [],
+  )
 })
