@@ -21,7 +21,7 @@ export const TARGETS: readonly Target[] = [
   { source: 'src/client/event-reader.ts', tests },
   {
     source: 'src/util/async-queue.ts',
-    tests: ['test/unit/util/async-queue.test.ts'],
+    tests: ['test/unit/util/async-queue.test.ts', 'test/unit/links/iterators.test.ts'],
     accepted: { 'constructor: onAbort(options.signal, () => this.close()) -> true': VALUE },
   },
   { source: 'src/client/feed.ts', tests },

@@ -131,3 +131,13 @@ test('yields nothing after return(), or after it has lost its messages to the me
   assert.deepEqual([(await returned.next()).done, a.stats['links.memory.used.bytes']], [true, 0])
   await assert.rejects(flooded.next(), SubscriptionOverflow)
 })
+
+test('reports the messages that it drops after the shutdown has ended the iterator', async () => {
+  const { a, link } = await accepted()
+  const iterator = a.links.receiver.messages('t', { buffer: 1 })
+  a.subscribe('stop', () => a.links.stopCalls(new Error()))
+  await link.send(...messages('t', 3), 'message stop')
+  const reader = read(iterator)
+  await setImmediate()
+  assert.deepEqual(reader, { count: 1, dropped: 2 })
+})
