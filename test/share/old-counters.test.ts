@@ -7,6 +7,7 @@
  *     versions and checks of subscriptions     unit/links/serial-numbers
  *     the clock of deadlines                   simulator/links/deadlines
  *     sequence numbers of pings                unit/detector/pings
+ *     instances of a row of the member table   unit/detector/probe/probe-list
  *     heartbeats of the main thread            unit/detector/main-thread-watchdog
  *     incarnations                             unit/gossip/membership/membership
  *     generations of processes                 unit/gossip/membership/restart-detection
@@ -22,6 +23,7 @@ import type { ClusterOptions } from 'folkmoot'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { installBuild, shareFolder } from '../helpers/processes/sharing-process.ts'
+import { freeAddress } from './local-members.ts'
 
 const OLD = 2 ** 32 - 2
 const ROUNDS = 4
@@ -45,6 +47,8 @@ const COUNTERS: Record<string, Record<string, number | string>> = {
   'src/gossip/streams/tcp-streams': { '#dialled': -OLD },
   'src/links/connection/dialer': { '#lastStream': -OLD - 1 },
   'src/links/connection/noise': { '#count': OLD },
+  'src/links/receiving/topic-announcer': { '#overdueFrames': OLD + 2 },
+  'src/links/sending/outbound-link': { '#overdueFrames': OLD + 2 },
   'workers/main-thread/worker-thread': { '#lastId': OLD },
   'workers/network/tcp-server': { '#accepted': OLD },
   'workers/runtime/actor-runtime': { '#lastId': OLD },
@@ -123,6 +127,26 @@ test('members, shares and clients work while their counters pass 32 bits', {
       [],
     )
   }
+  // A skipped message is announced with the count of `overdue` frames.
+  const losses: unknown[] = []
+  peer.on('messages-lost', (loss) => losses.push(loss))
+  await eventually('the topics', async () => (await attached.subscribers('late')).unreachable.length === 0)
+  await attached.publish('late', 'skipped')
+  const late = new Promise((resolve) => peer.subscribe('late', (message) => resolve(message.text())))
+  await attached.publish('late', 'sent', { name: 'peer' })
+  assert.deepEqual([await late, losses], ['sent', []])
+  // A reconnect begins with a ping that has the number of its stream.
+  const apart = { threads: 'none', gossipToTheDeadTime: 0, reconnectInterval: 200, rejoin: false } as const
+  const stays = await start({ ...apart, nodeName: 'stays' })
+  const fails = await start({ ...apart, nodeName: 'fails', bind: await freeAddress() })
+  const bind = addressOf(fails)
+  for (const _ of rounds) await stays.join([bind])
+  await eventually('a watch connection', async () => (await stays.stats()).gossip.watched === 1)
+  await fails.shutdown()
+  await stays.waitFor({ name: 'fails', status: 'failed' }, 1)
+  const successor = await start({ ...apart, nodeName: 'fails', bind })
+  await eventually('the reconnect', () => successor.member('stays'))
+
   assert.equal((await peer.drain()).how, 'done')
   await attached.waitFor({ name: 'peer', status: 'left' }, 1)
 })

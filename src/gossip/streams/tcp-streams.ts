@@ -179,7 +179,7 @@ export class TcpStreams {
     this.#dialled -= 1
     const request: PingRequest = {
       kind: 'ping',
-      seqNo: -this.#dialled,
+      seqNo: -this.#dialled >>> 0,
       name,
       answered: () => done('', {}),
       failed: done,

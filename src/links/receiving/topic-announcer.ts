@@ -4,7 +4,7 @@
  */
 import type { Batch } from '../connection/outbox.ts'
 import { FRAME, MESSAGES_ONLY } from '../frames/protocol.ts'
-import { serialOnWire } from '../frames/serial-numbers.ts'
+import { isSerialReached, serialOnWire } from '../frames/serial-numbers.ts'
 
 type Topics = ReadonlyMap<string, { readonly isForMessagesOnly: boolean }>
 
@@ -65,7 +65,7 @@ export class TopicAnnouncer {
 
   /** Whether a peer that has read so many `overdue` frames has yet to read one. */
   hasOverdueAfter(readFrames: number): boolean {
-    return this.#isOverdue || readFrames < this.#overdueFrames
+    return this.#isOverdue || !isSerialReached(this.#overdueFrames, readFrames)
   }
 
   fill(batch: Batch): void {

@@ -132,7 +132,7 @@ export class OutboundLink extends Link implements Carrier {
   /** A `gap` for an `overdue` frame that is still in transit would come after the next message. */
   announceSkipped(nextTopic: string): void {
     const topic = this.#owner.ledger.skipped.takeAnnouncement(nextTopic)
-    if (topic !== undefined) this.send(FRAME.skipped, this.#overdueFrames, topic)
+    if (topic !== undefined) this.send(FRAME.skipped, serialOnWire(this.#overdueFrames), topic)
   }
 
   /** Tells the receiver whether the messages that it has are all. */

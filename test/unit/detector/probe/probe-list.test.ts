@@ -62,3 +62,11 @@ test('keeps names that are not UTF-8', () => {
   })
   assert.deepEqual(ring.next()?.name, name)
 })
+
+test('tells the members of a row apart across the wrap of their instances', () => {
+  const list = ringOf(0)
+  const peer = { row: 1, incarnation: 1, port: 7946, state: 'alive', protocolMax: 5 } as const
+  for (const instance of [2 ** 32 - 1, 0, 2 ** 32 - 1])
+    list.apply({ ...peer, instance, address: Uint8Array.of(127, 0, 0, 2), name: utf8(`p${instance}`) })
+  assert.deepEqual([list.isCurrent(1, 0), list.isCurrent(1, 2 ** 32 - 1)], [true, false])
+})
