@@ -330,3 +330,10 @@ for (const [type, name, before, tags, isCause] of [
     await setImmediate()
     assert.deepEqual([emitted, mayCauseResync(type)], [isCause ? [['a']] : [], type !== 'member-leave'])
   })
+
+test('releases the memory of replaced records', () => {
+  const mirror = new Mirror()
+  const note = 'x'.repeat(400)
+  for (let i = 1; i <= 50; i++) mirror.apply(record(EVENT.memberUpdate, 1, 'a', { note }), i)
+  assert.ok(mirror.records.heldBytes < 8_192)
+})
