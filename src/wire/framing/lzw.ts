@@ -13,12 +13,18 @@ const MAX_CODES = 4096
 const TABLE_FULL_CODE = 4095
 
 /** The size of the compressor's hash table. Four slots per code keep the chains short. */
-const SLOTS = 1 << 14
+const MAX_SLOT_BITS = 14
+const SLOTS_PER_CODE = 4
 /** Multiplier that spreads (code, byte) pairs over the slots. */
 const HASH_MULTIPLIER = 0x9e3779b1
 /** Bits of a code in a slot. The pair is above them. */
 const CODE_BITS = 12
 const CODE_MASK = MAX_CODES - 1
+
+// The tables of the last finished message. New ones for each would take 224 KiB for one TCP ping, and
+// V8 responds to that much external memory with full collections.
+let spareCompressorTables: [Uint32Array, Uint32Array] | undefined
+let spareDecompressorTables: [Int32Array, Int32Array] | undefined
 
 export class Compressor {
   readonly #input: Uint8Array
@@ -38,16 +44,24 @@ export class Compressor {
    * lookup.
    */
   readonly #latest: Uint32Array
+  /** A short input has few codes, so it uses and clears only the start of the tables. */
+  readonly #slotBits: number
 
-  constructor(input: Uint8Array, table = new Uint32Array(SLOTS), latest = new Uint32Array(MAX_CODES)) {
+  constructor(input: Uint8Array) {
+    const [table, latest] = spareCompressorTables ?? [
+      new Uint32Array(1 << MAX_SLOT_BITS),
+      new Uint32Array(MAX_CODES),
+    ]
+    spareCompressorTables = undefined
     this.#input = input
-    this.#table = table
-    this.#latest = latest
+    this.#slotBits = Math.min(MAX_SLOT_BITS, Math.ceil(Math.log2(SLOTS_PER_CODE * (input.length + 1))))
+    this.#table = table.fill(0, 0, 1 << this.#slotBits)
+    this.#latest = latest.fill(0, 0, END_CODE + 1 + input.length)
     this.#output = new Uint8Array(64 + (input.length >> 1))
     this.#emit(CLEAR_CODE)
   }
 
-  /** Compresses up to `bytes` more of the input; true once everything is done. */
+  /** Compresses up to `bytes` more of the input; true once everything is done. No step may follow then. */
   step(bytes: number): boolean {
     const input = this.#input
     const until = Math.min(input.length, this.#at + bytes)
@@ -55,6 +69,7 @@ export class Compressor {
     if (this.#at < until) this.#take(until)
     if (this.#at < input.length) return false
     this.#finish()
+    spareCompressorTables = [this.#table, this.#latest]
     return true
   }
 
@@ -67,6 +82,8 @@ export class Compressor {
     const input = this.#input
     const table = this.#table
     const latest = this.#latest
+    const shift = 32 - this.#slotBits
+    const mask = (1 << this.#slotBits) - 1
     let code = this.#code
     for (let at = this.#at; at < until; at++) {
       const byte = input[at]
@@ -76,10 +93,10 @@ export class Compressor {
         continue
       }
       const pair = (code << 8) | byte
-      let slot = Math.imul(pair, HASH_MULTIPLIER) >>> 18
+      let slot = Math.imul(pair, HASH_MULTIPLIER) >>> shift
       let entry = table[slot]
       while (entry !== 0 && entry >>> CODE_BITS !== pair) {
-        slot = (slot + 1) & (SLOTS - 1)
+        slot = (slot + 1) & mask
         entry = table[slot]
       }
       if (entry !== 0) {
@@ -144,7 +161,7 @@ export class Compressor {
 
 export type Expansion = 'more' | 'done' | 'malformed' | 'too large'
 
-const INITIAL_OUTPUT_BYTES = 4096
+const INITIAL_OUTPUT_BYTES = 256
 
 export class Decompressor {
   readonly #input: Uint8Array
@@ -165,12 +182,12 @@ export class Decompressor {
   readonly #lengths: Int32Array
 
   /** `limit` is the maximum output size in bytes. */
-  constructor(
-    input: Uint8Array,
-    limit: number,
-    starts = new Int32Array(MAX_CODES),
-    lengths = new Int32Array(MAX_CODES),
-  ) {
+  constructor(input: Uint8Array, limit: number) {
+    const [starts, lengths] = spareDecompressorTables ?? [
+      new Int32Array(MAX_CODES),
+      new Int32Array(MAX_CODES),
+    ]
+    spareDecompressorTables = undefined
     this.#starts = starts
     this.#lengths = lengths
     this.#input = input
@@ -178,9 +195,14 @@ export class Decompressor {
     this.#output = new Uint8Array(Math.min(limit, Math.max(INITIAL_OUTPUT_BYTES, input.length * 3)))
   }
 
-  /** Writes about `bytes` more of output. */
+  /** Writes about `bytes` more of output. A further step may follow only after `more`. */
   step(bytes: number): Expansion {
-    const until = this.#used + bytes
+    const expansion = this.#expand(this.#used + bytes)
+    if (expansion !== 'more') spareDecompressorTables = [this.#starts, this.#lengths]
+    return expansion
+  }
+
+  #expand(until: number): Expansion {
     while (this.#used < until) {
       const code = this.#next()
       if (code === END_CODE) return 'done'
@@ -258,23 +280,15 @@ export class Decompressor {
   }
 }
 
-// Shared by the two synchronous functions below, which would otherwise allocate 80 KiB per packet.
-const TABLE = new Uint32Array(SLOTS)
-const LATEST = new Uint32Array(MAX_CODES)
-const STARTS = new Int32Array(MAX_CODES)
-const LENGTHS = new Int32Array(MAX_CODES)
-
 /** Compresses in one call. */
 export function compress(input: Uint8Array): Uint8Array {
-  TABLE.fill(0)
-  LATEST.fill(0)
-  const compressor = new Compressor(input, TABLE, LATEST)
+  const compressor = new Compressor(input)
   compressor.step(input.length + 1)
   return compressor.result()
 }
 
 /** Decompresses in one call; undefined if the input is malformed or the output exceeds `limit`. */
 export function expand(input: Uint8Array, limit: number): Uint8Array | undefined {
-  const decompressor = new Decompressor(input, limit, STARTS, LENGTHS)
+  const decompressor = new Decompressor(input, limit)
   return decompressor.step(limit + 1) === 'done' ? decompressor.result() : undefined
 }

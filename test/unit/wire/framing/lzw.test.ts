@@ -41,6 +41,29 @@ test('restores any compressed bytes, in slices of any size', () => {
   )
 })
 
+test('keeps messages apart whose slices take turns with others', () => {
+  const plain = Uint8Array.from({ length: 5_000 }, (_, i) => (i * i) % 7)
+  const other = () => expand(compress(plain.subarray(3, 900)), plain.length)
+  const packed = compress(plain)
+  other()
+  const [compressor, expander] = [new Compressor(plain), new Decompressor(packed, plain.length)]
+  while (!compressor.step(100)) other()
+  while (expander.step(100) === 'more') other()
+  assert.deepEqual([compressor.result(), expander.result()], [packed, plain])
+})
+
+test('allocates no tables for a series of messages', () => {
+  const plain = fromHex('61'.repeat(16))
+  const packed = compress(plain)
+  const before = process.memoryUsage().arrayBuffers
+  const kept = Array.from({ length: 1_000 }, () => {
+    const steps = [new Compressor(plain), new Decompressor(packed, 1_000)]
+    for (const one of steps) one.step(1_000)
+    return steps
+  })
+  assert.ok(process.memoryUsage().arrayBuffers - before < kept.length * 4_096)
+})
+
 test('clears a full table and continues', () => {
   const plain = Uint8Array.from({ length: 300_000 }, (_, i) => (i * i * 31 + (i >> 7)) & 255)
   assert.equal(toHex(expand(compress(plain), plain.length) ?? fromHex('')), toHex(plain))
