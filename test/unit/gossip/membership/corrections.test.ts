@@ -129,6 +129,15 @@ test('answers a suspicion of this node to its sender first', () => {
   assert.equal(lone.stats()['folkmoot.told-accuser'], 1)
 })
 
+test('refutes to an accuser once a second, even right after a response about another member', () => {
+  const lone = quiet()
+  lone.receive(suspect('peer', 99, 'third'), suspect('self', 1, 'third'), suspect('self', 2, 'third'))
+  assert.deepEqual(
+    lone.sentTo(THIRD).map((packet) => packet.includes(hex(utf8('self')))),
+    [false, true],
+  )
+})
+
 test('notifies a suspect from about eight members, whatever the cluster size', () => {
   const lone = quiet()
   lone.receive(suspect('peer', 100, 'third'))
