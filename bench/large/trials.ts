@@ -20,6 +20,8 @@ export interface ComparisonOrder {
   packs: number
   events: number
   idleMs: Record<System, number>
+  /** From the end of the gossip about a partition until it heals. */
+  partitionMs: number
   /** No wait lasts beyond the limit `all`, which counts from the start. */
   limitsMs: Record<Step, number>
 }
@@ -149,6 +151,7 @@ class Comparison {
       this.#limit('partition'),
     )
     const partition = log('partition', detected)
+    await sleep(this.#order.partitionMs)
     const falseFailures = log('false failures', cluster.takeFalseFailures().length)
     const healed = log('healed', await heal(this.#limit('heal')))
     const falseFailuresInHealing = log('false failures in healing', cluster.takeFalseFailures().length)

@@ -35,6 +35,8 @@ const FULL = {
   members: 300,
   packs: 4,
   events: 3,
+  // Until then, each side's state would make the other side suspect all of its own members.
+  partitionMs: LAN.gossipToTheDeadTime,
   limitsMs: {
     form: 100_000,
     repair: 60_000,
@@ -42,7 +44,7 @@ const FULL = {
     event: 3_000,
     failure: 25_000,
     partition: 50_000,
-    heal: 40_000,
+    heal: 90_000,
     alone: 800_000,
     all: 1_500_000,
   },
@@ -53,6 +55,7 @@ const QUICK = {
   members: 12,
   packs: 4,
   events: 1,
+  partitionMs: 0,
   limitsMs: {
     form: QUICK_LIMIT_MS,
     repair: QUICK_LIMIT_MS,
@@ -198,7 +201,7 @@ async function runLarge(context: Context): Promise<Result> {
   return {
     name: 'large',
     title: `${members} live members`,
-    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with one thread each, and Go’s collector at 300%. ${JOINS_PER_WAVE} members join at a time, whenever CPU time is left. A firewall silently drops the packets of unreachable members. The halves of a partition detect it in turn, while the other is suspended, and it heals when their gossip has ended, or at the limit.`,
+    method: `Clusters of Serf’s Go library, of Folkmoot, and of half of each, in turn, with the LAN profile. Four members have their own processes, with Folkmoot’s default threads. The others are packed into ${scope.packs} processes, with one thread each, and Go’s collector at 300%. ${JOINS_PER_WAVE} members join at a time, whenever CPU time is left. A firewall silently drops the packets of unreachable members. The halves of a partition detect it in turn, while the other is suspended, and it heals ${scope.partitionMs / 1_000} s after their gossip has ended.`,
     tables: [
       {
         title: 'Seconds until the last member has the result',

@@ -4,7 +4,7 @@
  *
  * When many nodes join concurrently, each broadcast misses some of them. memberlist leaves these
  * gaps until the next periodic push/pull. Here a burst of joins triggers a few extra ones. The
- * end of an outage of this node triggers one too.
+ * end of an outage of this node triggers one too, and so does that of a burst of returns.
  *
  * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
  * join through it and missed events do not arrive. A member that is still alive some time after a
@@ -47,6 +47,8 @@ export class AntiEntropy {
   readonly #pushPull: PushPull
   #joins = 0
   #joinsSince = Number.NEGATIVE_INFINITY
+  #returns = 0
+  #returnedAt = Number.NEGATIVE_INFINITY
   #extras = 0
   #extraAt = Number.POSITIVE_INFINITY
   /**
@@ -112,6 +114,16 @@ export class AntiEntropy {
     this.#noExtrasBefore = now + this.#period
     this.#extras = EXTRA_PUSH_PULLS
     this.#planExtra()
+  }
+
+  /** A failed member is back. When a partition has healed, gossip may have missed one of many. */
+  onMemberReturned(): void {
+    const { clock, random } = this.#context
+    this.#returns = clock.now - this.#returnedAt > JOIN_BURST_WINDOW_MS ? 1 : this.#returns + 1
+    this.#returnedAt = clock.now
+    if (this.#returns < JOIN_BURST_MEMBERS || this.#interval === 0) return
+    this.#extras = Math.max(1, this.#extras)
+    this.#extraAt = clock.now + JOIN_BURST_WINDOW_MS * (1 + random.next())
   }
 
   wake(): void {

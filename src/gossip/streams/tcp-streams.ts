@@ -65,10 +65,14 @@ export interface StateRequest {
   failed(error: string, findings: Findings): void
 }
 
+/** What the timeout of a ping limits. After a `dial` in time, the ack may take `tcpTimeout`. */
+export type TimeoutScope = 'ack' | 'dial'
+
 interface PingRequest {
   kind: 'ping'
   seqNo: number
   name: Uint8Array
+  timeoutOf: TimeoutScope
   answered(): void
   failed(error: string, findings: Findings): void
 }
@@ -174,13 +178,21 @@ export class TcpStreams {
    * Pings a member by name. `done` receives an empty string if it responds within `timeout`
    * milliseconds, and otherwise the error.
    */
-  ping(ip: string, port: number, name: Uint8Array, timeout: number, done: Exchange['done']): void {
+  ping(
+    ip: string,
+    port: number,
+    name: Uint8Array,
+    timeout: number,
+    done: Exchange['done'],
+    timeoutOf: TimeoutScope = 'ack',
+  ): void {
     const { clock, settings } = this.#context
     this.#dialled -= 1
     const request: PingRequest = {
       kind: 'ping',
       seqNo: -this.#dialled >>> 0,
       name,
+      timeoutOf,
       answered: () => done('', {}),
       failed: done,
     }
@@ -427,8 +439,9 @@ export class TcpStreams {
     if (this.#open.get(stream.id) === stream) this.#write(stream, bytes)
   }
 
-  #sendPing(stream: Stream, { seqNo, name }: PingRequest): void {
-    const { self, framing } = this.#context
+  #sendPing(stream: Stream, { seqNo, name, timeoutOf }: PingRequest): void {
+    const { self, framing, clock, settings } = this.#context
+    if (timeoutOf === 'dial') stream.deadlineAt = clock.now + settings.tcpTimeout
     const source = { sourceAddress: null, sourcePort: 0, sourceNode: self.name }
     this.#write(stream, writeStream(writePing({ seqNo, node: name, ...source }), framing, 'opener'))
   }

@@ -150,6 +150,56 @@ for (const [what, end] of [
   })
 }
 
+for (const isConnected of [true, false])
+  test(`${isConnected ? 'waits for the late ack' : 'repeats the unanswered dial'} of a returning member`, () => {
+    const lone = withPod({ pushPullInterval: 0 })
+    lone.receive(dead('pod', 5, 'third'))
+    lone.advance(40_000)
+    lone.newEvents()
+    lone.receive(old(5))
+    const [{ stream }] = lone.dialled
+    if (isConnected) lone.gossip.receive({ type: 'stream-connected', stream }, lone.now)
+    else lone.dialled.length = 0
+    lone.advance(3_000)
+    lone.receive(old(5))
+    assert.deepEqual(lone.answerPings(OLD), [OLD])
+    assert.deepEqual([lone.newEvents(), lone.dialled], [['join pod alive'], []])
+    assert.equal(lone.stats()['folkmoot.verified'], isConnected ? 1 : 2)
+  })
+
+/** The other side of a long partition is claimed to be alive again. Only this causes dials. */
+function healing(members: number) {
+  const lone = withPod({ pushPullInterval: 3_600_000 })
+  const ports = Array.from({ length: members }, (_, i) => 10_000 + i)
+  const claims = ports.map((port) => alive({ incarnation: 1, name: `n${port}`, port }))
+  lone.receive(...claims, ...ports.map((port) => dead(`n${port}`, 1, 'third')))
+  lone.advance(40_000)
+  lone.answerPings()
+  lone.receive(...claims)
+  const answerAfter = (ms: number) => {
+    lone.advance(ms)
+    return lone.answerPings(...ports).length
+  }
+  return { lone, answerAfter }
+}
+
+test('pings returning members faster while their acks are prompt', () => {
+  const { lone, answerAfter } = healing(100)
+  assert.deepEqual([1, 1, 1, 1, 1, 600, 1, 1].map(answerAfter), [2, 4, 8, 16, 32, 32, 2, 4])
+  assert.equal(lone.stats().active, 103)
+})
+
+for (const [members, exchanges] of [
+  [3, 0],
+  [4, 1],
+])
+  test(`starts ${exchanges} push/pulls after ${members} members have returned`, () => {
+    const { lone, answerAfter } = healing(members)
+    assert.equal(answerAfter(1) + answerAfter(1), members)
+    lone.advance(9_000)
+    assert.equal(lone.dialled.length, exchanges)
+  })
+
 test('revives a forgotten member at a newer incarnation without a ping', () => {
   const lone = withPod()
   lone.receive(dead('pod', 5, 'third'))
