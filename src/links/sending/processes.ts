@@ -130,6 +130,7 @@ export class Processes {
       if (item instanceof Request) this.request(item)
       else this.publish(item)
     }
+    for (const peer of this.peers) if (peer.isOpen) peer.advance()
   }
 
   tick(): void {

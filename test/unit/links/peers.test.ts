@@ -309,6 +309,16 @@ test('gives a process that it hears from while staging each message once', () =>
   assert.deepEqual(s.ids(), [1, 2])
 })
 
+test('reports a loss from the staging without waiting for another frame', () => {
+  const s = sending()
+  s.to.watch()
+  s.greet(0, [1, 2])
+  s.open(1)
+  s.peer().ledger.lose()
+  s.open(2)
+  assert.equal(s.written.filter((type) => type === FRAME.gap).length, 2)
+})
+
 test('keeps its queue if a member is not shared after all, and stages for a full second the next time', () => {
   const s = sending()
   s.publish({ process: 2 })
