@@ -4,7 +4,10 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 const RESOURCE_TYPE = 'Folkmoot'
 
 /** Calls a function in a captured async context, whatever the context of its caller is. */
-export type RunInContext = <Result>(run: () => Result) => Result
+export type RunInContext = <Args extends unknown[], Result>(
+  run: (...args: Args) => Result,
+  ...args: Args
+) => Result
 
 /**
  * Captures the current context. Timers, sockets and batches serve many callers, and would otherwise
@@ -12,10 +15,10 @@ export type RunInContext = <Result>(run: () => Result) => Result
  */
 export function captureContext(): RunInContext {
   const captured = new AsyncResource(RESOURCE_TYPE)
-  if (restoresStores()) return (run) => captured.runInAsyncScope(run)
+  if (restoresStores()) return (run, ...args) => captured.runInAsyncScope(run, undefined, ...args)
   // `enterWith()` would change the captured resource, so each call gets its own.
   const newResource = () => new AsyncResource(RESOURCE_TYPE)
-  return (run) => captured.runInAsyncScope(newResource).runInAsyncScope(run)
+  return (run, ...args) => captured.runInAsyncScope(newResource).runInAsyncScope(run, undefined, ...args)
 }
 
 /** Whether `enterWith()` ends with its scope, as it does by default from Node.js 24 on. */

@@ -8,15 +8,27 @@ import type { HistogramState } from './histogram.ts'
 import { Histogram, quantile } from './histogram.ts'
 import type { BareMetricName, MetricName } from './metric-names.ts'
 
+export interface Counter {
+  count: number
+}
+
 export class Counters<Name extends string = MetricName> {
-  readonly #counts = new Map<Name, { count: number }>()
+  readonly #counts = new Map<Name, Counter>()
   readonly #samples = new Map<Name, Histogram>()
   readonly #gauges = new Map<Name, number>()
 
   add(name: Name, amount = 1): void {
-    const counter = this.#counts.get(name)
-    if (counter === undefined) this.#counts.set(name, { count: amount })
-    else counter.count += amount
+    this.counter(name).count += amount
+  }
+
+  /** A hot path keeps the result, which spares the lookup. The metric is reported from then on. */
+  counter(name: Name): Counter {
+    let counter = this.#counts.get(name)
+    if (counter === undefined) {
+      counter = { count: 0 }
+      this.#counts.set(name, counter)
+    }
+    return counter
   }
 
   get(name: Name): number {
@@ -33,12 +45,17 @@ export class Counters<Name extends string = MetricName> {
    * of a name allocates memory.
    */
   observe(name: Name, value: number): void {
+    this.histogram(name).record(value)
+  }
+
+  /** See `counter()`. */
+  histogram(name: Name): Histogram {
     let samples = this.#samples.get(name)
     if (samples === undefined) {
       samples = new Histogram()
       this.#samples.set(name, samples)
     }
-    samples.record(value)
+    return samples
   }
 
   snapshot(): Record<string, number> {

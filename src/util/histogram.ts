@@ -51,13 +51,19 @@ export class Histogram {
 
   /** Negative values, and values that are not finite, count as 0. */
   record(value: number): void {
-    const kept = Number.isFinite(value) ? Math.max(value, 0) : 0
-    this.#min = this.#count === 0 ? kept : Math.min(this.#min, kept)
-    this.#max = Math.max(this.#max, kept)
+    if (!(value > 0 && Number.isFinite(value))) {
+      this.#min = 0
+      return this.#countIn(0)
+    }
+    this.#min = this.#count === 0 ? value : Math.min(this.#min, value)
+    this.#max = Math.max(this.#max, value)
+    this.#sum += value
+    const bucket = Math.ceil(Math.log2(value) * BUCKETS_PER_OCTAVE) + OFFSET
+    this.#countIn(Math.min(OVERFLOW_BUCKET, Math.max(0, bucket)))
+  }
+
+  #countIn(at: number): void {
     this.#count += 1
-    this.#sum += kept
-    const bucket = kept === 0 ? 0 : Math.ceil(Math.log2(kept) * BUCKETS_PER_OCTAVE) + OFFSET
-    const at = Math.min(OVERFLOW_BUCKET, Math.max(0, bucket))
     if (this.#counts[at] === MAX_UINT32) this.#counts = Float64Array.from(this.#counts)
     this.#counts[at] += 1
   }

@@ -18,8 +18,6 @@ import {
 const MAX_STALLED_TICKS = 60
 /** Above this, a buffer costs little beside the copy, and a wrong guess that it is text costs more. */
 const MAX_TEXT_BYTES = 4_096
-/** Up to here, a loop copies faster than a view is made. */
-const MAX_LOOP_BYTES = 128
 const UTF8 = new TextDecoder()
 
 export interface FrameSink {
@@ -51,6 +49,8 @@ export class FrameReader {
   readonly #reads = new PayloadReads()
   /** The start of a header that continues in the next chunk. */
   #carry: Uint8Array | undefined
+  /** The chunk that is being read. Its `slice()` is the fastest copy, but that of a Buffer makes none. */
+  #view: Uint8Array | undefined
   /** Where the next `#missing` bytes of the stream belong. */
   #current: Assembly | undefined
   #missing = 0
@@ -72,10 +72,11 @@ export class FrameReader {
 
   read(chunk: Uint8Array): void {
     const bytes = this.#carry === undefined ? asBuffer(chunk) : Buffer.concat([this.#carry, chunk])
-    this.#carry = undefined
+    this.#carry = this.#view = undefined
     for (let at = 0; at < bytes.length && !this.#isStopped; ) {
       at = this.#current === undefined ? this.#readFrame(bytes, at) : this.#fill(this.#current, bytes, at)
     }
+    this.#view = undefined
   }
 
   tick(): void {
@@ -137,7 +138,10 @@ export class FrameReader {
     if (frame.text !== undefined) {
       frame.textBytes = length
       frame.reads = this.#reads
-    } else if (length > 0 || isForApplication) frame.payload = copyOf(bytes, start, length)
+    } else if (length > 0 || isForApplication) {
+      this.#view ??= new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+      frame.payload = this.#view.slice(start, start + length)
+    }
     return frame
   }
 
@@ -215,13 +219,6 @@ function mayBeText(bytes: Buffer, start: number, length: number): boolean {
 function textOf(bytes: Buffer, start: number, length: number): string | undefined {
   const text = bytes.toString(undefined, start, start + length)
   return text.includes('\ufffd') ? undefined : text
-}
-
-function copyOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
-  const copy = new Uint8Array(length)
-  if (length > MAX_LOOP_BYTES) copy.set(bytes.subarray(start, start + length))
-  else for (let i = 0; i < length; i++) copy[i] = bytes[start + i]
-  return copy
 }
 
 function uint32At(bytes: Uint8Array, at: number): number {

@@ -1,14 +1,15 @@
 /** The payload of a message or a reply. */
-import { Received } from '../../mail/payload.ts'
+import { decodePayload, type Payload, parsePayload } from '../../mail/payload.ts'
 import type { PayloadReads } from './payload-reads.ts'
 
 const UTF8 = new TextEncoder()
 
 /**
  * If it has arrived as a string, its bytes are made when `payload` is first read. That is an own
- * property in either case, since clones and spreads skip the prototype.
+ * property in either case, since clones and spreads skip the prototype. It does not extend `Received`,
+ * because V8 would search that chain of constructors for each message.
  */
-export class LinkPayload extends Received {
+export class LinkPayload implements Payload {
   static readonly #LAZY_PAYLOAD: PropertyDescriptor & ThisType<LinkPayload> = {
     enumerable: true,
     configurable: true,
@@ -32,8 +33,12 @@ export class LinkPayload extends Received {
     return #content in received && typeof received.#content === 'string' ? received.#content : undefined
   }
 
-  override text(): string {
-    return typeof this.#content === 'string' ? this.#content : super.text()
+  text(): string {
+    return typeof this.#content === 'string' ? this.#content : decodePayload(this)
+  }
+
+  json<Value = unknown>(): Value {
+    return parsePayload(this, this.text())
   }
 
   /** Node.js would print `[Getter]`. */

@@ -265,12 +265,12 @@ export class Call {
 }
 
 export class ReceivedMessage extends LinkPayload implements Message {
-  override readonly topic: string
+  declare readonly topic: string
   declare readonly subject?: string
-  readonly source: string
-  readonly process: number
-  readonly headers: MessageHeaders
-  readonly isRequest: boolean
+  declare readonly source: string
+  declare readonly process: number
+  declare readonly headers: MessageHeaders
+  declare readonly isRequest: boolean
   readonly #call: Call
 
   constructor(call: Call, payload: Uint8Array | string) {

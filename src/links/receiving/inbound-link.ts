@@ -185,13 +185,15 @@ export class InboundLink extends Link implements Caller {
     const frame = encodeChecked('response', allocate, FRAME.response, number, mark, value ?? undefined)
     if (this.context.memory.responses.isFull) this.#events.onResponsesFull(this)
     this.responses.add(new Outgoing(frame, topic), this.wasHeard)
+    this.context.beforeResponse(this.origin.name)
     this.flushCall(this.requests.size)
     return frame.length
   }
 
   fail(call: Call, reason: string, error?: unknown): void {
-    if (!call.isAborted)
-      this.send(FRAME.failure, call.frame.number, reason, reason === 'threw' ? describe(error) : '')
+    if (call.isAborted) return
+    if (reason === 'threw') this.context.beforeResponse(this.origin.name)
+    this.send(FRAME.failure, call.frame.number, reason, reason === 'threw' ? describe(error) : '')
   }
 
   onQueued({ frame, deadline }: Call): void {

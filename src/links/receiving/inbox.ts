@@ -8,7 +8,9 @@
  */
 
 import { HandlerCut } from '../../errors/errors.ts'
+import type { Counter } from '../../util/counters.ts'
 import { Fifo } from '../../util/fifo.ts'
+import type { Histogram } from '../../util/histogram.ts'
 import type { LinkContext } from '../context.ts'
 import { FRAME, type Frame, frameOf, ownPayload, STALL_TICKS } from '../frames/protocol.ts'
 import { SPARED_BYTES } from '../memory-budget.ts'
@@ -58,6 +60,8 @@ export class Inbox {
   readonly #running: RunningCalls
   readonly #gates: Gates
   readonly #stuck: StuckTopics
+  #messages: Counter | undefined
+  #waits: Histogram | undefined
   #isCut = false
   #expiresAt = NEVER
   #cancelExpiry: (() => void) | undefined
@@ -212,7 +216,8 @@ export class Inbox {
 
   #mayStart(call: Call, subscribers = NO_SUBSCRIBERS, lane: Lane | undefined, now: number): boolean {
     if (call.caller.origin.isSaturated || (lane !== undefined && this.#isSaturated(lane))) return false
-    return !call.isCongested && this.#gates.admits(call, subscribers, lane) && this.#budget.hasTime(now)
+    if (call.isCongested) return false
+    return (this.isIdle || this.#gates.admits(call, subscribers, lane)) && this.#budget.hasTime(now)
   }
 
   /** When memory is short, each topic runs one handler at a time. */
@@ -435,9 +440,14 @@ export class Inbox {
     // A listener of the gap may have changed the subscriptions.
     if (hasGap) ownPayload(frame)
     const subscribers = hasGap ? this.#table.subscribersOf(frame) : known
-    counters.add(call.isRequest ? 'links.requests.received' : 'links.messages.received')
+    if (call.isRequest) counters.add('links.requests.received')
+    else {
+      this.#messages ??= counters.counter('links.messages.received')
+      this.#messages.count += 1
+    }
     if (subscribers === undefined) return call.isRequest ? caller.fail(call, 'no-subscriber') : undefined
-    counters.observe('links.handler.wait.ms', now - call.arrivedAt)
+    this.#waits ??= counters.histogram('links.handler.wait.ms')
+    this.#waits.record(now - call.arrivedAt)
     this.#running.start(call, subscribers, now)
   }
 }

@@ -86,7 +86,7 @@ export class RunningCalls {
     try {
       const message = new ReceivedMessage(call, payload)
       if (subscriber.isIterator) return void handler(message)
-      const value = this.#context.inContext(() => this.#call(handler, message))
+      const value = this.#context.inContext(this.#call, handler, message)
       if (isThenable(value)) void this.#await(value, call, subscriber, now)
       else if (call.isRequest) call.caller.respond(call, value)
     } catch (error) {
@@ -94,11 +94,11 @@ export class RunningCalls {
     }
   }
 
-  #call(handler: MessageHandler, message: Message): unknown {
+  readonly #call = (handler: MessageHandler, message: Message): unknown => {
     const { callHandler, handlerScope } = this.#context.environment
     if (this.scopedTopics.size === 0 || !this.scopedTopics.has(message.topic) || handlerScope === undefined)
       return callHandler(handler, message)
-    return handlerScope.run(message.topic, () => callHandler(handler, message))
+    return handlerScope.run(message.topic, callHandler.bind(undefined, handler, message))
   }
 
   async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber, startedAt: number) {

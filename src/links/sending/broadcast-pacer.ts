@@ -35,11 +35,20 @@ export class BroadcastPacer {
     if (isWide && !mayWait) this.#environment.defer(this.#onWritten)
   }
 
+  get isHolding(): boolean {
+    return this.#held !== undefined
+  }
+
+  /** Ends the wait of one link. */
+  expedite(link: Link | undefined): void {
+    if (link !== undefined && this.#held?.delete(link)) link.flushSoon()
+  }
+
   /** The end of a process waits for empty queues, which a steady publisher would never have. */
   stop(): void {
     this.#isStopped = true
     this.#ignoreExit?.()
-    for (const link of this.#held ?? []) link.flushSoon()
+    this.#release()
   }
 
   #hold(link: Link): void {

@@ -157,16 +157,18 @@ export class Peer implements LinkOwner {
       this.#needsTopics = true
       link?.watchTopics()
     }
-    if (isFiltered && this.state === 'open' && link?.hasTopics && this.#skips(message)) return
+    const isSteady = this.state === 'open'
+    if (isFiltered && isSteady && link?.hasTopics && this.#skips(message)) return
     if (message.process !== ANY_PROCESS && !this.#mayBe(message.process)) return
-    if (this.isGone || this.state === 'finished') return ledger.miss()
+    if (!isSteady && (this.isGone || this.state === 'finished')) return ledger.miss()
     link?.announceSkipped(message.topic)
     ledger.queue(message)
     if (publication === undefined) return this.advance()
-    const mayWait = message.isBroadcast && this.state === 'open' && !this.#group.isLocal
-    if (mayWait && link?.willFlush === false && ledger.outbox.bytes < MAX_HELD_BYTES)
-      publication.links.push(link)
-    else this.advance()
+    if (!isSteady || link === undefined || !message.isBroadcast) this.advance()
+    else if (!link.willFlush) {
+      if (this.#group.isLocal || ledger.outbox.bytes >= MAX_HELD_BYTES) link.flushSoon()
+      else publication.links.push(link)
+    }
     const room = ledger.outbox.room(message.topic)
     if (room !== undefined) publication.waits.push(room)
   }

@@ -11,7 +11,7 @@ import type { Reply } from '../types.ts'
 import type { LateRequests } from './late-requests.ts'
 
 class ReceivedReply extends LinkPayload implements Reply {
-  override readonly from: string
+  declare readonly from: string
 
   constructor(from: string, { text, payload, reads }: Frame) {
     super()

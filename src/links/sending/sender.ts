@@ -4,6 +4,7 @@ import { InvalidArgument } from '../../errors/errors.ts'
 import { RequestFailed } from '../../errors/links.ts'
 import type { Member, MemberChanges } from '../../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
+import type { Counter } from '../../util/counters.ts'
 import { ID_BEFORE_FIRST, IdMap } from '../../util/id-map.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import { Outgoing } from '../connection/outbox.ts'
@@ -52,6 +53,7 @@ export class Sender {
   #routes = new WeakMap<readonly Member[], readonly Destination[]>()
   readonly #recent = new RecentBroadcasts()
   readonly #absences = new Absences()
+  #published: Counter | undefined
   #lastId = ID_BEFORE_FIRST
   /** What was published since `publish()` has last yielded. */
   #messages = 0
@@ -103,7 +105,8 @@ export class Sender {
       this.#absences.onBroadcast(audience)
     }
     const publication: Publication = { waits: [], links: [] }
-    counters.add('links.messages.published')
+    this.#published ??= counters.counter('links.messages.published')
+    this.#published.count += 1
     this.hasPublished = true
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
       if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
@@ -161,6 +164,11 @@ export class Sender {
       else this.destination(name).request(request)
       request.hasReturned = true
     })
+  }
+
+  expediteBroadcasts(name: string): void {
+    if (!this.pacer.isHolding) return
+    for (const { link } of this.#destinations.get(name)?.peers ?? []) this.pacer.expedite(link)
   }
 
   /** Whether a subscriber may lack a message that was open at that time or later. */

@@ -41,10 +41,11 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
     environment,
     memory,
     counters: new Counters(),
-    inContext: (run) => run(),
-    writes: new WriteSchedule(environment.defer, (run) => run()),
+    inContext: (run, ...args) => run(...args),
+    writes: new WriteSchedule(environment.defer, (run, ...args) => run(...args)),
     wakeAt: () => undefined,
     topicsChanged: () => undefined,
+    beforeResponse: () => undefined,
     releasePublishers: () => false,
   })
   const turn = (ms = 0): void => {

@@ -5,9 +5,10 @@ import { LinkWorld } from '../../helpers/link-world.ts'
 import { numbers } from './scene.ts'
 
 /** The network has no delay, so `delays` shows for how long the publisher has held each message. */
-async function scene(subscribers: number, bystanders = 0) {
+async function scene(subscribers: number, bystanders = 0, path: 'relayed' | 'direct' = 'relayed') {
   const world = new LinkWorld()
   world.delay = 0
+  if (path === 'direct') world.busyReads = () => 1
   const publisher = world.add('publisher')
   const receivers = numbers(subscribers + bystanders)
     .map((name) => world.add(name))
@@ -85,6 +86,24 @@ test('holds no request, response, named message or message for few subscribers d
   }
   assert.deepEqual(first.log, [...numbers(6), 'named', '6', '7', 'few'])
 })
+
+for (const outcome of ['response', 'error'])
+  test(`gives a caller what its handler has published before the ${outcome}`, async () => {
+    const { world, publisher, first, stream } = await scene(8, 0, 'direct')
+    publisher.subscribe('change', () => {
+      void publisher.publish('news', '2')
+      if (outcome === 'error') throw new Error('refused')
+    })
+    await world.run(10)
+    await stream(2, 0.25)
+    let seen: string[] = []
+    await world.outcome(
+      first.request('publisher', 'change').finally(() => {
+        seen = [...first.log]
+      }),
+    )
+    assert.deepEqual(seen, numbers(3))
+  })
 
 test('sends held messages at a shutdown', async () => {
   const { publisher, stream, assertComplete } = await scene(8)

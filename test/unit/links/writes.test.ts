@@ -204,7 +204,7 @@ test('writes held broadcasts at an exit, and holds none after a stop', () => {
   for (const exit of exits) exit()
   assert.deepEqual(send(), 'flush')
   pacer.stop()
-  assert.deepEqual([log.splice(0), exits.size, send()], [['soon'], 0, 'soon'])
+  assert.deepEqual([log.splice(0), exits.size, send()], [['flush'], 0, 'soon'])
 })
 
 test('joins up to 64 KiB of small pieces in one buffer, unless a socket holds it', () => {
