@@ -168,6 +168,8 @@ const common = {
   dts: { sourcemap: false },
   // TypeScript 6 and later load the types of Node only where they are asked for.
   banner: { dts: '/// <reference types="node" />' },
+  // The `#region` comments would contain paths of the machine that builds. The source maps name each line's file.
+  inputOptions: { experimental: { attachDebugInfo: 'none' } },
   outputOptions: { comments: { legal: true, annotation: true, jsdoc: false } },
 } as const
 

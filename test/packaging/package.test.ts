@@ -72,6 +72,15 @@ test('contains the library, the threads, the command and the documentation', { s
   }
 })
 
+test('contains no path of the checkout that built it', { skip }, async () => {
+  const folder = await installed()
+  const absoluteSource = /[\s"'?]\/[\w./-]+\/src\/[\w/-]+\.ts/
+  assert.deepEqual(
+    (await filesOf()).filter(([name]) => absoluteSource.test(readFileSync(join(folder, name), 'utf8'))),
+    [],
+  )
+})
+
 test('has the version and the license of each bundled package', { skip }, async () => {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
   for (const name of BUNDLED) {
