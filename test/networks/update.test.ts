@@ -151,7 +151,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
     const killed = pool.filter((_, number) => number % 2 === 1)
     const others = pool.filter((agent) => !killed.includes(agent))
     await Promise.all(killed.map((agent) => agent.kill()))
-    const dead = killed.map(({ name }) => name)
+    const dead = killed.map(({ name }) => name).sort()
     for (const agent of others) for (const name of dead) await agent.sees(name, 'failed', 60_000)
     for (const agent of others) {
       // Version 0.1.0 logs an event only after it has coalesced it.

@@ -56,9 +56,9 @@ test('sends two packets per second and member at rest', () => {
 })
 
 if (IS_RELEASE) {
-  // Some members can neither send nor receive for 8 s, again and again.
+  // Some members can neither send nor receive for longer than SWIM's suspicion of 9 s, again and again.
   test('avoids false failures with Lifeguard, compared with SWIM', () => {
-    const anomalies = { concurrent: 12, lasting: 8_200, pausing: 64, length: 40_000 }
+    const anomalies = { concurrent: 12, lasting: 12_300, pausing: 64, length: 40_000 }
     const run = (configuration: Configuration) => {
       const options = CONFIGURATIONS[configuration]
       return interval({ seed: 5, members: 64, options, anomalies })

@@ -23,6 +23,10 @@ export const TARGETS: readonly Target[] = [
   {
     source: `${SOURCE}/mass-failure.ts`,
     tests: [`${TESTS}/mass-failure.test.ts`, `${TESTS}/roll-call.test.ts`],
+    accepted: {
+      'wake: this.#rollCall !== undefined -> true':
+        'no step is due without a roll call; this narrows the type',
+    },
   },
   ...['verdict', 'watchers'].map((name) => ({
     source: `${SOURCE}/${name}.ts`,

@@ -140,11 +140,15 @@ const LIMITS: Record<string, Limit> = {
   '16,384 inbound links, at 8 KiB each': {
     limitMiB: 128,
     async prepare({ world, a, b }) {
+      const open: End[] = []
       return async () => {
+        // Silent links of a sender that has dialled again would be closed as abandoned.
+        for (const end of open) end.write(encodeFrame(FRAME.credit))
         for (let i = 0; i < 16_384; i += 128) {
           const ends = await Promise.all(numbers(128).map(() => dial(a.host)))
           for (const end of ends) end.write(encodeFrame(FRAME.hello))
           await world.run(2)
+          open.push(...ends.filter((end) => !end.isClosed))
         }
         world.forgetClosedConnections()
         assert.equal(b.links.describe().length, 16_384)

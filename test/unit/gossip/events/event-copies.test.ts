@@ -93,3 +93,23 @@ test('drops the oldest of too many copies, so that its original is delivered onl
   const heard = member.heard()
   assert.deepEqual([heard.slice(0, 3), heard.length], [['a-1', 'a-2', 'agent@100'], 4_098])
 })
+
+test('delivers a copy from after the event that ends several losses in a row', () => {
+  const member = afterFirstEvent()
+  member.receive(original(4), userEvent('plain', 60))
+  member.receive(answer({ first: 3 }))
+  member.receive(answer({ first: 4 }))
+  member.merge({ events: [copy(2), copy(3), ofAgent(50)] })
+  member.advance(10_000)
+  assert.deepEqual(member.heard(), ['plain', '1 of a lost', '1 of a lost', 'a-4', 'agent@50'])
+})
+
+test('remembers the times of the last 512 losses', () => {
+  const member = new EventMember({ options: { eventBuffer: 16_384 } })
+  for (let losses = 0; losses <= 513; losses++) member.receive(original(1 + 2 * losses))
+  member.receive(answer({ first: 1_027 }))
+  member.heard()
+  member.merge({ events: [ofAgent(25), ofAgent(45)] })
+  member.advance(10_000)
+  assert.deepEqual(member.heard(), ['agent@25'])
+})

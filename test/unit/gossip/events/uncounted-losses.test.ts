@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { textOf } from '../../../../src/util/bytes.ts'
-import { answer, EventMember, marks, numbered, sequence } from '../../../helpers/actors/event-member.ts'
+import {
+  answer,
+  EventMember,
+  marks,
+  newest,
+  numbered,
+  sequence,
+} from '../../../helpers/actors/event-member.ts'
 
 const HOUR = 3_600_000
 const jobs = (count: number, ageMs: number) =>
@@ -82,4 +89,28 @@ test('reports a missed event that is older than a day, and passes it on for a da
   member.now += 25 * HOUR
   member.receive()
   assert.deepEqual(listed(member), ['recent'])
+})
+
+test('reports nothing of a full state that welcomes this member', () => {
+  const member = new EventMember({ hasJoined: false })
+  member.join({ sequences: jobs(4_000, 0) })
+  assert.equal(reports(member), 0)
+})
+
+test('reports nothing after an eviction for a sender whose events it has delivered', () => {
+  const member = afterEviction()
+  member.advance(1_000)
+  member.merge({ sequences: [sequence('job-5', marks([1, 1_000]), 105)] })
+  assert.equal(reports(member), 0)
+})
+
+test('reports nothing after an eviction for events from before the join that a peer received late', () => {
+  const member = new EventMember()
+  member.receive(numbered('a', 1))
+  member.advance(1_000)
+  member.merge({ sequences: [sequence('b', marks([1, 5_000]))] })
+  member.receive(newest('b', 'b', 2))
+  member.receive(...Array.from({ length: 4_095 }, (_, i) => numbered(`job-${i}`, 1, 100 + i, 2 + i)))
+  member.merge({ sequences: [sequence('b', marks([1, 500]))] })
+  assert.equal(reports(member), 0)
 })

@@ -390,7 +390,7 @@ test('does not check a dead member because of a late suspicion or result', () =>
   watcherSays(lone, 'a')
   report(lone, 'refused', [ROW])
   report(lone, 'refused', [2])
-  assert.deepEqual(checkedRows(lone), [], 'nor does it count towatched a mass failure')
+  assert.deepEqual(checkedRows(lone), [], 'nor does it count toward a mass failure')
 })
 
 test('checks a suspect once, and only if it watches it or a watcher has lost its connection', () => {
@@ -637,7 +637,7 @@ test('spreads a verdict without a witness only as a suspicion', () => {
   assert.ok(lone.hasGossiped(suspect('peer', 5, 'self')))
 })
 
-test('does not count members that are still being checked towatched a mass failure', () => {
+test('does not count members that are still being checked toward a mass failure', () => {
   const lone = cluster()
   for (const name of ['a', 'b']) probe(lone, name)
   lone.receive(suspect('peer', 5, 'a'))
@@ -703,4 +703,15 @@ test('takes an exit for likely after a closed connection, and for others while e
   end(lone)
   lone.command({ type: 'probe', name: 'b' })
   assert.deepEqual(likely(lone), [true, true])
+})
+
+test('counts a refusal of a check that began before the connection closed', () => {
+  const lone = cluster()
+  const requestedAt = lone.now
+  hold(lone)
+  lone.advance(1)
+  end(lone)
+  report(lone, 'refused', [ROW], { requestedAt })
+  watcherSays(lone, 'a')
+  assert.ok(hasFailed(lone))
 })
