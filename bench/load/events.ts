@@ -34,9 +34,9 @@ function template({ perPacket, payloadBytes }: SendOrder): Template {
   return { bytes, view, times }
 }
 
-function repeatsOf({ perPacket }: SendOrder): Uint8Array[] {
+function repeatsOf(servedPort: number, perPacket: number): Uint8Array[] {
   return Array.from({ length: REPEATED / perPacket }, (_, i) =>
-    makeCompound(Array.from({ length: perPacket }, (_, j) => aliveMessage(i * perPacket + j, 1))),
+    makeCompound(Array.from({ length: perPacket }, (_, j) => aliveMessage(i * perPacket + j, servedPort))),
   )
 }
 
@@ -45,7 +45,7 @@ export async function sendMessages(order: SendOrder): Promise<SendReport> {
   const socket = await connected(order)
   const { messagesPerSecond, seconds, perPacket, from } = order
   const templates = Array.from({ length: PACKETS }, () => template(order))
-  const repeats = order.what === 'repeats' ? repeatsOf(order) : []
+  const repeats = order.what === 'events' ? [] : repeatsOf(order.what.servedPort, perPacket)
   const packets = Math.ceil((messagesPerSecond * seconds) / perPacket)
   const startedAt = performance.now()
   let events = 0

@@ -14,10 +14,10 @@ export interface SendOrder {
   ip: string
   port: number
   /**
-   * The content of each packet. `repeats` are alive messages that a member of the fake cluster
-   * already knows, and one packet of events in ten.
+   * The content of each packet. With the port of a fake cluster, these are alive messages that its
+   * members already know, and one packet of events in ten.
    */
-  what: 'events' | 'repeats'
+  what: 'events' | { servedPort: number }
   messagesPerSecond: number
   seconds: number
   payloadBytes: number

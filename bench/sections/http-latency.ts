@@ -57,6 +57,7 @@ class MeasuredServer {
   readonly #sender = new Peer()
   readonly #agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS })
   #ports: Listening = { http: 0, gossip: 0 }
+  #servedPort = 0
 
   constructor(beside: Beside) {
     this.#child = fork(new URL('../load/http-server.js', import.meta.url), [beside])
@@ -66,6 +67,7 @@ class MeasuredServer {
   async start(): Promise<void> {
     const [ports]: Listening[] = await once(this.#child, 'message')
     const { port } = await this.#pool.serve(POOL)
+    this.#servedPort = port
     // Without a member the fake cluster gets the messages itself, so that the sender takes as
     // much of the processors.
     this.#ports = { http: ports.http, gossip: ports.gossip || port }
@@ -78,7 +80,7 @@ class MeasuredServer {
   async measure(seconds: number, gossip: number): Promise<number[]> {
     const load = { messagesPerSecond: gossip, seconds, payloadBytes: 32, perPacket: 10, from: 100_000 }
     const to = { ip: '127.0.0.1', port: this.#ports.gossip }
-    const gossiping = this.#sender.send({ ...to, what: 'repeats', ...load })
+    const gossiping = this.#sender.send({ ...to, what: { servedPort: this.#servedPort }, ...load })
     const took = await this.#request(seconds)
     await gossiping
     return took
