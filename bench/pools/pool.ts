@@ -54,7 +54,7 @@ export function starterOf(kind: MemberKind): StartMember<AskingMember> {
   if (kind === 'Serf library')
     return (number) => SerfLibraryProcess.start(`m${number}`, ip(number), 'prints its events')
   const library =
-    kind === 'last release' ? pathToFileURL(`${releasedFolder('last')}/lib/index.js`) : undefined
+    kind === 'last release' ? pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`) : undefined
   return async (number) => {
     const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` }, library)
     await member.printEvents()

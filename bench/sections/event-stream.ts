@@ -24,7 +24,8 @@ function aims([paced, loop]: readonly Stream[]): Aim[] {
 async function run({ size, log, withRelease }: Context): Promise<Result> {
   const scope = size === 'quick' ? QUICK : FULL
   const builds = new Map([['Folkmoot', BUNDLE]])
-  if (withRelease) builds.set('last release', pathToFileURL(`${releasedFolder('last')}/lib/index.js`).href)
+  if (withRelease)
+    builds.set('last release', pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`).href)
   const found: [string, Stream[]][] = []
   for (const [build, library] of builds) {
     log(`stream: ${scope.processes} processes of ${build}`)
