@@ -6,10 +6,9 @@ import { chmodSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { checkout } from './helpers/checkout.ts'
 import { temporaryFolder } from './helpers/local.ts'
-import { LINKED_RELEASES, releasedFolder } from './helpers/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from './helpers/released.ts'
 import { isForRelease } from './stages.ts'
 
-const [VERSION, RELEASE] = LINKED_RELEASES[LINKED_RELEASES.length - 1]
 const FROM_RELEASE = ['README.md', 'README.ko.md', 'docs', 'test', 'dist/test', 'dist/bench']
 const FROM_THIS_BUILD = [
   ...['package.json', 'tsconfig.json', 'src', 'workers', 'lib'],
@@ -44,7 +43,7 @@ export function previousTests(parts: readonly string[]): Map<string, string> {
   const root = temporaryFolder('previous-')
   // Some tests run programs as another user.
   chmodSync(root, 0o755)
-  const released = releasedFolder(RELEASE)
+  const released = releasedFolder(PREVIOUS_RELEASE)
   for (const path of FROM_RELEASE) cpSync(join(released, path), join(root, path), { recursive: true })
   for (const path of FROM_THIS_BUILD) cpSync(join(checkout, path), join(root, path), { recursive: true })
   for (const path of ['node_modules', '.git']) symlinkSync(join(checkout, path), join(root, path))
@@ -54,5 +53,5 @@ export function previousTests(parts: readonly string[]): Map<string, string> {
     .filter((file) => SUBJECTS.some((start) => file.startsWith(start)))
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
     .filter((file) => !importsInternals(join(dist, 'test', file), dist))
-  return new Map(files.sort().map((file) => [`${VERSION}: ${file}`, join(dist, 'test', file)]))
+  return new Map(files.sort().map((file) => [`${PREVIOUS_RELEASE}: ${file}`, join(dist, 'test', file)]))
 }

@@ -5,7 +5,7 @@ import { HOST, isBroker, startBroker } from '../../test/harness/processes/broker
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { inNamespace, type Machine } from '../../test/harness/processes/namespaces.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
 import { isRelease, type SystemName } from './clients/all.ts'
 import type { Address } from './clients/client.ts'
 import type { BenchFunctions, Content } from './program.ts'
@@ -56,7 +56,9 @@ export class System {
     const [execPath, ...execArgv] = [...inNamespace(namespace), process.execPath, ...process.execArgv]
     const env = { ...process.env }
     if (isRelease(this.name))
-      env.FOLKMOOT_LIBRARY = pathToFileURL(`${env.BASELINE ?? releasedFolder('withHello')}/lib/index.js`).href
+      env.FOLKMOOT_LIBRARY = pathToFileURL(
+        `${env.BASELINE ?? releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`,
+      ).href
     const options = { execPath, execArgv, env, serialization: 'advanced' } as const
     const child = fork(new URL('./program.js', import.meta.url), options)
     killAtExit(child)

@@ -1,10 +1,9 @@
 /** A responder and its caller, each in a process, and their broker if the system has one. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { pathToFileURL } from 'node:url'
 import { isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { releasedLibrary } from '../../test/harness/released.ts'
 import type { SystemName } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
 import type { OverloadFunctions } from './program.ts'
@@ -25,8 +24,7 @@ export async function withPair<Value>(
   use: (pair: Pair) => Promise<Value>,
 ): Promise<Value> {
   const env = { ...process.env }
-  if (system === '0.5.0')
-    env.FOLKMOOT_LIBRARY = pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`).href
+  if (system === '0.5.0') env.FOLKMOOT_LIBRARY = releasedLibrary('0.5.0')
   const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
   const children: ChildProcess[] = [start(), start()]
   children.forEach(killAtExit)

@@ -6,7 +6,7 @@
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'
@@ -54,7 +54,7 @@ export function starterOf(kind: MemberKind): StartMember<AskingMember> {
   if (kind === 'Serf library')
     return (number) => SerfLibraryProcess.start(`m${number}`, ip(number), 'prints its events')
   const library =
-    kind === 'last release' ? pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`) : undefined
+    kind === 'last release' ? pathToFileURL(`${releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`) : undefined
   return async (number) => {
     const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` }, library)
     await member.printEvents()

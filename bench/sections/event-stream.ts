@@ -1,7 +1,5 @@
-/** Latency, throughput and cost of user events in a cluster of real processes. */
-import { pathToFileURL } from 'node:url'
 import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
 import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
 import { formatNumber } from '../../test/harness/report/statistics.ts'
 import { eventStreams, type Stream } from '../pools/event-stream.ts'
@@ -24,8 +22,7 @@ function aims([paced, loop]: readonly Stream[]): Aim[] {
 async function run({ size, log, withRelease }: Context): Promise<Result> {
   const scope = size === 'quick' ? QUICK : FULL
   const builds = new Map([['Folkmoot', BUNDLE]])
-  if (withRelease)
-    builds.set('last release', pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`).href)
+  if (withRelease) builds.set('last release', releasedLibrary(PREVIOUS_RELEASE))
   const found: [string, Stream[]][] = []
   for (const [build, library] of builds) {
     log(`stream: ${scope.processes} processes of ${build}`)

@@ -1,9 +1,9 @@
-/** False failures under packet loss, overload and partitions in virtual time, beside those of 0.5.0. */
+/** False failures under packet loss, overload and partitions in virtual time, beside those of 0.6.0. */
 
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
 import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
 import { type SimulatedNode, World } from '../../test/harness/simulated/simulator.ts'
 
@@ -100,7 +100,7 @@ function measure(Simulated: typeof World, trial: Trial, seeds: number) {
 
 async function run({ size, tries, rows: chosen, log }: Context): Promise<Result> {
   const seeds = tries ?? SEEDS[size]
-  const module = join(releasedFolder('withHello'), 'dist', 'src', 'simulator', 'world.js')
+  const module = join(releasedFolder(PREVIOUS_RELEASE), 'dist', 'src', 'simulator', 'world.js')
   const released: { World: typeof World } = await import(pathToFileURL(module).href)
   const rows = Object.entries(TRIALS)
     .filter(([fault]) => chosen?.some((start) => fault.startsWith(start)) ?? true)
@@ -110,9 +110,9 @@ async function run({ size, tries, rows: chosen, log }: Context): Promise<Result>
       return {
         fault,
         'at healthy members': now.healthy,
-        'at healthy members, 0.5.0': before.healthy,
+        'at healthy members, 0.6.0': before.healthy,
         'at affected members': now.affected,
-        'at affected members, 0.5.0': before.affected,
+        'at affected members, 0.6.0': before.affected,
       }
     })
   const title = 'Healthy members that are reported as failed'
@@ -124,8 +124,8 @@ async function run({ size, tries, rows: chosen, log }: Context): Promise<Result>
       { title, rows, note: 'Each report counts. A member that is cut off for long should fail all others.' },
     ],
     plots: [],
-    aims: rows.map(({ fault, 'at healthy members': now, 'at healthy members, 0.5.0': before }) =>
-      aim(`${fault}: no more false failures than 0.5.0`, `${now} against ${before}`, now <= before),
+    aims: rows.map(({ fault, 'at healthy members': now, 'at healthy members, 0.6.0': before }) =>
+      aim(`${fault}: no more false failures than 0.6.0`, `${now} against ${before}`, now <= before),
     ),
   }
 }

@@ -1,11 +1,10 @@
 /** Links under a kill, in a flood and in large clusters, and their cost for a member that uses none. */
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { ClusterOptions } from 'folkmoot'
 import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { releasedLibrary } from '../../test/harness/released.ts'
 import {
   type Aim,
   aim,
@@ -79,7 +78,7 @@ async function floods(isQuick: boolean): Promise<Part> {
 }
 
 async function unused(isQuick: boolean): Promise<Part> {
-  const lastRelease = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const lastRelease = releasedLibrary('0.3.0')
   const versions = [
     { version: 'last release, without links', library: lastRelease },
     { version: 'this version', library: BUNDLE },

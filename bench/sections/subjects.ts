@@ -1,10 +1,8 @@
 /** What subjects cost: with many subscriptions, and for messages that have none. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { BUNDLE } from '../../test/harness/processes/member-host.ts'
-import { releasedFolder } from '../../test/harness/released.ts'
+import { releasedLibrary } from '../../test/harness/released.ts'
 import { aim, type Section } from '../../test/harness/report/report.ts'
 import { formatNumber, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import type { SubjectFunctions } from '../messaging/subjects-program.ts'
@@ -71,7 +69,7 @@ export const subjects: Section = {
   async run({ size }) {
     const [rounds, messages] = size === 'quick' ? [1, 20_000] : [15, 200_000]
     const pairs = {
-      'none, 0.5.0': new Pair(pathToFileURL(join(releasedFolder('withHello'), 'lib', 'index.js')).href, 0),
+      'none, 0.5.0': new Pair(releasedLibrary('0.5.0'), 0),
       none: new Pair(BUNDLE, 0),
       '10': new Pair(BUNDLE, 10),
       '100,000': new Pair(BUNDLE, 100_000),

@@ -5,23 +5,23 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { cacheDirectory } from './cache.ts'
 
-/** The commits of 0.1.0 to 0.5.0. `last` is the last one without links. */
+/** The commit of each version, oldest first. */
 export const RELEASES = {
-  first: '4197819',
-  second: 'b968f86',
-  last: 'ad57405',
-  withLinks: 'c0875118',
-  withHello: '061c3965e6c2a9eca3d54a8ca99ddb7535951a96',
+  '0.1.0': '4197819',
+  '0.2.0': 'b968f86',
+  '0.3.0': 'ad57405',
+  '0.4.0': 'c0875118',
+  '0.5.0': '061c3965e6c2a9eca3d54a8ca99ddb7535951a96',
+  '0.6.0': '0506646e9cc67f25234b2ec3be43713ae08b25fe',
 } as const
 export type Release = keyof typeof RELEASES
 
-/** The releases that have links, by version. */
-export const LINKED_RELEASES = [
-  ['0.4.0', 'withLinks'],
-  ['0.5.0', 'withHello'],
-] as const
+/** The control of the benchmarks and of the stage `compatibility`. */
+export const PREVIOUS_RELEASE = '0.6.0' satisfies Release
+
 const here = import.meta.dirname
 
 export const MISSING_COMMITS: readonly string[] = Object.values(RELEASES).filter(
@@ -54,6 +54,11 @@ export function releasedFolder(release: Release): string {
     rmSync(work, { recursive: true, force: true })
   }
   return folder
+}
+
+/** The URL from which a process imports a built release, since 0.2.0. */
+export function releasedLibrary(release: Release): string {
+  return pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
 }
 
 /** Builds without type checks and declarations, which take most of the time. */

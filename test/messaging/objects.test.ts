@@ -1,9 +1,7 @@
 /** Objects, headers and `subscribers()` with each way of sending and receiving. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { type Cluster, RequestFailed, type Sendable, typed } from 'folkmoot'
 import { serveAgent } from 'folkmoot/agent'
 import { connect } from 'folkmoot/client'
@@ -11,7 +9,7 @@ import { z } from 'zod'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const module = new URL('./thread-handlers.js', import.meta.url)
@@ -183,9 +181,7 @@ test('reaches each process of a share with values and headers, and lets it call 
 test('exchanges values with 0.4.0, which gets messages without their headers', {
   skip: withoutReleased,
 }, async (t) => {
-  const library: typeof import('folkmoot') = await import(
-    pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
-  )
+  const library: typeof import('folkmoot') = await import(releasedLibrary('0.4.0'))
   const own = await tolerantMember(t, { nodeName: 'new' })
   const old = await library.Cluster.create({
     nodeName: 'old',

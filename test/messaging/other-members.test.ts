@@ -1,8 +1,6 @@
 /** Serf agents, Consul servers and older releases never see a link. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import type { Cluster } from 'folkmoot'
 import { consulPool } from 'folkmoot/consul'
 import { MemberHost } from '../harness/processes/member-host.ts'
@@ -11,7 +9,7 @@ import { LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { PATIENT } from './members.ts'
@@ -72,7 +70,7 @@ test('exchanges messages in a cluster with a Consul server', { skip: without('co
 test('exchanges messages in a cluster with a member of the last release', {
   skip: withoutReleased,
 }, async (t) => {
-  const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const library = releasedLibrary('0.3.0')
   const log: string[] = []
   const host = await MemberHost.start(
     (news) => log.push(...news.log.map(({ level, text }) => `[${level}] ${text}`)),

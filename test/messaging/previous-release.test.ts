@@ -1,27 +1,25 @@
 /** Links between this version and earlier ones. 0.4.0 sends no `hello`, and always lists its topics. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { FLOODED, MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
-import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { ENCRYPTIONS, PATIENT } from './members.ts'
 
 const MESSAGES = 5_000
 
-for (const [version, release] of LINKED_RELEASES)
+for (const release of LINKED_RELEASES)
   for (const [name, options] of Object.entries(ENCRYPTIONS)) {
-    test(`exchanges requests and messages with ${version} ${name}`, { skip: withoutReleased }, async (t) => {
+    test(`exchanges requests and messages with ${release} ${name}`, { skip: withoutReleased }, async (t) => {
       const own = await tolerantMember(t, { nodeName: 'new', ...options, tags: FLOODED })
       const counts = { received: 0, lost: 0 }
       own.on('messages-lost', () => counts.lost++)
       // More topics than one window holds, so that their list takes several round trips.
       for (let i = 0; i < 20_000; i++) own.subscribe(`room ${i}`, () => undefined)
       own.subscribe('echo', ({ payload }) => payload)
-      const old = new MessagingProcess(pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href)
+      const old = new MessagingProcess(releasedLibrary(release))
       t.after(() => old.kill())
       await old.start({ nodeName: 'old', ...LOAD_TOLERANT, ...options }, addressOf(own))
       await own.waitFor({}, 2)
@@ -30,7 +28,7 @@ for (const [version, release] of LINKED_RELEASES)
       assert.equal((await own.request('old', 'echo', large, PATIENT)).text(), large)
       for (let i = 0; i < MESSAGES; i++) await own.publish('flood', 'text')
       await eventually(
-        `${version} has all messages`,
+        `${release} has all messages`,
         async () => (await old.call('counts')).received === MESSAGES,
       )
 
@@ -44,7 +42,7 @@ for (const [version, release] of LINKED_RELEASES)
       const exchange = () => Promise.all([own.request('old', 'echo'), old.call('connect', 'new')])
       for (let i = 0; i < 200; i++) await exchange()
       // 0.4.0 has no direct connections.
-      const path = version === '0.4.0' ? 'relayed' : 'direct'
+      const path = release === '0.4.0' ? 'relayed' : 'direct'
       const arePathsRight = async () => {
         await exchange()
         return (

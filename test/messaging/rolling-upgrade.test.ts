@@ -1,12 +1,10 @@
 /** An upgrade from a release and a rollback, with real processes, keys and `share`, under traffic. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { DEFAULT_LIBRARY } from '../harness/processes/member-host.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
-import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { ENCRYPTIONS } from './members.ts'
 import { Recording } from './recording.ts'
 import type { EventLog } from './recording-program.ts'
@@ -24,11 +22,11 @@ function* eventViolations(receiver: string, logs: ReadonlyMap<string, EventLog>)
   if (missing > log.reported) yield `${receiver} missed ${missing} events, and ${log.reported} were reported`
 }
 
-for (const [version, release] of LINKED_RELEASES)
-  test(`an upgrade from ${version} and a rollback lose nothing silently, and repeat nothing`, {
+for (const release of LINKED_RELEASES)
+  test(`an upgrade from ${release} and a rollback lose nothing silently, and repeat nothing`, {
     skip: withoutReleased,
   }, async (t) => {
-    const previous = pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
+    const previous = releasedLibrary(release)
     const recording = new Recording(t)
     const logs = new Map<string, EventLog>()
     const common = {

@@ -1,16 +1,14 @@
 /** Reply topics, subjects and iterators between real members. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { type Cluster, type Message, typed } from 'folkmoot'
 import { z } from 'zod'
 import { MessagingProcess } from '../harness/processes/messaging-process.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { localPair, PATIENT, remoteMember } from './members.ts'
 
 const REPLIES = 10_000
@@ -63,7 +61,7 @@ test('sends subjects to 0.5.0 as plain messages, and matches no filter with its 
   skip: withoutReleased,
 }, async (t) => {
   const own = await tolerantMember(t, { nodeName: 'new' })
-  const old = new MessagingProcess(pathToFileURL(join(releasedFolder('withHello'), 'lib', 'index.js')).href)
+  const old = new MessagingProcess(releasedLibrary('0.5.0'))
   t.after(() => old.kill())
   await old.start({ nodeName: 'old', ...LOAD_TOLERANT }, addressOf(own))
   await own.waitFor({}, 2)

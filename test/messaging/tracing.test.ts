@@ -2,9 +2,7 @@
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
-import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import {
   InMemorySpanExporter,
@@ -21,7 +19,7 @@ import { deferred } from '../../src/util/deferred.ts'
 import { eventually } from '../helpers/eventually.ts'
 import { addressOf, folderOf, LOAD_TOLERANT } from '../helpers/local.ts'
 import { tolerantMember } from '../helpers/members.ts'
-import { releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { releasedLibrary, withoutReleased } from '../helpers/released.ts'
 import { localPair, PATIENT } from './members.ts'
 
 const exporter = new InMemorySpanExporter()
@@ -323,9 +321,7 @@ test('starts a new trace for a request of 0.4.0, which is served as usual', {
   skip: withoutReleased,
 }, async (t) => {
   traced(t, { topicNames: true })
-  const library: typeof import('folkmoot') = await import(
-    pathToFileURL(join(releasedFolder('withLinks'), 'lib', 'index.js')).href
-  )
+  const library: typeof import('folkmoot') = await import(releasedLibrary('0.4.0'))
   const own = await inSpan('start-up', () => tolerantMember(t, { nodeName: 'new' }))
   const old = await library.Cluster.create({
     nodeName: 'old',

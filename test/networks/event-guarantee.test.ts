@@ -1,13 +1,11 @@
 /** User events across a real partition, beside a Serf agent and beside older releases, judged by `EventRule`. */
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { eventually } from '../helpers/eventually.ts'
 import { type JudgedMember, type JudgedOptions, JudgedProcesses } from '../helpers/judged-processes.ts'
 import { type Machine, VirtualNetwork, withoutNamespaces } from '../helpers/networks/virtual-network.ts'
 import { SerfAgent, withoutSerf } from '../helpers/processes/serf-agent.ts'
-import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/released.ts'
+import { LINKED_RELEASES, releasedLibrary, withoutReleased } from '../helpers/released.ts'
 
 /** More than a push/pull carries. */
 const BUSY_EVENTS = 600
@@ -76,11 +74,11 @@ test('repairs events through a Serf agent, which accepts the added fields', {
   )
 })
 
-for (const [version, release] of LINKED_RELEASES)
-  test(`repairs events in both directions between ${version} and this version`, {
+for (const release of LINKED_RELEASES)
+  test(`repairs events in both directions between ${release} and this version`, {
     skip: withoutNamespaces || withoutReleased,
   }, async (t) => {
-    const library = pathToFileURL(join(releasedFolder(release), 'lib', 'index.js')).href
+    const library = releasedLibrary(release)
     const network = new VirtualNetwork(t)
     const [oldMachine, ...newMachines] = [network.add(), network.add(), network.add()]
     const cluster = new JudgedProcesses(t)
@@ -108,7 +106,7 @@ for (const [version, release] of LINKED_RELEASES)
 test('exchanges events with 0.3.0, and neither side delivers old ones', {
   skip: withoutReleased,
 }, async (t) => {
-  const library = pathToFileURL(join(releasedFolder('last'), 'lib', 'index.js')).href
+  const library = releasedLibrary('0.3.0')
   const cluster = new JudgedProcesses(t)
   const start = (nodeName: string, options: Partial<JudgedOptions>) =>
     cluster.start({ nodeName, bind: '127.0.0.1:0', ...options })

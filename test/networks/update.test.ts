@@ -20,8 +20,8 @@ const skip = withoutNamespaces || withoutSerf || withoutReleased
 const SPREAD_MS = IS_RELEASE ? 5_000 : 2_000
 /** The released versions in the clusters, oldest first. */
 const VERSIONS: readonly Release[] = IS_RELEASE
-  ? ['first', 'second', 'last', 'withLinks', 'withHello']
-  : ['last', 'withLinks', 'withHello']
+  ? ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0']
+  : ['0.3.0', '0.5.0', '0.6.0']
 
 const nameOf = ({ namespace }: Machine) => namespace
 
@@ -31,7 +31,7 @@ function programOf(release: Release): Program {
   return {
     path: join(
       folder,
-      release === 'first' || release === 'second' ? 'dist/workers/cli/main.js' : 'lib/folkmoot.js',
+      release === '0.1.0' || release === '0.2.0' ? 'dist/workers/cli/main.js' : 'lib/folkmoot.js',
     ),
   }
 }
@@ -42,7 +42,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   if (IS_RELEASE)
     test('replaces members of the first release beside Serf agents, with `advertise` set', async (t) => {
-      const released = programOf('first')
+      const released = programOf('0.1.0')
       const network = new VirtualNetwork(t)
       const machines = Array.from({ length: 5 }, () => network.addRouted())
       const [first, second, third, fourth, fifth] = machines
@@ -93,7 +93,7 @@ describe('released versions', { concurrency: 2, skip }, () => {
 
   test('replaces released members with default settings', async (t) => {
     const network = new VirtualNetwork(t)
-    const releases = IS_RELEASE ? [...VERSIONS, 'withHello' as const] : VERSIONS
+    const releases = IS_RELEASE ? [...VERSIONS, '0.6.0' as const] : VERSIONS
     const machines = releases.map(() => network.addRouted())
     const started: SerfAgent[] = []
     const start = async (program: Program, number: number, seed?: Machine) => {

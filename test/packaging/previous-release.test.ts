@@ -71,8 +71,8 @@ async function assertReadsFiles(
   assert.deepEqual((await reader.keys.list()).keys, { [KEYS[0]]: 2, [KEYS[1]]: 2 })
 }
 
-for (const [version, release] of LINKED_RELEASES)
-  describe(`compared with ${version}`, { skip: withoutReleased }, () => {
+for (const release of LINKED_RELEASES)
+  describe(`compared with ${release}`, { skip: withoutReleased }, () => {
     const released = (...path: string[]) => join(releasedFolder(release), ...path)
     const load = (file: string) => import(pathToFileURL(released(file)).href)
 
@@ -80,7 +80,7 @@ for (const [version, release] of LINKED_RELEASES)
       const pathsOf = (file: string): Record<string, string[]> =>
         JSON.parse(textOf(file)).compilerOptions.paths
       const now = pathsOf(join(checkout, 'tsconfig.json'))
-      const before = pathsOf(released(version === '0.4.0' ? 'entry-points.json' : 'tsconfig.json'))
+      const before = pathsOf(released(release === '0.4.0' ? 'entry-points.json' : 'tsconfig.json'))
       for (const [entry, [source]] of Object.entries(before))
         assertKept(entry, exportsOf(released(source)), exportsOf(join(checkout, now[entry][0])))
     })

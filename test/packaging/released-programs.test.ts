@@ -34,7 +34,7 @@ function programsOf(commit: string, block: RegExp): string[] {
   return [...readme.matchAll(block)].map(([, program]) => program)
 }
 
-const [first, ...programs] = programsOf(RELEASES.first, /```js run\n(.*?)```/gs)
+const [first, ...programs] = programsOf(RELEASES['0.1.0'], /```js run\n(.*?)```/gs)
 
 /** Runs a program with the compiled sources. A signal ends it once it has printed `until`. */
 async function outputOf(program: string, args: string[] = [], until?: RegExp): Promise<string> {
@@ -71,6 +71,6 @@ describe('programs of the first release', { concurrency: 2, skip: withoutRelease
 })
 
 test('runs the program of 0.5.0 until a signal', { skip: withoutReleased }, async () => {
-  const [program] = programsOf(RELEASES.withHello, /```js\n(.*?)```/gs)
+  const [program] = programsOf(RELEASES['0.5.0'], /```js\n(.*?)```/gs)
   assert.match(await outputOf(program, ['one'], /joined one/), /^one is listening on 127\.0\.0\.1:\d+/)
 })

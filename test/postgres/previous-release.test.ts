@@ -19,7 +19,7 @@ const ENDINGS = ['leave', 'leave', 'kill'] as const
 
 /** Each leader is followed by one of the other version, after a leave or a kill. Returns the last token. */
 async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirstTerm?: () => unknown) {
-  const library = pathToFileURL(join(releasedFolder('withHello'), 'lib')).href
+  const library = pathToFileURL(join(releasedFolder('0.5.0'), 'lib')).href
   const start = async (turn: number) => {
     const member = await StoreMember.start(t)
     await member.call('start', { bind: '127.0.0.1:0', threads: 'none' })

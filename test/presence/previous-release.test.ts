@@ -12,7 +12,7 @@ import { releasedFolder, withoutReleased } from '../helpers/released.ts'
 const HOUR_MS = 3_600_000
 
 async function start(t: TestContext, version: 'current' | '0.5.0', seed?: current.Cluster) {
-  const load = (file: string) => import(pathToFileURL(join(releasedFolder('withHello'), 'lib', file)).href)
+  const load = (file: string) => import(pathToFileURL(join(releasedFolder('0.5.0'), 'lib', file)).href)
   const library: { Cluster: typeof current.Cluster; presence: typeof presence } =
     version === 'current'
       ? { Cluster: current.Cluster, presence }

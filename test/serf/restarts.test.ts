@@ -12,8 +12,8 @@ import { LINKED_RELEASES, releasedFolder, withoutReleased } from '../helpers/rel
 
 const OPTIONS = { ...LOAD_TOLERANT, ...REPEATING, threads: 'none', restartGrace: 30_000 } as const
 
-for (const [version, release] of LINKED_RELEASES)
-  test(`reports an upgrade and a restart with unchanged tags, beside an agent and a member of ${version}`, {
+for (const release of LINKED_RELEASES)
+  test(`reports an upgrade and a restart with unchanged tags, beside an agent and a member of ${release}`, {
     skip: withoutSerf || withoutReleased,
   }, async (t) => {
     const released = { entry: join(releasedFolder(release), 'lib', 'index.js') }

@@ -53,7 +53,7 @@ for (const mode of ['fork', 'cluster'] as const)
   })
 
 test('PM2 reloads from 0.5.0', { skip: withoutPm2 || withoutReleased }, async (t) => {
-  const from = join(releasedFolder('withHello'), 'lib', 'index.js')
+  const from = join(releasedFolder('0.5.0'), 'lib', 'index.js')
   await assertReloads(t, { processes: PROCESSES, from }, await withPm2(t, 'cluster', PROCESSES))
 })
 

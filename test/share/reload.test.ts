@@ -5,6 +5,6 @@ import { releasedFolder, withoutReleased } from '../helpers/released.ts'
 import { assertReloads, withoutPm2, withPm2 } from './reloads.ts'
 
 test('PM2 reloads four workers from 0.3.0', { skip: withoutPm2 || withoutReleased }, async (t) => {
-  const from = join(releasedFolder('last'), 'lib', 'index.js')
+  const from = join(releasedFolder('0.3.0'), 'lib', 'index.js')
   await assertReloads(t, { processes: 4, from, isSeamless: false }, await withPm2(t, 'cluster', 4))
 })

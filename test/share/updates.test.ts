@@ -57,11 +57,8 @@ test('a process with another protocol waits, and takes the member over from the 
   assert.deepEqual(await aboutMembers(peer), [])
 })
 
-for (const [version, release] of [
-  ['0.3.0', 'last'],
-  ['0.4.0', 'withLinks'],
-] as const)
-  test(`a process waits for those of ${version}, which wait for it in a rollback`, {
+for (const release of ['0.3.0', '0.4.0'] as const)
+  test(`a process waits for those of ${release}, which wait for it in a rollback`, {
     skip: withoutReleased,
   }, async (t) => {
     const { peer, options } = await peerAndShare(t)
@@ -87,7 +84,7 @@ test('processes of 0.5.0 and of this version share a member, whichever runs it',
   skip: withoutReleased,
 }, async (t) => {
   const { peer, options } = await peerAndShare(t)
-  const released = { entry: join(releasedFolder('withHello'), 'lib', 'index.js') }
+  const released = { entry: join(releasedFolder('0.5.0'), 'lib', 'index.js') }
   let [running] = await joinedProcesses(t, 1, options, released)
   await peer.call('forget')
   for (const [i, build] of [undefined, released].entries()) {

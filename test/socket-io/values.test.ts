@@ -29,7 +29,7 @@ test('keeps half an emoji and the key __proto__ on every route', async (t) => {
 
 test('sends a server of 0.5.0 substitutes for them', { skip: withoutReleased }, async (t) => {
   const deployment = new Deployment(t)
-  const [old, current] = [await deployment.server({}, 'withHello'), await deployment.server()]
+  const [old, current] = [await deployment.server({}, '0.5.0'), await deployment.server()]
   old.io.on('echo', (value, respond) => respond(value))
   const sent = [`hi${HALF}`, JSON.parse('{"__proto__":1}'), '\ufffd😀']
   assert.deepEqual(await current.io.serverSideEmitWithAck('echo', sent), [

@@ -73,7 +73,7 @@ test('all add-ons work with a Cluster of another copy', async (t) => {
 })
 
 test('add-ons work with a Cluster of 0.5.0', { skip: withoutReleased }, async (t) => {
-  const cluster = await memberOf(t, join(releasedFolder('withHello'), 'lib', 'index.js'))
+  const cluster = await memberOf(t, join(releasedFolder('0.5.0'), 'lib', 'index.js'))
   await typed(cluster, { events: { load: z.number() } }).userEvent('load', 5)
   await createAdapter(cluster)
   const client = await connect((await serveAgent(cluster, { address: '127.0.0.1:0' })).address)
@@ -85,7 +85,7 @@ test('add-ons work with a Cluster of 0.5.0', { skip: withoutReleased }, async (t
 })
 
 test('add-ons work with an older Cluster, or reject it at once', { skip: withoutReleased }, async (t) => {
-  const cluster = await memberOf(t, join(releasedFolder('last'), 'lib', 'index.js'))
+  const cluster = await memberOf(t, join(releasedFolder('0.3.0'), 'lib', 'index.js'))
   const refusal = { code: 'ERR_INVALID_ARGUMENT', message: /must be newer than 0\.4$/ }
   assert.throws(() => typed(cluster, {}), refusal)
   await assert.rejects(createAdapter(cluster), refusal)

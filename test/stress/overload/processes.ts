@@ -1,8 +1,7 @@
 /** The members of one episode, each in a process on loopback. */
 import { type ChildProcess, fork } from 'node:child_process'
-import { pathToFileURL } from 'node:url'
 import { Calls, kill, killAtExit } from '../../harness/processes/child-process.ts'
-import { releasedFolder } from '../../harness/released.ts'
+import { releasedLibrary } from '../../harness/released.ts'
 import { eventually } from '../../helpers/eventually.ts'
 import { LOAD_TOLERANT } from '../../helpers/local.ts'
 import type { Controls } from './application.ts'
@@ -72,7 +71,7 @@ export class Processes {
 
   async #start(name: string, { isOld, memoryLimit }: MemberSetup): Promise<Member> {
     const { library, hasConcurrency } = isOld
-      ? { library: pathToFileURL(`${releasedFolder('withHello')}/lib/index.js`).href, hasConcurrency: false }
+      ? { library: releasedLibrary('0.5.0'), hasConcurrency: false }
       : this.#build
     const { command, claimedLimit } = this.#commandFor(memoryLimit)
     const [execPath, ...execArgv] = command
