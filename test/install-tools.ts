@@ -12,7 +12,7 @@ async function installNodes(): Promise<void> {
   await officialNode('26')
 }
 
-await Promise.all([installNodes(), hosts(), bundlers().then(consumer)])
+await Promise.all([installNodes(), hosts(), consumer(), IS_RELEASE && bundlers()])
 const releases = IS_RELEASE
   ? (Object.keys(RELEASES) as Release[])
   : (['0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const)

@@ -14,7 +14,6 @@ export const STAGES = {
     'docs/examples.test',
     'docs/links.test',
     'docs/tables.test',
-    'docs/code-paths.test',
     'platforms/graceful-shutdown.test',
     'platforms/windows-ports.test',
     'agent/answers.test',
@@ -30,8 +29,17 @@ export const STAGES = {
   ],
   /** Virtual time: bound by CPU, and independent of the load. */
   simulator: ['simulator/', 'fuzz/', 'bench/counts', 'bench/usage', 'mutations/'],
-  /** The packed package: needs the npm registry. */
-  package: ['packaging/'],
+  /** The packed package, its runtimes, and what earlier releases have promised: needs the npm registry. */
+  package: [
+    'packaging/package.test',
+    'packaging/client.test',
+    'packaging/previous-release.test',
+    'packaging/released-',
+    'packaging/runtimes.test',
+    'packaging/versions.test',
+  ],
+  /** What only packaging can break, once for a release: package managers, bundlers, frameworks, a fresh clone. */
+  toolchains: ['packaging/'],
   /** Windows and macOS, imitated once for a release: needs Wine, the npm registry and root. */
   platforms: ['platforms/wine.release', 'platforms/one-address.release'],
   /** The tests of the previous release, once for a release: see previous-release.ts. */

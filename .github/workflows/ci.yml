@@ -41,11 +41,17 @@ jobs:
           # With CI=true, a test fails instead of being skipped if its program is missing.
           CI: 'false'
 
-  # All stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
-  full:
-    name: all stages
+  # The other stages. They need Debian 12 for Serf, Consul and etcd, and privileges for network namespaces.
+  stage:
+    name: ${{ matrix.stage }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [simulator, package, processes]
+    env:
+      XDG_CACHE_HOME: /var/cache
     container:
       image: node:20-bookworm
       options: --privileged --init
@@ -55,4 +61,9 @@ jobs:
           # The compatibility tests build earlier releases from their commits.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
-      - run: bash .ci/run
+      # The built releases, the servers and the lines of Node.js.
+      - uses: actions/cache@v4
+        with:
+          path: /var/cache/folkmoot
+          key: tools-${{ hashFiles('test/harness/released.ts', 'test/helpers/servers/*.sh', 'test/packaging/installations.ts', 'test/packaging/*/package-lock.json') }}
+      - run: bash .ci/run ${{ matrix.stage }}

@@ -96,6 +96,15 @@ test('names only existing files in docs/CONTRIBUTING.md', () => {
   )
 })
 
+test('draws only existing files in the paths of docs/development.md', () => {
+  const files = [...textOf('docs/development.md').matchAll(/^([\w/-]+\.ts) {2}/gm)].map(([, file]) => file)
+  assert.ok(files.length > 15, 'the drawings are read')
+  assert.deepEqual(
+    files.filter((file) => !existsSync(join(root, 'src', file)) && !existsSync(join(root, file))),
+    [],
+  )
+})
+
 test('names only existing files in docs/development.md', () => {
   const [, table] = textOf('docs/development.md').split('## Layout')
   const files = [...table.matchAll(/`((?:\w[\w-]*\/)+(?:[\w-]+\.ts)?)`/g)].map(([, file]) => file)

@@ -1,5 +1,4 @@
 import type { Target } from '../mutate.ts'
-import type { UnitBug } from '../targets.ts'
 
 const tests = ['test/unit/client/']
 const VALUE = 'It is a value, not a condition.'
@@ -36,26 +35,5 @@ export const TARGETS: readonly Target[] = [
       '#endIfDone: this.#answered.size < asked.length -> false':
         'It only saves a scan of all members for each response.',
     },
-  },
-]
-
-export const BUGS: readonly UnitBug[] = [
-  {
-    name: 'the backoff of a client is never reset',
-    source: 'src/client/agent-connection.ts',
-    changes: [['>= STABLE_SESSION_MS) this.#backoff.reset()', '< 0) this.#backoff.reset()']],
-    test: 'test/unit/client/agent-connection.test.ts',
-  },
-  {
-    name: 'a call that has timed out is sent after the reconnect',
-    source: 'src/client/calls.ts',
-    changes: [['      cancelWait()\n', '']],
-    test: 'test/unit/client/calls.test.ts',
-  },
-  {
-    name: 'members vanish when the agent restarts',
-    source: 'src/client/feed.ts',
-    changes: [["replace(followed.members, 'stay')", "replace(followed.members, 'go')"]],
-    test: 'test/unit/client/feed.test.ts',
   },
 ]

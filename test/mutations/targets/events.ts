@@ -1,5 +1,4 @@
 import type { Target } from '../mutate.ts'
-import type { UnitBug } from '../targets.ts'
 
 const TESTS = [
   'direct-events',
@@ -64,49 +63,4 @@ export const TARGETS: readonly Target[] = [
   target('sequence-starts'),
   target('waiting-event'),
   { source: 'src/cluster/events/event-calls.ts', tests: ['test/unit/cluster/events/event-calls.test.ts'] },
-]
-
-export const BUGS: readonly UnitBug[] = [
-  {
-    name: 'the first event of a Lamport time is not recognized as a duplicate',
-    source: 'src/gossip/events/event-buffer.ts',
-    changes: [['candidates.some(', 'candidates.slice(1).some(']],
-    test: 'test/unit/gossip/events/event-buffer.test.ts',
-  },
-  {
-    name: 'an event of a previous process is delivered after those of the next',
-    source: 'src/gossip/events/event-order.ts',
-    changes: [["sequence.isOvertaken(lamportTime) && event.source !== 'known'", 'false']],
-    test: 'test/unit/gossip/events/event-order.test.ts',
-  },
-  {
-    name: 'other members are not asked for a missing event',
-    source: 'src/gossip/events/event-repair.ts',
-    changes: [['silentPolls > OTHERS_AFTER_POLLS ||', 'silentPolls > OTHERS_AFTER_POLLS &&']],
-    test: 'test/unit/gossip/events/event-repair.test.ts',
-  },
-  {
-    name: 'delivered events still count as held',
-    source: 'src/gossip/events/event-order.ts',
-    changes: [['this.held -= 1', '']],
-    test: 'test/unit/gossip/events/event-order.test.ts',
-  },
-  {
-    name: 'several events that dispatch had no room for count as one',
-    source: 'src/gossip/events/user-events.ts',
-    changes: [['(this.#dropped.get(sequence) ?? 0) + 1', '1']],
-    test: 'test/unit/gossip/events/event-order.test.ts',
-  },
-  {
-    name: 'fan-outs go to members that are gone',
-    source: 'src/gossip/table/member-table.ts',
-    changes: [['if (row !== excluded && isActive(this.state[row]))', 'if (row !== excluded)']],
-    test: 'test/unit/gossip/broadcast/fan-out.test.ts',
-  },
-  {
-    name: 'the largest cluster that allows a fan-out gets none',
-    source: 'src/gossip/broadcast/fan-out.ts',
-    changes: [['others <= MAX_FAN_OUT', 'others < MAX_FAN_OUT']],
-    test: 'test/unit/gossip/broadcast/fan-out.test.ts',
-  },
 ]

@@ -1,5 +1,4 @@
 import type { Target } from '../mutate.ts'
-import type { UnitBug } from '../targets.ts'
 
 const SOURCE = 'src/gossip/failure'
 const TESTS = 'test/unit/gossip/failure'
@@ -32,43 +31,4 @@ export const TARGETS: readonly Target[] = [
     source: `${SOURCE}/${name}.ts`,
     tests: [`${TESTS}/${name}.test.ts`],
   })),
-]
-
-export const BUGS: readonly UnitBug[] = [
-  {
-    name: 'a connection from another host counts as evidence',
-    source: `${SOURCE}/suspects.ts`,
-    changes: [['if (formatIp(members.address(row)) !== ip) return', '']],
-    test: `${TESTS}/suspects.exits.test.ts`,
-  },
-  {
-    name: 'evidence survives a refutation',
-    source: `${SOURCE}/suspects.ts`,
-    changes: [['if (members.incarnation.get(row) !== suspect.incarnation)', 'if (row < 0)']],
-    test: `${TESTS}/suspects.exits.test.ts`,
-  },
-  {
-    name: 'every member of a large cluster checks a suspect',
-    source: `${SOURCE}/suspects.ts`,
-    changes: [['members.aliveCount <= MAX_CHECKING_MEMBERS', 'members.aliveCount > 0']],
-    test: `${TESTS}/suspects.final-check.test.ts`,
-  },
-  {
-    name: 'one watcher and silence are enough for a death',
-    source: `${SOURCE}/verdict.ts`,
-    changes: [['return seen.isRefused && seen.failingForMs', 'return seen.failingForMs']],
-    test: `${TESTS}/suspects.exits.test.ts`,
-  },
-  {
-    name: 'the fan-out mark is obeyed despite loss',
-    source: 'src/detector/detector.ts',
-    changes: [['cameByFanOut = !this.#pathStats.hasLoss', 'cameByFanOut = true']],
-    test: 'test/unit/detector/fan-out-mark.test.ts',
-  },
-  {
-    name: 'a verdict without a witness spreads as a death',
-    source: 'src/gossip/membership/membership.ts',
-    changes: [['if (evidence.witness.length === 0)', 'if (evidence.witness.length < 0)']],
-    test: `${TESTS}/suspects.exits.test.ts`,
-  },
 ]

@@ -1,6 +1,6 @@
 /**
  * Random faults followed by calm, with the fewest seeds that reach every fault and rare branch.
- * planted-bugs.test.ts proves that the invariants can fail.
+ * planted-bugs/ proves that the invariants can fail.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,6 +1,6 @@
 /**
  * `lead()` against stores, networks, processes and clocks that fail. The rules that must hold
- * are in leaders/run.ts, and planted-bugs.test.ts proves that they can fail.
+ * are in leaders/run.ts, and planted-bugs/ proves that they can fail.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

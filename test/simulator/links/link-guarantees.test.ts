@@ -1,6 +1,6 @@
 /**
  * The guarantees of links under kills, partitions, blocked threads, key rotation and shares. The rules are in
- * links/rules.ts, and planted-bugs.test.ts proves that they can fail.
+ * links/rules.ts, and planted-bugs/ proves that they can fail.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

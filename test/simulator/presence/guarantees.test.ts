@@ -1,4 +1,4 @@
-/** The guarantees of presence under random faults. planted-bugs.test.ts proves that the rules can fail. */
+/** The guarantees of presence under random faults. planted-bugs/ proves that the rules can fail. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { IS_RELEASE, SEED, scaled } from '../../helpers/scale.ts'
