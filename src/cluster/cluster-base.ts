@@ -45,6 +45,9 @@ export abstract class ClusterBase<
    *
    * A client sees changes up to three seconds late, and keeps its last list while it is
    * disconnected.
+   *
+   * @example
+   * const names = cluster.members({ ready: true, tags: { role: 'web' } }).map(({ name }) => name)
    */
   members(filter: MemberFilter = {}): readonly Of[] {
     const draining = this.#source.draining?.()
@@ -72,6 +75,9 @@ export abstract class ClusterBase<
    * and clients with the same member list get the same result. When a member joins or leaves, only
    * its own keys move. This is not a lock: for a few seconds after a change, two members can get
    * different results.
+   *
+   * @example
+   * const isMine = cluster.owner('user:42')?.name === cluster.localMember().name
    */
   owner(key: string, filter: MemberFilter = {}): Of | undefined {
     if (typeof key !== 'string') throw new InvalidArgument('owner: the key must be a string')
@@ -99,6 +105,9 @@ export abstract class ClusterBase<
   /**
    * The next `ready` member that matches the filter, in round-robin order, or undefined. The first
    * one is random, since many processes may pick at the same time.
+   *
+   * @example
+   * await cluster.request(cluster.pick({ tags: { role: 'worker' } }), 'thumbnail', 'cat.png')
    */
   pick(filter: MemberFilter = {}): Of | undefined {
     return this.#turns.next(this.members({ ready: true, ...filter }))

@@ -84,12 +84,12 @@ export interface MemberFilter {
   status?: MemberStatus | undefined
   /**
    * Tags that must have these values. A tag with comma-separated values, as a shared member has
-   * them, matches each of its values and the whole string.
+   * them, matches each of its values and the whole string. `undefined` matches a member without the tag.
    */
-  tags?: Record<string, string> | undefined
+  tags?: Record<string, string | undefined> | undefined
   /**
-   * `true` selects members that are alive, not draining and not tagged as stalled. `false` selects
-   * all others.
+   * `true` selects members that take work: they are alive, and are not starting, draining or tagged
+   * as stalled. `false` selects all others.
    */
   ready?: boolean | undefined
 }

@@ -23,6 +23,9 @@ const EXPLANATIONS: Readonly<Record<RequestFailure, string>> = {
   threw: 'the handler threw',
 }
 
+const NO_READY_MEMBER =
+  'owner(), pick() or subscribers() found no ready member. Check the filter, and that members with ready: false call setReady()'
+
 /** The error of a handler on another member, without its stack. */
 export type RemoteError = Error & { code?: string | number }
 
@@ -45,9 +48,10 @@ export class RequestFailed extends FolkmootError {
   ) {
     const text = typeof detail === 'string' ? detail : detail.message
     const request = `request ${JSON.stringify(topic)} to ${member === undefined ? 'no member' : JSON.stringify(member)}`
+    const explanation = member === undefined ? NO_READY_MEMBER : EXPLANATIONS[reason]
     super(
       'ERR_REQUEST_FAILED',
-      `${request} failed (${reason}): ${EXPLANATIONS[reason]}${text && `: ${text}`}`,
+      `${request} failed (${reason}): ${explanation}${text && `: ${text}`}`,
       typeof detail === 'string' ? {} : { cause: detail },
     )
     this.member = member

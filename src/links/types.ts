@@ -100,8 +100,12 @@ export interface SubscribeOptions extends SubjectFilter {
 }
 
 export interface RequestOptions {
-  /** In milliseconds. Default 5,000. A receiver that cannot respond in time refuses with `full`. */
+  /**
+   * The time limit in milliseconds. A receiver that cannot respond in time refuses with `full`.
+   * @default 5,000
+   */
   timeout?: number | undefined
+  /** Cancels the request, which then rejects with the signal's reason. */
   signal?: AbortSignal | undefined
   /**
    * For a member with the option `share`: requests with the same key go to the same process.

@@ -6,6 +6,7 @@
  *     histogram        the counters NAME.count and NAME.sum, and the gauge NAME.quantile with the
  *                      attribute `quantile` (0, 0.5, 0.9, 0.99, 1): no histogram is observable
  */
+import { InvalidArgument } from '../errors/errors.ts'
 import { joinLabels, type Metric, type MetricLabels } from './metrics.ts'
 import { Pull, type Pulled } from './pull.ts'
 
@@ -39,6 +40,8 @@ interface Instrument {
  * and observed from the one after it. Returns a function that stops it, to call after `shutdown()`.
  */
 export async function registerMetrics(cluster: Pulled, meter: OpenTelemetryMeter): Promise<() => void> {
+  if (typeof meter?.createObservableGauge !== 'function')
+    throw new InvalidArgument('registerMetrics: the second argument must be a Meter of @opentelemetry/api')
   const instruments = new Map<string, object>()
   let observed: object[] = []
   const observe = async (result: OpenTelemetryResult) => {

@@ -5,6 +5,7 @@
  * Names are sanitized, and those of counters end in `_total`: `memberlist.udp.sent` becomes
  * `memberlist_udp_sent_total`.
  */
+import { InvalidArgument } from '../errors/errors.ts'
 import { type Aggregator, aggregatorOf } from './aggregators.ts'
 import type { Metric } from './metrics.ts'
 import { cleanName, type Family, familyOf } from './prometheus-text.ts'
@@ -34,6 +35,8 @@ export interface PrometheusMetric {
  * same names. Returns a function that removes the metrics; call it after `shutdown()`.
  */
 export async function registerMetrics(cluster: Pulled, registry: PrometheusRegistry): Promise<() => void> {
+  if (typeof registry?.registerMetric !== 'function')
+    throw new InvalidArgument('registerMetrics: the second argument must be a Registry of prom-client')
   const registered = new Map<string, PrometheusMetric>()
   const pull = new Pull(cluster, (metrics) => {
     for (const metric of metrics)

@@ -272,8 +272,8 @@ export interface ClusterOptions
   /** Labels to add to all metrics. */
   metricLabels?: Record<string, string> | undefined
   /**
-   * Receives log messages. Without one, only unhandled failures and problems with seeds are
-   * reported, as process warnings.
+   * Receives log messages. Without one, problems that you would otherwise miss become process
+   * warnings, such as unhandled failures, seeds that do not respond and a drain that fails.
    */
   logger?: Logger | undefined
 }

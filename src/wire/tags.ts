@@ -23,7 +23,11 @@ export function tagValues(tag: string | undefined): string[] {
 /**
  * Whether a tag equals `wanted`, or has it among its joined values. `wanted` may contain commas.
  */
-export function hasTagValue(tags: Readonly<Record<string, string>>, name: string, wanted: string): boolean {
+export function hasTagValue(
+  tags: Readonly<Record<string, string>>,
+  name: string,
+  wanted: string | undefined,
+): boolean {
   const tag = tags[name]
   if (tag === wanted) return true
   // A filter from JavaScript can have a number, which never equals a tag.

@@ -113,8 +113,8 @@ function randomFilter(): MemberFilter {
 function plainFilter(members: Member[], filter: MemberFilter, draining?: string): Member[] {
   return members.filter(({ name, status, tags }) => {
     const isReady = status === 'alive' && tags.draining !== 'true' && name !== draining
-    const hasTag = ([tag, value]: [string, string]) =>
-      tags[tag] === value || tags[tag]?.split(',').includes(value)
+    const hasTag = ([tag, value]: [string, string | undefined]) =>
+      tags[tag] === value || (value !== undefined && tags[tag]?.split(',').includes(value))
     const isWanted = (filter.name ?? name) === name && (filter.status ?? status) === status
     return (
       isWanted && (filter.ready ?? isReady) === isReady && Object.entries(filter.tags ?? {}).every(hasTag)

@@ -62,7 +62,10 @@ export function describeRefusal(step: StreamStep, likely: Refusal): { error: str
     return { error: `the peer refused the exchange: ${quoted(text)}`, findings: { refusal: likely } }
   }
   if (step.kind !== 'refused') return { error: `answered with ${step.kind}`, findings: { refusal: 'other' } }
-  const error = `the answer was unusable: ${step.reply === '' ? step.reason : step.reply}`
+  const error =
+    step.reason === 'type'
+      ? 'the answer is in another protocol, such as HTTP: this is not a cluster port'
+      : `the answer was unusable: ${step.reply === '' ? step.reason : step.reply}`
   return { error, findings: { refusal: KEY_REASONS.has(step.reason) ? 'key' : 'other' } }
 }
 

@@ -88,7 +88,11 @@ export class Request extends Outgoing {
   /** Fails the request for a reason that this process has detected. */
   fail(reason: RequestFailure, detail?: string): void {
     if (reason === 'timeout') this.#onMissed()
-    if (this.#settle(true)) this.#reject(reason, this.carrier !== undefined, detail)
+    if (!this.#settle(true)) return
+    const { member } = this.call
+    const isUnknown = reason === 'not-alive' && this.#context.environment.member(member) === undefined
+    const text = isUnknown ? `no member is named ${JSON.stringify(member)}` : detail
+    this.#reject(reason, this.carrier !== undefined, text)
   }
 
   /** Fails the request as its receiver has reported. */

@@ -69,7 +69,10 @@ let running: Simulation | undefined
  * another simulation runs.
  */
 export async function simulate(options: SimulationOptions = {}): Promise<Simulation> {
-  if (running !== undefined) throw new InvalidArgument('simulate: another simulation runs in this process')
+  if (running !== undefined)
+    throw new InvalidArgument(
+      'simulate: another simulation runs in this process. Call sim.end() in t.after() or onTestFinished(), which also run after a timeout',
+    )
   const { nodes = 3 } = options
   if (!Number.isInteger(nodes) || nodes < 0)
     throw new InvalidArgument(`simulate: nodes must be a non-negative integer, not ${nodes}`)

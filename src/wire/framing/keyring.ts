@@ -228,14 +228,15 @@ export function looksSealed(bytes: Uint8Array): boolean {
 export function isGenuine(decipher: { final(): Uint8Array }): boolean {
   // Without a stack trace, the error for a forged message is cheap.
   const limit = Error.stackTraceLimit
-  Error.stackTraceLimit = 0
+  // An assignment would throw under `--frozen-intrinsics`.
+  Reflect.set(Error, 'stackTraceLimit', 0)
   try {
     decipher.final()
     return true
   } catch {
     return false
   } finally {
-    Error.stackTraceLimit = limit
+    Reflect.set(Error, 'stackTraceLimit', limit)
   }
 }
 

@@ -12,9 +12,10 @@ export class Malformed extends Error {
 
   constructor(reason: string) {
     const limit = Error.stackTraceLimit
-    Error.stackTraceLimit = 0
+    // An assignment would throw under `--frozen-intrinsics`.
+    Reflect.set(Error, 'stackTraceLimit', 0)
     super(`malformed: ${reason}`)
-    Error.stackTraceLimit = limit
+    Reflect.set(Error, 'stackTraceLimit', limit)
     this.reason = reason
   }
 }
