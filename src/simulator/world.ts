@@ -18,6 +18,7 @@ import type { PendingReply } from './node/node.ts'
 import { SimulatedNode } from './node/node.ts'
 import { fillTables, SETTLE_MS } from './preformed-pool.ts'
 import { Schedule } from './schedule.ts'
+import { SharedCpu } from './shared-cpu.ts'
 import { SharedSlab } from './shared-members.ts'
 
 export interface WorldOptions {
@@ -71,6 +72,8 @@ export class World {
   readonly checks = new InvariantChecks(() => this.now)
   /** Random numbers for faults. Network and nodes have their own. */
   readonly faults: SeededRandom
+  /** Undefined while CPU time is unlimited. */
+  cpu: SharedCpu | undefined
   #hash = 0x811c9dc5
   #starts = 0
   #added = 0
@@ -152,6 +155,14 @@ export class World {
     if (node.facade === undefined) node.settings = { ...node.settings, processId: idOf(++this.#starts) }
     if (this.#options.checksTables !== false) this.checks.onStart(node)
     node.start()
+    node.shareCpu(this.cpu)
+  }
+
+  /** From now on, all processes share this many cores, which may be a fraction. */
+  limitCpu(cores: number): void {
+    this.cpu ??= new SharedCpu(this.schedule, this.network.counters)
+    this.cpu.cores = cores
+    for (const node of this.nodes) node.shareCpu(this.cpu)
   }
 
   join(node: SimulatedNode, ...seeds: SimulatedNode[]): PendingReply {

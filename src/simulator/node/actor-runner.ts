@@ -6,16 +6,20 @@
 import type { Actor, Lane, Mailbox } from '../../mail/actor.ts'
 import type { SeededRandom } from '../../util/random.ts'
 import type { Schedule } from '../schedule.ts'
+import type { PricedMail, SharedCpu } from '../shared-cpu.ts'
 
 /** The fields of mail that matter here. */
-export interface AnyMail {
-  type: string
+export interface AnyMail extends PricedMail {
   lane?: Lane
   weight?: number
 }
 
 /** The maximum delay of mail between two actors, as on a busy machine. */
 const MAX_HOP_MS = 0.3
+
+/** With a shared CPU: the datagrams that libuv reads in one turn, and those that a socket holds. */
+const DATAGRAMS_PER_TURN = 32
+const SOCKET_BUFFER_DATAGRAMS = 2_048
 
 export type Handling = 'clone' | 'pass' | 'share'
 
@@ -29,10 +33,14 @@ export class ActorRunner<Mail extends AnyMail> {
   #lastAt = 0
   /** Mail that is queued while the process is frozen or in a long turn. */
   #waiting: Mail[] = []
+  /** Datagrams that wait for the shared CPU. Further ones are lost. */
+  readonly #socket: Mail[] = []
   #isFrozen = false
   #isBusy = false
   /** Milliseconds that each turn takes. */
   slowness = 0
+  /** Without it, turns never wait for other actors. */
+  cpu: SharedCpu | undefined
   /** Called after each turn. */
   afterTurn: (now: number) => void = () => undefined
 
@@ -56,7 +64,11 @@ export class ActorRunner<Mail extends AnyMail> {
   receive(mail: Mail): void {
     const actor = this.#actor
     if (actor === undefined) return
-    if (this.#isFrozen || this.#isBusy) this.#waiting.push(mail)
+    if (this.cpu !== undefined) {
+      if (mail.type !== 'packet') this.#waiting.push(mail)
+      else if (this.#socket.length < SOCKET_BUFFER_DATAGRAMS) this.#socket.push(mail)
+      this.#awaitCpu(this.cpu)
+    } else if (this.#isFrozen || this.#isBusy) this.#waiting.push(mail)
     else this.#turn(() => actor.receive(mail, this.#schedule.now))
   }
 
@@ -90,6 +102,7 @@ export class ActorRunner<Mail extends AnyMail> {
 
   /** One turn handles all mail that has waited, as a thread does. */
   #goOn(): void {
+    if (this.cpu !== undefined) return this.#awaitCpu(this.cpu)
     const waiting = this.#waiting
     const actor = this.#actor
     if (!this.#isFrozen && !this.#isBusy && waiting.length > 0) {
@@ -99,6 +112,28 @@ export class ActorRunner<Mail extends AnyMail> {
       })
     }
     this.#plan()
+  }
+
+  /** As in a real thread, the turn reads the mailbox and the socket before it runs the timers. */
+  #awaitCpu(cpu: SharedCpu): void {
+    if (this.#isFrozen || this.#isBusy) return
+    this.#isBusy = true
+    cpu.enqueue(() => {
+      const actor = this.#actor
+      if (actor === undefined || this.#isFrozen) {
+        this.#isBusy = false
+        return []
+      }
+      const { now } = this.#schedule
+      const received = [...this.#waiting.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
+      for (const mail of received) actor.receive(mail, now)
+      if (actor.wakeAt <= now) actor.wake(now)
+      this.afterTurn(now)
+      this.#isBusy = false
+      if (this.#waiting.length + this.#socket.length > 0) this.#awaitCpu(cpu)
+      else this.#plan()
+      return received
+    })
   }
 
   /** The mailbox for the other actors. */
@@ -132,8 +167,8 @@ export class ActorRunner<Mail extends AnyMail> {
     this.#plannedAt = Number.POSITIVE_INFINITY
     const actor = this.#actor
     if (this.#isFrozen || this.#isBusy) return
-    if (actor !== undefined && actor.wakeAt <= this.#schedule.now)
-      this.#turn(() => actor.wake(this.#schedule.now))
-    else this.#plan()
+    if (actor === undefined || actor.wakeAt > this.#schedule.now) this.#plan()
+    else if (this.cpu !== undefined) this.#awaitCpu(this.cpu)
+    else this.#turn(() => actor.wake(this.#schedule.now))
   }
 }
