@@ -10,6 +10,7 @@ import { eventually } from '../helpers/eventually.ts'
 import { freshIp } from '../helpers/networks/addresses.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
+import { isReleasedByDrain } from '../helpers/servers/member-endings.ts'
 import { without } from '../helpers/servers/programs.ts'
 import { StoreMember } from '../helpers/servers/store-member.ts'
 import { LEAD_KEY } from '../helpers/servers/store-program.ts'
@@ -24,6 +25,13 @@ test('any member can lead, without being a node of Consul', { skip: without('con
   assert.equal(await store.lead('job', () => 'done'), 'done')
   const leads = [1, 2].map((number) => store.lead('job', () => number))
   assert.deepEqual(await Promise.all(leads), [1, 2])
+})
+
+test('drain() waits for the work and the release', { skip: without('consul') }, async (t) => {
+  const server = await ConsulAgent.start(t)
+  await using cluster = await Cluster.create({ bind: '127.0.0.1:0', threads: 'none' })
+  await using store = consul(cluster, { url: server.url })
+  assert.ok(await isReleasedByDrain(store, cluster))
 })
 
 test('a ttl below that of the configuration is refused, with what is taken', {

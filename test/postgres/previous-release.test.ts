@@ -46,7 +46,9 @@ async function compete(t: Scope, kind: 'etcd' | 'postgres', url: string, onFirst
     const next = await start(i + 1)
     // The other process polls meanwhile.
     await writes(leader, (await writes(leader, 1)).writes + 10)
-    if (ending === 'leave') await Promise.all([leader.call('end', 'leave'), leader.call('released')])
+    if (ending === 'leave') await leader.call('end', 'leave')
+    // The `lead()` of 0.5.0 cannot make a member wait for its release.
+    if (ending === 'leave' && i % 2 === 0) await leader.call('released')
     const seen = await leader.call('terms')
     terms.push(...seen.map((term) => ({ ...term, endedAt: term.endedAt || wallClock() })))
     await leader.kill()

@@ -13,7 +13,7 @@ import { defer, warn } from '../../system/event-loop.ts'
 import { sleep } from '../../system/timers.ts'
 import { formatAddress } from '../../wire/address.ts'
 import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
-import { endingOf, leadEndingOf } from '../lead/cluster-ending.ts'
+import { endingOf } from '../lead/cluster-ending.ts'
 import type { LeadOptions } from '../lead/lead.ts'
 import { type Leading, Leads } from '../lead/leading.ts'
 import type { Term } from '../lead/term.ts'
@@ -122,7 +122,7 @@ export class Etcd implements Leading, AsyncDisposable {
       },
     })
     this.#holder = name
-    this.#leads.endAt(leadEndingOf(cluster))
+    this.#leads.endWith(cluster)
     await meeting.meet(
       CLOCK,
       options.signal === undefined ? ending : AbortSignal.any([options.signal, ending]),

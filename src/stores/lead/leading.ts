@@ -2,6 +2,9 @@
  * The call `lead()` of every store: its arguments, and the end of all leads when a
  * member leaves.
  */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { INTERNALS, type Job } from '../../cluster/internals.ts'
 import { InvalidArgument } from '../../errors/errors.ts'
 import { assertKnownOptions, assertSignal } from '../../options/checks.ts'
 import type { Logger } from '../../options/options.ts'
@@ -44,10 +47,18 @@ export interface LeadsOptions<Shown extends Term, Held extends Lock> {
 
 const MAX_NAME_CHARS = 128
 
+/**
+ * The jobs whose work has led to the current call: several, if one job calls `lead()` for another.
+ * It shows whether `drain()` was called by work that the drain would wait for.
+ */
+const callingJobs = new AsyncLocalStorage<readonly Job[]>()
+
 /** All active `lead()` calls of a process. */
 export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implements Leading<Shown> {
   readonly #options: LeadsOptions<Shown, Held>
-  readonly #running = new Set<Promise<unknown>>()
+  readonly #running = new Set<Job>()
+  /** The members whose drain or leave ends all calls. */
+  readonly #members = new Set<Cluster>()
   #ending = new AbortController()
 
   constructor(options: LeadsOptions<Shown, Held>) {
@@ -72,19 +83,39 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
     const unstable = ({ message }: Error) =>
       warn(undefined, `lead: terms keep ending early: ${message}`, logger)
     const lock = lockOf(name, ttl)
-    const running = lead({ lock, clock, signal, random, interrupted, unstable }, (term, end) =>
-      work(termOf(term, lock, end)),
-    )
-    this.#running.add(running)
+    const members = [options.cluster, ...this.#members]
+    const addJob = () => members.forEach((member) => void member?.[INTERNALS]?.addJob?.(job))
+    let isWorking = false
+    const ended = lead({ lock, clock, signal, random, interrupted, unstable }, async (term, end) => {
+      const outer = callingJobs.getStore()?.filter((other) => other.isCaller()) ?? []
+      isWorking = true
+      try {
+        return await callingJobs.run([...outer, job], work, termOf(term, lock, end))
+      } finally {
+        isWorking = false
+        // A drain that the work has called did not wait for the work, but can wait for the release.
+        addJob()
+      }
+    })
+    const job: Job = { ended, isCaller: () => isWorking && callingJobs.getStore()?.includes(job) === true }
+    this.#running.add(job)
+    addJob()
     try {
-      return await running
+      return await ended
     } finally {
-      this.#running.delete(running)
+      this.#running.delete(job)
     }
   }
 
-  endAt(signal: AbortSignal): void {
-    onAbort(signal, () => void this.end(signal.reason))
+  /** Ends all calls when this member drains, leaves or shuts down, and makes it wait for them. */
+  endWith(cluster: Cluster): void {
+    const ending = leadEndingOf(cluster)
+    this.#members.add(cluster)
+    for (const job of this.#running) cluster[INTERNALS]?.addJob?.(job)
+    onAbort(ending, () => {
+      this.#members.delete(cluster)
+      void this.end(ending.reason)
+    })
   }
 
   /**
@@ -94,6 +125,6 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
   async end(reason: unknown): Promise<void> {
     this.#ending.abort(reason)
     this.#ending = new AbortController()
-    await Promise.allSettled(this.#running)
+    await Promise.allSettled([...this.#running].map(({ ended }) => ended))
   }
 }

@@ -1,8 +1,9 @@
 /** Tests of the option `cluster` of `lead()`, which every store must pass. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { test } from 'node:test'
-import type { Leading } from 'folkmoot/etcd'
+import type { Cluster } from 'folkmoot'
+import type { Leading, Term } from 'folkmoot/etcd'
 import { eventually } from '../eventually.ts'
 import { folderOf } from '../local.ts'
 import { startMember } from '../members.ts'
@@ -11,7 +12,44 @@ import type { Scope } from './programs.ts'
 /** So long that only a released lock lets the next one lead during the test. */
 const ttl = 600_000
 
+/** Whether `lead()` has settled when a drain ends, if its work stops only after the drain's `until`. */
+export async function isReleasedByDrain(
+  store: Leading,
+  cluster: Cluster,
+  options: { cluster?: Cluster } = {},
+): Promise<boolean> {
+  const drainer = new EventEmitter()
+  let isLeading = false
+  let isReleased = false
+  const work = async ({ write }: Term) => {
+    isLeading = true
+    await once(drainer, 'until')
+    for (let step = 0; step < 20; step++) await write({ step: String(step) })
+  }
+  void store.lead('drained', work, { ...options, ttl }).then(() => (isReleased = true))
+  await eventually('it leads', () => isLeading)
+  await cluster.drain({ until: () => drainer.emit('until') })
+  return isReleased
+}
+
 export function testMemberEndings(start: (t: Scope) => Promise<Leading>): void {
+  test('drain() waits for the work and the release, also of a process that shares its member', async (t) => {
+    const store = await start(t)
+    const shared = { nodeName: 'web', share: folderOf(t, 'share-'), threads: 'one' } as const
+    await startMember(t, shared)
+    for (const options of [{}, shared]) {
+      const cluster = await startMember(t, options)
+      assert.ok(await isReleasedByDrain(store, cluster, { cluster }))
+    }
+  })
+
+  test('a job can await drain()', async (t) => {
+    const store = await start(t)
+    const cluster = await startMember(t)
+    const work = ({ write }: Term) => write({ last: 'word' }).then(() => cluster.drain())
+    assert.equal((await store.lead('job', work, { cluster })).how, 'done')
+  })
+
   test('the term ends when its process drains or leaves, although the member does not show it', async (t) => {
     const store = await start(t)
     const shared = { nodeName: 'web', share: folderOf(t, 'share-'), threads: 'one' } as const
