@@ -1,15 +1,19 @@
 /** Network partitions between the packs on the loopback of this process's namespace. */
-import { hasNamespaces, run, works } from '../../test/harness/processes/namespaces.ts'
+import { run, works } from '../../test/harness/processes/namespaces.ts'
+import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import type { Pack } from './pack.ts'
 
 let tables = 0
 
+/** Only root can give each pack its own group ID. */
 export function hasFirewall(): boolean {
-  return works('nft', '--version') && hasNamespaces()
+  return process.getuid?.() === 0 && works('nft', '--version') && hasOwnNetwork()
 }
 
 /** Silently drops all packets between two groups. Returns the function that ends this. */
 export function cut(one: readonly Pack[], other: readonly Pack[]): () => void {
+  // Packs have a group ID only in a namespace of their own.
+  if (one.some(({ gid }) => gid === undefined)) throw new Error('a partition needs root, `ip` and `nft`')
   const ips = (packs: readonly Pack[]) => packs.flatMap(({ members }) => members.map(({ ip }) => ip))
   const directions = [
     [one, other],

@@ -1,249 +1,223 @@
-/** A cluster of packs, and the list of each member according to the events that it has emitted. */
-import { availableParallelism } from 'node:os'
+/** A cluster of packs. Each method changes it, and measures until all members have the result. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { cut } from './firewall.ts'
-import { settle } from './idle.ts'
+import { type FalseFailures, MemberLists } from './member-lists.ts'
+import { GossipMeter, type Usage } from './meter.ts'
 import { type Kind, type Member, membersOf, numberOf, type OnLine, Pack } from './pack.ts'
 
-/** The result of a wait. `ms` is its limit if `share`, the part that was done, is below 1. */
-export interface Outcome {
+export interface Measurement {
+  /** Until the last member had the result, or until the wait ended if some are `missing`. */
   ms: number
-  share: number
+  /** Wrong entries in the members' lists, or members without the event. */
+  missing: number
+  hasGossipEnded: boolean
+  usage: Usage
+  falseFailures: FalseFailures
 }
 
-interface View {
-  /** By the number of the other member. */
-  readonly isAlive: boolean[]
-  readonly changedAt: number[]
-  readonly eventAt: Map<string, number>
-  /** Members on different sides cannot reach each other. */
-  side: number
+export interface Formation extends Measurement {
+  /** When the last join began. */
+  lastJoinMs: number
+  failedJoins: number
+  /** The members that had begun to join at the first false failure. */
+  membersAtFirstFailure: number | undefined
+  /** Whether the joins were given up because of false failures. */
+  hasCollapsed: boolean
 }
 
-const POLL_INTERVAL_MS = 200
-/**
- * Members join in waves, each when the packs leave CPU time unused again. Hundreds of members share
- * a few cores, and once their probes fail, the gossip of suspicions keeps the machine saturated.
- */
-export const JOINS_PER_WAVE = 10
-const CALM_CPU_SHARE = 0.7
-const CPU_SAMPLE_MS = 400
-const JOIN_RETRY_MS = 200
+interface Goal {
+  missing(): number
+  reachedAt(): number
+}
+
+const SAMPLE_INTERVAL_MS = 200
+const JOIN_RETRY_MS = 1_000
+/** A cluster in which this share of the members has failed falsely does not recover while more join. */
+const COLLAPSED_SHARE = 0.2
 /** The time for a joined member's events to arrive. */
 const REPAIR_INTERVAL_MS = 1_000
 const HOSTS_PER_SUBNET = 250
 
-let clusters = 0
-
 export class LargeCluster {
   /** Those that run, and are not isolated. */
   packs: Pack[] = []
-  readonly #subnet = `127.${100 + clusters++}`
-  readonly #views: View[] = []
-  readonly #falseFailures = new Set<number>()
-  #sides = 0
-  #joins: Promise<unknown> = Promise.resolve()
+  readonly #hasFirewall: boolean
+  readonly #lists = new MemberLists()
+  readonly #members: Member[] = []
+  /** By the name of the event, and the number of the member. */
+  readonly #eventTimes = new Map<string, Map<number, number>>()
+
+  constructor(hasFirewall: boolean) {
+    this.#hasFirewall = hasFirewall
+  }
 
   /** Starts a pack for each entry. Its members do not join yet. */
   async start(layout: readonly (readonly [Kind, size: number])[]): Promise<Pack[]> {
     const packs = await Promise.all(
-      layout.map(([kind, size]) =>
-        Pack.start(kind, Array.from({ length: size }, this.#newMember), this.#onLine),
-      ),
+      layout.map(([kind, size]) => {
+        const members = Array.from({ length: size }, () => this.#newMember(kind))
+        return Pack.start(members, this.#hasFirewall, this.#onLine)
+      }),
     )
     this.packs.push(...packs)
     return packs
   }
 
-  /** The members of these packs join the first member of the cluster. After the limit they continue. */
-  form(packs: readonly Pack[], limitMs: number): Promise<Outcome> {
-    const [from, all] = [Date.now(), membersOf(this.packs)]
-    const [seed] = all
-    const waiting = packs
-      .flatMap((pack) => pack.members.map((member, turn) => ({ pack, member, turn })))
-      .filter(({ member }) => member !== seed)
+  /**
+   * The members of these packs join the seed on a fixed schedule, however busy the cluster is.
+   * The limit counts from the last join.
+   */
+  async join(packs: readonly Pack[], seed: Pack, intervalMs: number, limitMs: number): Promise<Formation> {
+    // The packs take turns, and a small one has its turns spread over the whole time.
+    const joiners = packs
+      .flatMap((pack) => pack.members.map((member, i) => ({ pack, member, turn: i / pack.members.length })))
       .sort((a, b) => a.turn - b.turn)
-    const join = async ({ pack, member }: { pack: Pack; member: Member }) => {
-      while (!(await pack.join(member, seed))) await sleep(JOIN_RETRY_MS)
-    }
-    const joinInWaves = async () => {
-      while (waiting.length > 0) {
-        await Promise.all(waiting.splice(0, JOINS_PER_WAVE).map(join))
-        await this.#calm()
+    const from = Date.now()
+    let [begun, failedJoins, lastJoinMs, isOver] = [0, 0, 0, false]
+    let membersAtFirstFailure: number | undefined
+    const joinOne = async (pack: Pack, member: Member) => {
+      while (!isOver && !(await pack.join(member, seed.members[0]))) {
+        failedJoins += 1
+        await sleep(JOIN_RETRY_MS)
       }
     }
-    this.#joins = joinInWaves()
-    return this.#listed(all, all, true, from, limitMs)
+    const joinAll = async () => {
+      for (const { pack, member } of joiners) {
+        const waitMs = from + begun * intervalMs - Date.now()
+        if (waitMs > 0) await sleep(waitMs)
+        if (isOver) return
+        void joinOne(pack, member)
+        begun += 1
+        lastJoinMs = Date.now() - from
+      }
+    }
+    const hasCollapsed = () => {
+      if (this.#lists.falselyFailedCount > 0) membersAtFirstFailure ??= begun + 1
+      return begun < joiners.length && this.#lists.falselyFailedCount > COLLAPSED_SHARE * joiners.length
+    }
+    const endsMs = (joiners.length - 1) * intervalMs + limitMs
+    const measurement = await this.#measure(() => void joinAll(), this.#rightLists(), endsMs, hasCollapsed)
+    isOver = true
+    return {
+      ...measurement,
+      lastJoinMs,
+      failedJoins,
+      membersAtFirstFailure,
+      hasCollapsed: begun < joiners.length,
+    }
   }
 
   /**
-   * Each member with an incomplete list joins a member that it lacks. Otherwise it would wait for
-   * its next push/pull, which can take minutes. Returns whether all lists are complete.
+   * Prepares the next measurement: each member with an incomplete list joins a member that it lacks.
+   * Otherwise it would wait for its next push/pull, which can take minutes. Returns whether all
+   * lists are right and gossip has ended.
    */
   async repair(limitMs: number): Promise<boolean> {
-    const [endsAt, all] = [Date.now() + limitMs, membersOf(this.packs)]
-    const lackedBy = (member: Member) =>
-      all.find((other) => other !== member && !this.#views[member.number].isAlive[other.number])
-    await within(limitMs, this.#joins)
-    while (all.some(lackedBy)) {
-      if (Date.now() >= endsAt) return false
-      const joins = this.packs.map(async (pack) => {
+    const goal = this.#rightLists()
+    const endsAt = Date.now() + limitMs
+    const joinMissing = async (pack: Pack) => {
+      while (goal.missing() > 0 && Date.now() < endsAt) {
         for (const member of pack.members) {
-          const lacked = lackedBy(member)
-          if (lacked !== undefined && Date.now() < endsAt) await pack.join(member, lacked)
+          const missing = this.#lists.missingFrom(member)
+          if (missing !== undefined && Date.now() < endsAt) await pack.join(member, this.#members[missing])
         }
-      })
-      await within(endsAt - Date.now(), Promise.all(joins))
-      await sleep(REPAIR_INTERVAL_MS)
+        await sleep(REPAIR_INTERVAL_MS)
+      }
     }
-    return true
+    const joinAll = () => void Promise.all(this.packs.map(joinMissing))
+    const { missing, hasGossipEnded } = await this.#measure(joinAll, goal, limitMs)
+    return missing === 0 && hasGossipEnded
   }
 
-  event(sender: Pack, name: string, limitMs: number): Promise<Outcome> {
-    const [from, all] = [Date.now(), membersOf(this.packs)]
-    sender.userEvent(name)
-    return poll(from, limitMs, (tally) => {
-      for (const { number } of all) tally(this.#views[number].eventAt.get(name))
-    })
+  event(sender: Pack, limitMs: number): Promise<Measurement> {
+    const [name, times] = [`e${this.#eventTimes.size}`, new Map<number, number>()]
+    const members = membersOf(this.packs).length
+    this.#eventTimes.set(name, times)
+    const goal = { missing: () => members - times.size, reachedAt: () => Math.max(...times.values()) }
+    return this.#measure(() => sender.userEvent(name), goal, limitMs)
   }
 
-  /** Kills a process. The result is the time until these observers have detected it. */
-  async crash(victim: Pack, observers: readonly Pack[], limitMs: number): Promise<Outcome> {
+  crash(victim: Pack, limitMs: number): Promise<Measurement> {
     this.#remove(victim)
-    const from = Date.now()
-    await victim.kill()
-    return this.#listed(membersOf(observers), victim.members, false, from, limitMs)
+    return this.#measure(() => void victim.kill(), this.#rightLists(), limitMs)
   }
 
-  /** Cuts a pack off for good. Returns the waits until the others detect that, and until it does. */
-  isolate(pack: Pack): Record<'others' | 'itself', (limitMs: number) => Promise<Outcome>> {
+  /** Cuts a pack off, measures until it or the others have detected that, and kills it. */
+  async isolate(pack: Pack, observers: 'itself' | 'others', limitMs: number): Promise<Measurement> {
     this.#remove(pack)
-    cut([pack], this.packs)
-    const [from, others] = [Date.now(), membersOf(this.packs)]
-    return {
-      others: (limitMs) => this.#listed(others, pack.members, false, from, limitMs),
-      itself: (limitMs) => this.#listed(pack.members, others, false, from, limitMs),
-    }
+    const goal = this.#rightLists(observers === 'itself' ? [pack] : this.packs)
+    const measurement = await this.#measure(() => cut([pack], this.packs), goal, limitMs)
+    await pack.kill()
+    return measurement
   }
 
-  /**
-   * Cuts these packs off from the others. The sides detect that in turn, each while the other is
-   * suspended, since together they saturate the machine. `heal` ends the partition.
-   */
+  /** Cuts these packs off from the others. Both sides keep running until `heal` is called. */
   async partition(
     side: readonly Pack[],
     limitMs: number,
-  ): Promise<{ detected: Outcome[]; heal(limitMs: number): Promise<Outcome> }> {
+  ): Promise<{ detection: Measurement; heal(limitMs: number): Promise<Measurement> }> {
     const rest = this.packs.filter((pack) => !side.includes(pack))
-    const [one, other] = [membersOf(side), membersOf(rest)]
-    this.#move(one, ++this.#sides)
     const reconnect = cut(side, rest)
+    this.#lists.split(membersOf(side), Date.now())
     return {
-      detected: [await this.#lose(rest, side, limitMs), await this.#lose(side, rest, limitMs)],
+      detection: await this.#measure(() => undefined, this.#rightLists(), limitMs),
       heal: (healLimitMs) => {
-        const all = [...one, ...other]
         reconnect()
-        this.#move(one, 0)
-        return this.#listed(all, all, true, Date.now(), healLimitMs)
+        this.#lists.heal(Date.now())
+        return this.#measure(() => undefined, this.#rightLists(), healLimitMs)
       },
     }
   }
 
-  /** The members that a member that can reach them has declared failed since the last call. */
-  takeFalseFailures(): number[] {
-    const numbers = [...this.#falseFailures]
-    this.#falseFailures.clear()
-    return numbers
-  }
-
-  /** Kills all packs but the isolated ones. */
   async end(): Promise<void> {
     await Promise.all(this.packs.splice(0).map((pack) => pack.kill()))
   }
 
-  async #lose(observers: readonly Pack[], lost: readonly Pack[], limitMs: number): Promise<Outcome> {
-    const from = Date.now()
-    for (const pack of lost) pack.signal('SIGSTOP')
-    const outcome = await this.#listed(membersOf(observers), membersOf(lost), false, from, limitMs)
-    // Dead messages that are still queued would cross when the partition heals.
-    await settle(observers, from + limitMs - Date.now())
-    for (const pack of lost) pack.signal('SIGCONT')
-    return outcome
+  /** Makes a change, and waits until the goal is reached and gossip has ended. */
+  async #measure(
+    change: () => void,
+    goal: Goal,
+    limitMs: number,
+    isHopeless = () => false,
+  ): Promise<Measurement> {
+    const [from, meter] = [Date.now(), new GossipMeter(this.packs)]
+    change()
+    let hasGossipEnded: boolean
+    do {
+      await sleep(SAMPLE_INTERVAL_MS)
+      hasGossipEnded = meter.sample()
+    } while (!isHopeless() && Date.now() - from < limitMs && (goal.missing() > 0 || !hasGossipEnded))
+    const missing = goal.missing()
+    const ms = Math.max(0, (missing === 0 ? goal.reachedAt() : Date.now()) - from)
+    return {
+      ms,
+      missing,
+      hasGossipEnded,
+      usage: meter.usage(),
+      falseFailures: this.#lists.takeFalseFailures(),
+    }
   }
 
-  async #calm(): Promise<void> {
-    const cpuMs = () => this.packs.reduce((sum, { pid }) => sum + cpuOf(pid) / 1_000, 0)
-    for (;;) {
-      const before = cpuMs()
-      await sleep(CPU_SAMPLE_MS)
-      const cores = Math.min(availableParallelism(), this.packs.length)
-      if (cpuMs() - before <= CALM_CPU_SHARE * cores * CPU_SAMPLE_MS) return
-    }
+  #rightLists(observers: readonly Pack[] = this.packs): Goal {
+    this.#lists.observe(membersOf(observers))
+    return { missing: () => this.#lists.wrongEntries, reachedAt: () => this.#lists.correctedAt }
   }
 
   #remove(pack: Pack): void {
     this.packs = this.packs.filter((other) => other !== pack)
-    this.#move(pack.members, ++this.#sides)
+    this.#lists.split(pack.members, Date.now())
   }
 
-  #move(members: readonly Member[], side: number): void {
-    for (const { number } of members) this.#views[number].side = side
+  #newMember(kind: Kind): Member {
+    const number = this.#lists.add(kind)
+    // On a shared loopback, the second byte keeps the clusters of two benchmarks apart.
+    const ip = `127.${100 + (process.pid % 100)}.${Math.floor(number / HOSTS_PER_SUBNET)}.${(number % HOSTS_PER_SUBNET) + 1}`
+    this.#members.push({ number, ip, kind })
+    return this.#members[number]
   }
 
-  #listed(
-    observers: readonly Member[],
-    subjects: readonly Member[],
-    isAlive: boolean,
-    from: number,
-    limitMs: number,
-  ): Promise<Outcome> {
-    return poll(from, limitMs, (tally) => {
-      for (const observer of observers) {
-        const view = this.#views[observer.number]
-        for (const { number } of subjects)
-          if (number !== observer.number)
-            tally(view.isAlive[number] === isAlive ? view.changedAt[number] : undefined)
-      }
-    })
+  readonly #onLine: OnLine = (type, observer, subject, at) => {
+    if (type === 'event') this.#eventTimes.get(subject)?.set(observer, at)
+    else this.#lists.record(observer, numberOf(subject), type === 'alive', at)
   }
-
-  readonly #newMember = (): Member => {
-    const number = this.#views.push({ isAlive: [], changedAt: [], eventAt: new Map(), side: 0 }) - 1
-    const ip = `${this.#subnet}.${Math.floor(number / HOSTS_PER_SUBNET)}.${(number % HOSTS_PER_SUBNET) + 1}`
-    return { number, ip }
-  }
-
-  readonly #onLine: OnLine = (kind, observer, subject, at) => {
-    const view = this.#views[observer]
-    if (kind === 'event') return void view.eventAt.set(subject, view.eventAt.get(subject) ?? at)
-    const number = numberOf(subject)
-    view.isAlive[number] = kind === 'alive'
-    view.changedAt[number] = at
-    if (kind === 'failed' && this.#views[number].side === view.side) this.#falseFailures.add(number)
-  }
-}
-
-/** Waits until `count` reports a time for each of the things that it tallies. */
-async function poll(
-  from: number,
-  limitMs: number,
-  count: (tally: (at: number | undefined) => void) => void,
-): Promise<Outcome> {
-  for (;;) {
-    let [all, done, last] = [0, 0, from]
-    count((at) => {
-      all += 1
-      if (at === undefined) return
-      done += 1
-      last = Math.max(last, at)
-    })
-    if (done === all) return { ms: last - from, share: 1 }
-    if (Date.now() - from >= limitMs) return { ms: limitMs, share: done / all }
-    await sleep(POLL_INTERVAL_MS)
-  }
-}
-
-function within(limitMs: number, work: Promise<unknown>): Promise<unknown> {
-  return Promise.race([work, sleep(Math.max(0, limitMs), undefined, { ref: false })])
 }

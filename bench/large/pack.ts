@@ -13,14 +13,17 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
 import { goProgram } from '../pools/serf-library-process.ts'
 
-export type Kind = 'Folkmoot' | 'Serf'
+/** `previous` is the previous release of Folkmoot. */
+export type Kind = 'Folkmoot' | 'Serf' | 'previous'
 
 export interface Member {
   /** Its index in the cluster. */
   readonly number: number
   readonly ip: string
+  readonly kind: Kind
 }
 
 export type OnLine = (kind: string, observer: number, subject: string, at: number) => void
@@ -35,17 +38,28 @@ export const membersOf = (packs: readonly Pack[]): Member[] => packs.flatMap(({ 
 export class Pack {
   readonly kind: Kind
   readonly members: readonly Member[]
-  readonly gid = ++lastGid
+  readonly gid: number | undefined
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
   readonly #ready: Promise<void>
   readonly #joins = new Map<number, (isJoined: boolean) => void>()
 
-  private constructor(kind: Kind, members: readonly Member[], [program, ...args]: string[], onLine: OnLine) {
+  private constructor(
+    members: readonly Member[],
+    [program, ...args]: string[],
+    hasFirewall: boolean,
+    onLine: OnLine,
+  ) {
+    const [{ kind }] = members
     this.kind = kind
+    this.gid = hasFirewall ? ++lastGid : undefined
     this.members = members
     const addresses = members.map(({ number, ip }) => `${nameOf(number)}@${ip}`)
     const child = spawn(program, [...args, ...addresses], {
       gid: this.gid,
+      env: {
+        ...process.env,
+        ...(kind === 'previous' && { FOLKMOOT_LIBRARY: releasedLibrary(PREVIOUS_RELEASE) }),
+      },
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     this.#child = child
@@ -67,12 +81,13 @@ export class Pack {
     })
   }
 
-  static async start(kind: Kind, members: readonly Member[], onLine: OnLine): Promise<Pack> {
+  /** All members must be of one kind. */
+  static async start(members: readonly Member[], hasFirewall: boolean, onLine: OnLine): Promise<Pack> {
     const command =
-      kind === 'Serf'
+      members[0].kind === 'Serf'
         ? [await goProgram('pack/main.go')]
         : [process.execPath, join(import.meta.dirname, 'pack-program.js')]
-    const pack = new Pack(kind, members, command, onLine)
+    const pack = new Pack(members, command, hasFirewall, onLine)
     await pack.#ready
     return pack
   }
@@ -90,10 +105,6 @@ export class Pack {
   /** Its first member sends a user event. */
   userEvent(name: string): void {
     this.#child.stdin.write(`event ${nameOf(this.members[0].number)} ${name}\n`)
-  }
-
-  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
-    this.#child.kill(signal)
   }
 
   kill(): Promise<void> {

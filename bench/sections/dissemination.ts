@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
@@ -141,7 +141,7 @@ async function run({ size, log, withRelease, tries }: Context): Promise<Result> 
   }
   // For clusters that wait for timers, and not for a processor.
   const sideBySide = (all: readonly DisseminationOrder[]) =>
-    hasNamespaces()
+    hasOwnNetwork()
       ? Promise.all(all.map((order, i) => sleep(i * START * order.count).then(() => measure(order))))
       : inTurn(all)
   const repeated = (of: readonly MemberKind[], deathsForEach: number) =>

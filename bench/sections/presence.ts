@@ -1,7 +1,7 @@
 /** `folkmoot/presence` beside Redis with a hash for each room, and the time that a newcomer takes to load. */
 
 import { brokerVersion } from '../../test/harness/processes/brokers.ts'
-import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import {
   type Aim,
   aim,
@@ -56,7 +56,7 @@ async function changes({ size, tries }: Context): Promise<Part> {
     ratios(valuesOf(ours.samples[i], what), valuesOf(theirs.samples[i], what))
   const note =
     'CPU counts all threads of all processes and Redis, including their work at rest. Bytes include TCP/IP ' +
-    `headers${hasNamespaces() ? '' : ', and all other traffic on loopback'}. The delay ends at the last process.`
+    `headers${hasOwnNetwork() ? '' : ', and all other traffic on loopback'}. The delay ends at the last process.`
   return {
     tables: [
       { title: `Changes among ${ENTRIES} entries`, rows, note },

@@ -2,7 +2,7 @@
  * Clusters of real processes, one of Folkmoot members and one of Serf agents: the time until all
  * list each other, and the cost of an idle member. Each cluster has its own network namespace.
  */
-import { hasNamespaces } from '../../test/harness/processes/own-network.ts'
+import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
@@ -50,7 +50,7 @@ async function run({ size, log }: Context): Promise<Result> {
     log(`pools: ${scope.count} of ${kind}`)
     trials.push(await trial({ kind, ...scope }))
   }
-  const limit = hasNamespaces() ? '' : ' Traffic was not counted, because namespaces need root and `ip`.'
+  const limit = hasOwnNetwork() ? '' : ' Traffic was not counted, because namespaces need root and `ip`.'
   return {
     name: 'pools',
     title: 'Idle clusters',

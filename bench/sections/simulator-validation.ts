@@ -1,7 +1,7 @@
 /** The simulator compared with real processes, with and without packet loss. */
 import { fileURLToPath } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { hasNamespaces, runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
+import { hasOwnNetwork, runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import {
   type Aim,
@@ -40,7 +40,7 @@ function simulated({ members, loss }: LossyOrder, runs: number, options: Cluster
 }
 
 async function run({ size, log }: Context): Promise<Result> {
-  if (!hasNamespaces() || serfVersion() === undefined) throw new Error('it needs root, ip, nft and serf')
+  if (!hasOwnNetwork() || serfVersion() === undefined) throw new Error('it needs root, ip, nft and serf')
   const { losses, simulatedRuns, ...plan } = size === 'quick' ? QUICK : FULL
   const rows: Table['rows'] = []
   const aims: Aim[] = []

@@ -87,8 +87,12 @@ export interface Context {
   size: Size
   /** How often what takes seconds or minutes is tried; undefined for the section's own number. */
   tries?: number | undefined
-  /** The size of a large cluster; undefined for the section's own number. */
-  members?: number | undefined
+  /** The sizes of the clusters; undefined for the section's own. */
+  members?: readonly number[] | undefined
+  /** For large clusters: the pace of the joins, the length of a partition, and the longest wait. */
+  joinsPerSecond?: number | undefined
+  partitionMs?: number | undefined
+  limitMs?: number | undefined
   /** Whether the last release is measured too. */
   withRelease?: boolean
   /** The workloads and systems to measure, in a section that has several; undefined for all. */

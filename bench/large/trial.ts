@@ -1,0 +1,186 @@
+/**
+ * One large cluster, from its first join through the chosen scenarios, in a process and network
+ * namespace of its own: `node trial.js own|shared ORDER` prints the result.
+ */
+import { availableParallelism } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hasOwnNetwork, runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
+import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
+import type { Context } from '../../test/harness/report/report.ts'
+import { hasSerfLibrary } from '../pools/serf-library-process.ts'
+import { hasFirewall } from './firewall.ts'
+import { type Formation, LargeCluster, type Measurement } from './large-cluster.ts'
+import { type IdleCost, measureIdle } from './meter.ts'
+import type { Kind, Pack } from './pack.ts'
+
+/** The kinds of members in each system, in equal shares. The seed is of the first kind. */
+export const SYSTEMS = {
+  Folkmoot: ['Folkmoot'],
+  Serf: ['Serf'],
+  mixed: ['Folkmoot', 'Serf'],
+  previous: ['previous'],
+  upgrade: ['Folkmoot', 'previous'],
+} as const satisfies Record<string, readonly Kind[]>
+export type System = keyof typeof SYSTEMS
+
+/** The longest wait in each scenario, in the order in which a cluster goes through them. */
+export const LIMITS_MS = {
+  join: 30_000,
+  burst: 40_000,
+  idle: 0,
+  event: 6_000,
+  crash: 30_000,
+  newcomer: 10_000,
+  unreachable: 30_000,
+  isolated: 90_000,
+  partition: 60_000,
+  heal: 40_000,
+}
+export type Scenario = keyof typeof LIMITS_MS
+
+export interface TrialOrder {
+  system: System
+  members: number
+  /** The cluster forms in a burst if `burst` is among them, and otherwise at `joinsPerSecond`. */
+  scenarios: readonly Scenario[]
+  joinsPerSecond: number
+  /** The tries of `event`, and up to `SINGLE_PROCESSES` tries of `crash` and `newcomer`. */
+  repeats: number
+  idleMs: number
+  partitionMs: number
+  /** Replaces all of `LIMITS_MS`. */
+  limitMs: number | undefined
+}
+
+export interface Trial {
+  formation: Formation
+  /** Whether scenarios were left out because the cluster did not come to rest. */
+  isAbandoned: boolean
+  idle: IdleCost[]
+  /** `subject` is the kind of the one member that the scenario is about. */
+  measurements: (Measurement & { scenario: Scenario; subject?: Kind | undefined })[]
+}
+
+/** The members that have their own process, besides the seed. */
+const SINGLE_PROCESSES = 3
+/** Each half of a partition needs a pack of each kind. */
+const PACKS_STEP = 4
+/** Each pack needs two members. */
+export const MIN_MEMBERS = 1 + SINGLE_PROCESSES + 2 * PACKS_STEP
+const REPAIR_LIMIT_MS = 20_000
+/** Folkmoot would take closer crashes for a mass failure. */
+const CRASH_INTERVAL_MS = 6_000
+/** A random pause of up to this length spreads the tries over the probe and gossip intervals. */
+const MAX_PAUSE_MS = 1_000
+
+/** Every member works for each join, so a larger cluster gets a lower rate: 8 a second for 1,000. */
+export function defaultJoinRate(members: number): number {
+  return Math.max(1, Math.min(15, Math.floor(8_000 / members)))
+}
+
+/** The systems that were asked for, or else `defaults`, without those that are not installed. */
+export function chooseSystems({ systems, withRelease }: Context, defaults: readonly System[]): System[] {
+  const isSystem = (name: string): name is System => Object.hasOwn(SYSTEMS, name)
+  const has = (system: System, kind: Kind) => SYSTEMS[system].some((one) => one === kind)
+  const names = [...new Set([...(systems ?? defaults), ...(withRelease ? ['previous'] : [])])]
+  const chosen = names.filter(isSystem).filter((system) => hasSerfLibrary || !has(system, 'Serf'))
+  // Its build needs the registry, which a trial's namespace cannot reach.
+  if (chosen.some((system) => has(system, 'previous'))) releasedFolder(PREVIOUS_RELEASE)
+  return chosen
+}
+
+export async function runTrial(order: TrialOrder): Promise<Trial> {
+  const firewall = hasFirewall() ? 'firewall' : 'none'
+  const output = await runInOwnNetwork(import.meta.filename, [JSON.stringify(order), firewall])
+  // On a shared loopback, the kernel's counters include other programs.
+  const isUnknown = (key: string) => !hasOwnNetwork() && ['datagrams', 'connections', 'bytes'].includes(key)
+  return JSON.parse(output, (key, value) => (isUnknown(key) ? Number.NaN : value))
+}
+
+/** Divides the members evenly among about one pack for each core. */
+function packSizes(members: number): number[] {
+  const steps = Math.floor(Math.min(availableParallelism(), members / 2) / PACKS_STEP)
+  const packs = PACKS_STEP * Math.max(1, steps)
+  return Array.from({ length: packs }, (_, i) => Math.ceil((members - i) / packs))
+}
+
+async function play(cluster: LargeCluster, order: TrialOrder): Promise<Trial> {
+  const { scenarios, repeats } = order
+  const kinds: readonly Kind[] = SYSTEMS[order.system]
+  const start = (sizes: number[]) => cluster.start(sizes.map((size, i) => [kinds[i % kinds.length], size]))
+  const limit = (scenario: Scenario) => order.limitMs ?? LIMITS_MS[scenario]
+  const [seed, ...singles] = await start(Array(1 + SINGLE_PROCESSES).fill(1))
+  const packs = await start(packSizes(order.members - 1 - SINGLE_PROCESSES))
+
+  const first = scenarios.includes('burst') ? 'burst' : 'join'
+  const intervalMs = first === 'burst' ? 0 : 1_000 / order.joinsPerSecond
+  const formation = await cluster.join([...singles, ...packs], seed, intervalMs, limit(first))
+  const trial: Trial = { formation, isAbandoned: formation.hasCollapsed, idle: [], measurements: [] }
+  let last: Measurement = formation
+  const record = (scenario: Scenario, measurement: Measurement, subject?: Pack) => {
+    last = measurement
+    trial.measurements.push({ ...measurement, scenario, subject: subject?.kind })
+  }
+  record(first, formation)
+
+  /** Runs `measure` if the scenario was chosen, and if the cluster comes to rest. */
+  const atRest = async (scenario: Scenario, measure: () => Promise<void>) => {
+    if (!scenarios.includes(scenario) || trial.isAbandoned) return
+    if (last.missing > 0 || !last.hasGossipEnded)
+      trial.isAbandoned = !(await cluster.repair(Math.max(REPAIR_LIMIT_MS, order.limitMs ?? 0)))
+    if (trial.isAbandoned) return
+    await sleep(MAX_PAUSE_MS * Math.random())
+    await measure()
+  }
+
+  await atRest('idle', async () => {
+    trial.idle = await measureIdle(cluster.packs, order.idleMs)
+  })
+  for (let i = 0; i < repeats; i++)
+    await atRest('event', async () =>
+      record('event', await cluster.event(packs[i % packs.length], limit('event'))),
+    )
+  let nextCrashAt = 0
+  for (const victim of singles.slice(0, repeats))
+    await atRest('crash', async () => {
+      await sleep(Math.max(0, nextCrashAt - Date.now()))
+      nextCrashAt = Date.now() + CRASH_INTERVAL_MS
+      record('crash', await cluster.crash(victim, limit('crash')), victim)
+    })
+  for (const { kind } of singles.slice(0, repeats))
+    await atRest('newcomer', async () => {
+      const [newcomer] = await cluster.start([[kind, 1]])
+      record('newcomer', await cluster.join([newcomer], seed, 0, limit('newcomer')), newcomer)
+    })
+  await atRest('unreachable', async () =>
+    record('unreachable', await cluster.isolate(seed, 'others', limit('unreachable')), seed),
+  )
+  await atRest('isolated', async () => {
+    const [loner] = await cluster.start([[kinds[0], 1]])
+    await cluster.join([loner], packs[0], 0, limit('newcomer'))
+    record('isolated', await cluster.isolate(loner, 'itself', limit('isolated')), loner)
+  })
+
+  const isHealed = scenarios.includes('heal')
+  await atRest(isHealed ? 'heal' : 'partition', async () => {
+    const side = [...packs.slice(packs.length / 2), ...singles.slice(1)]
+    const healsAt = Date.now() + order.partitionMs
+    const { detection, heal } = await cluster.partition(
+      side.filter((pack) => cluster.packs.includes(pack)),
+      isHealed ? order.partitionMs : limit('partition'),
+    )
+    record('partition', detection)
+    if (!isHealed) return
+    await sleep(Math.max(0, healsAt - Date.now()))
+    record('heal', await heal(limit('heal')))
+  })
+  return trial
+}
+
+const [, script, loopback, order, firewall] = process.argv
+if (script === import.meta.filename) {
+  const cluster = new LargeCluster(loopback === 'own' && firewall === 'firewall')
+  const trial = await play(cluster, JSON.parse(order))
+  await cluster.end()
+  process.stdout.write(JSON.stringify(trial), () => process.exit(0))
+}

@@ -1,0 +1,214 @@
+/** Hundreds of live members on real sockets, while they join, fail, and heal a partition. */
+import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
+import { LAN } from '../../src/options/defaults.ts'
+import type { Cell, Context, Result, Section, Table } from '../../test/harness/report/report.ts'
+import { formatCell, formatNumber, spreadOf } from '../../test/harness/report/statistics.ts'
+import { completionCell, gossipEndCell } from '../large/cells.ts'
+import { hasFirewall } from '../large/firewall.ts'
+import type { Measurement } from '../large/large-cluster.ts'
+import {
+  chooseSystems,
+  defaultJoinRate,
+  LIMITS_MS,
+  MIN_MEMBERS,
+  runTrial,
+  type Scenario,
+  SYSTEMS,
+  type Trial,
+  type TrialOrder,
+} from '../large/trial.ts'
+import { checkNames } from './messaging.ts'
+
+type Run = Trial & { order: TrialOrder }
+type Row = Record<string, Cell>
+
+const FULL = { members: 300, repeats: 3, partitionMs: 36_000 }
+const QUICK = { members: MIN_MEMBERS, repeats: 1, partitionMs: 12_000 }
+const QUICK_IDLE_MS = 2_000
+
+const DEFAULT_SCENARIOS: readonly Scenario[] = [
+  'join',
+  'burst',
+  'event',
+  'crash',
+  'newcomer',
+  'partition',
+  'heal',
+]
+const FIREWALL_SCENARIOS: readonly Scenario[] = ['unreachable', 'isolated', 'partition', 'heal']
+
+const TITLES: Record<Scenario, (order: TrialOrder) => string> = {
+  join: ({ joinsPerSecond }) => `all join, ${joinsPerSecond} a second`,
+  burst: () => 'all join at once',
+  idle: ({ idleMs }) => `an idle member, over ${formatNumber(idleMs / 1_000)} s`,
+  event: () => 'a user event',
+  crash: () => 'a process is killed',
+  newcomer: () => 'one more member joins',
+  unreachable: () => 'a member becomes unreachable',
+  isolated: () => 'one member loses all others',
+  partition: () => 'each half loses the other',
+  heal: ({ partitionMs }) => `a partition heals after ${partitionMs / 1_000} s`,
+}
+
+const isScenario = (name: string): name is Scenario => Object.hasOwn(LIMITS_MS, name)
+
+function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): [string, Item[]][] {
+  return [...new Set(items.map(keyOf))].map((key) => [key, items.filter((item) => keyOf(item) === key)])
+}
+
+/** A column that appears only if some try has a value above zero. */
+function optional(heading: string, values: readonly number[]): Row {
+  return values.some((value) => value > 0) ? { [heading]: spreadOf(values) } : {}
+}
+
+function measurementCells(tries: readonly Measurement[]): Row {
+  const spread = (of: (one: Measurement) => number) => spreadOf(tries.map(of))
+  const reportsBy = (kind: 'Folkmoot' | 'Serf' | 'previous') =>
+    optional(
+      `reports by ${kind}`,
+      tries.map(({ falseFailures }) => falseFailures.reports[kind] ?? 0),
+    )
+  return {
+    'complete, s': completionCell(tries),
+    'gossip ends, s': gossipEndCell(tries),
+    'CPU, s': spread(({ usage }) => usage.cpuMs / 1_000),
+    datagrams: spread(({ usage }) => usage.datagrams),
+    connections: spread(({ usage }) => usage.connections),
+    MB: spread(({ usage }) => usage.bytes / 1e6),
+    'falsely failed': spread(({ falseFailures }) => falseFailures.members),
+    ...reportsBy('Folkmoot'),
+    ...reportsBy('Serf'),
+    ...reportsBy('previous'),
+    ...optional(
+      'late reports',
+      tries.map(({ falseFailures }) => falseFailures.lateReports),
+    ),
+    ...optional(
+      'missing',
+      tries.map(({ missing }) => missing),
+    ),
+  }
+}
+
+function formationCells(runs: readonly Run[]): Row {
+  const formations = runs.map(({ formation }) => formation)
+  return {
+    ...optional(
+      'failed joins',
+      formations.map(({ failedJoins }) => failedJoins),
+    ),
+    ...optional(
+      'size at first false failure',
+      formations.flatMap((one) => one.membersAtFirstFailure ?? []),
+    ),
+  }
+}
+
+function idleRows(system: string, runs: readonly Run[]): Row[] {
+  const costs = runs.flatMap(({ idle }) => idle)
+  const nameOf = ({ kind, isPacked }: Trial['idle'][number]) =>
+    `${kind === system ? system : `${system}, ${kind}`}, ${isPacked ? 'packed' : 'own process'}`
+  return groupBy(costs, nameOf).map(([name, tries]) => ({
+    system: name,
+    'CPU ms/s': spreadOf(tries.map(({ cpuMsPerSecond }) => cpuMsPerSecond)),
+    MiB: spreadOf(tries.map(({ mebibytes }) => mebibytes)),
+    'datagrams/s': spreadOf(tries.map(({ datagrams }) => datagrams)),
+    'bytes/s': spreadOf(tries.map(({ bytes }) => bytes)),
+  }))
+}
+
+/** The rows of one system. A mixed cluster has a row for each kind of member that is killed or joins. */
+function rowsOf(scenario: Scenario, system: string, runs: readonly Run[]): Row[] {
+  if (scenario === 'idle') return idleRows(system, runs)
+  const has = (one: { scenario: Scenario }) => one.scenario === scenario
+  const isFormation = scenario === 'join' || scenario === 'burst'
+  return groupBy(
+    runs.flatMap(({ measurements }) => measurements.filter(has)),
+    ({ subject }) => (subject === undefined || subject === system ? system : `${system}, ${subject}`),
+  ).map(([name, tries]) => ({
+    system: name,
+    tries: tries.length,
+    ...measurementCells(tries),
+    ...(isFormation && formationCells(runs.filter(({ measurements }) => measurements.some(has)))),
+  }))
+}
+
+/** The tables of one size. */
+function tablesOf(runs: readonly Run[]): Table[] {
+  const [{ order }] = runs
+  return Object.keys(LIMITS_MS)
+    .filter(isScenario)
+    .map((scenario) => {
+      const isLeftOut = (run: Run) =>
+        run.order.scenarios.includes(scenario) &&
+        (scenario === 'idle'
+          ? run.idle.length === 0
+          : !run.measurements.some((one) => one.scenario === scenario))
+      const leftOut = runs.filter(isLeftOut).map((run) => run.order.system)
+      return {
+        title: `${formatNumber(order.members)} members: ${TITLES[scenario](order)}`,
+        rows: groupBy(runs, (run) => run.order.system).flatMap((group) => rowsOf(scenario, ...group)),
+        note:
+          leftOut.length === 0
+            ? ''
+            : `Not measured, because the cluster did not come to rest: ${leftOut.join(', ')}.`,
+      }
+    })
+    .filter(({ rows, note }) => rows.length > 0 || note !== '')
+}
+
+function resultOf(runs: readonly Run[]): Result {
+  return {
+    name: 'large',
+    title: 'Large clusters',
+    method:
+      'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until gossip has ended. A member is falsely failed if one that can reach it reports it as failed.',
+    tables: groupBy(runs, ({ order }) => String(order.members)).flatMap(([, ofSize]) => tablesOf(ofSize)),
+    plots: [],
+    aims: [],
+  }
+}
+
+/** A burst needs a cluster of its own. All other scenarios share one. */
+function ordersOf(context: Context): TrialOrder[] {
+  const scope = context.size === 'quick' ? QUICK : FULL
+  const scenarios = (context.rows?.filter(isScenario) ?? DEFAULT_SCENARIOS).filter(
+    (scenario) => hasFirewall() || !FIREWALL_SCENARIOS.includes(scenario),
+  )
+  const clusters = groupBy(scenarios, (scenario) => String(scenario === 'burst')).map(([, group]) => group)
+  const systems = chooseSystems(context, ['Folkmoot', 'Serf', 'mixed'])
+  return (context.members ?? [scope.members]).flatMap((members) => {
+    const shared = {
+      members,
+      repeats: scope.repeats,
+      joinsPerSecond: context.joinsPerSecond ?? defaultJoinRate(members),
+      // Members that start together have their push/pulls together, so only a whole period is fair.
+      idleMs: scope === QUICK ? QUICK_IDLE_MS : pushPullPeriod(LAN.pushPullInterval, members),
+      partitionMs: context.partitionMs ?? scope.partitionMs,
+      limitMs: context.limitMs,
+    }
+    // The systems take turns, so that a change in the machine's speed affects all of them.
+    const round = clusters.flatMap((scenarios) => systems.map((system) => ({ ...shared, scenarios, system })))
+    return Array.from({ length: context.tries ?? 1 }, () => round).flat()
+  })
+}
+
+async function run(context: Context): Promise<Result> {
+  checkNames('--rows', context.rows, LIMITS_MS)
+  checkNames('--systems', context.systems, SYSTEMS)
+  const runs: Run[] = []
+  for (const order of ordersOf(context)) {
+    context.log(`${order.members} members, ${order.system}: ${order.scenarios.join(', ')}`)
+    const trial = await runTrial(order)
+    runs.push({ ...trial, order })
+    for (const [scenario, tries] of groupBy(trial.measurements, (one) => one.scenario)) {
+      const cells = Object.entries(measurementCells(tries))
+      context.log(
+        `  ${scenario}: ${cells.map(([heading, cell]) => `${heading} ${formatCell(cell)}`).join('; ')}`,
+      )
+    }
+  }
+  return resultOf(runs)
+}
+
+export const large: Section = { name: 'large', run }

@@ -1,0 +1,31 @@
+/** The benchmarks of large clusters at a tiny size. They must measure something; the figures do not matter. */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { hasFirewall } from '../../bench/large/firewall.ts'
+import { hasSerfLibrary } from '../../bench/pools/serf-library-process.ts'
+import { large } from '../../bench/sections/large.ts'
+import { medianOf } from '../harness/report/statistics.ts'
+import { IS_CI } from '../helpers/scale.ts'
+
+// The bundle may be stale.
+process.env.FOLKMOOT_LIBRARY = import.meta.resolve('folkmoot')
+
+/** The limit suffices on a busy machine. */
+const QUICK = { size: 'quick', limitMs: 120_000, log: () => undefined } as const
+const skip = (hasFirewall() && hasSerfLibrary) || IS_CI ? false : 'needs root, nft and the Go library of Serf'
+
+describe('large clusters', { concurrency: true, skip }, () => {
+  test('a mixed cluster has a time and counts in each scenario', async () => {
+    const rows = ['join', 'crash', 'newcomer', 'partition']
+    const { tables } = await large.run({ ...QUICK, systems: ['mixed'], rows })
+    assert.equal(tables.length, rows.length)
+    for (const { title, rows } of tables)
+      for (const column of ['complete, s', 'CPU, s', 'datagrams'])
+        assert.ok(Number(medianOf(rows[0][column])) > 0, `${title}: ${column}`)
+  })
+
+  test('a scenario that reaches its limit says so', async () => {
+    const { tables } = await large.run({ ...QUICK, systems: ['Serf'], rows: ['isolated'], limitMs: 2_000 })
+    assert.match(String(tables[1].rows[0]['complete, s']), /^>\d/)
+  })
+})
