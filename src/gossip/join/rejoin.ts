@@ -203,7 +203,7 @@ export class Rejoin {
         oldEvents: this.oldEvents,
         expectedName: (seed) =>
           this.#seeds.has(seed) || this.#dynamicSeeds.has(seed) ? undefined : this.#remembered.get(seed),
-        skipReason: ({ ip, port }) => (this.#leftAddresses.has(ip, port) ? HAS_LEFT : ''),
+        skipReason: ({ ip, port }) => (this.#leftAddresses.nameAt(ip, port) ? HAS_LEFT : ''),
         done: (outcomes, undialed) => this.#onDone(outcomes, undialed),
         ...(select && { select }),
       },

@@ -257,7 +257,7 @@ export class AdvertisedAddress {
     counters.add('folkmoot.address-changed')
     this.#next = undefined
     this.#conflicts.rememberAddress(row)
-    members.setAddressAndMeta(row, address, members.meta(row).slice())
+    this.#membership.own.moveTo(address)
     const suspected = this.#membership.refutation.release()
     members.incarnation.set(row, Math.max(members.incarnation.get(row), suspected))
     self.identity = { ...self.identity, ip, boundIps, otherIp }

@@ -1,16 +1,24 @@
 /**
  * Changes this node's tags, like `Serf.SetTags`. The local table is updated immediately. The
  * command completes when the broadcast is done, or after `broadcastTimeout`.
+ *
+ * Gossip about a change ends within a second. An outage as short as that fails no probe, so the
+ * member that missed the change cannot know it. Each change is therefore broadcast again.
  */
 import { BroadcastTimeout, ClusterLeft, TagsTooLarge } from '../../errors/errors.ts'
 import { maxTagsBytes } from '../../options/encryption.ts'
 import { encodeTags } from '../../wire/tags.ts'
+import { MAX_FAN_OUT } from '../broadcast/fan-out.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipEnvironment } from '../environment.ts'
+import type { Announcer } from '../membership/announcer.ts'
 import type { MemberStatuses } from '../membership/member-status.ts'
 import type { Membership } from '../membership/membership.ts'
 
 type Tags = Record<string, string>
+
+/** Probe intervals from a change to each of its repeats. Probes detect a longer outage. */
+const REPEAT_AFTER_INTERVALS = [3, 6]
 
 interface PendingChange {
   readonly id: number
@@ -25,6 +33,7 @@ export class LocalTags {
   readonly #environment: GossipEnvironment
   readonly #membership: Membership
   readonly #statuses: MemberStatuses
+  readonly #announcer: Announcer
   /** The size limit for encoded tags. */
   readonly #maxBytes: number
   #changes: PendingChange[] = []
@@ -32,22 +41,27 @@ export class LocalTags {
   #tags: Tags = {}
   /** Tags that Folkmoot adds to them. */
   #added: Tags = {}
+  /** When the latest change is broadcast again. */
+  #repeatTimes: number[] = []
+  #hasChanged = false
 
   constructor(
     context: GossipContext,
     environment: GossipEnvironment,
     membership: Membership,
     statuses: MemberStatuses,
+    announcer: Announcer,
   ) {
     this.#context = context
     this.#environment = environment
     this.#membership = membership
     this.#statuses = statuses
+    this.#announcer = announcer
     this.#maxBytes = maxTagsBytes(context.settings)
   }
 
   get wakeAt(): number {
-    let next = Number.POSITIVE_INFINITY
+    let next = Math.min(...this.#repeatTimes)
     for (const { endsAt } of this.#changes) next = Math.min(next, endsAt)
     return next
   }
@@ -66,7 +80,7 @@ export class LocalTags {
     const meta = this.#encode({ ...this.#tags, ...tags })
     if (meta.length > this.#maxBytes) return false
     this.#added = tags
-    this.#membership.own.update(meta)
+    this.#update(meta)
     return true
   }
 
@@ -87,14 +101,24 @@ export class LocalTags {
       isSent,
     }
     this.#changes.push(change)
-    this.#membership.own.update(meta, () => {
+    this.#update(meta, () => {
       change.isSent = true
       change.endsAt = Number.NEGATIVE_INFINITY
     })
   }
 
+  /**
+   * A member was unreachable, and may have missed the repeats too. In a large cluster, its roll call
+   * makes it fetch all changes instead.
+   */
+  repeatTo(row: number): void {
+    if (this.#hasChanged && this.#mayRepeat && this.#isSmallCluster)
+      this.#announcer.sendAlive(this.#context.self.row, row)
+  }
+
   wake(): void {
     const { clock, outbox } = this.#context
+    if (clock.now >= Math.min(...this.#repeatTimes)) this.#repeat()
     const ended = this.#changes.filter(({ endsAt }) => endsAt <= clock.now)
     if (ended.length === 0) return
     this.#changes = this.#changes.filter(({ endsAt }) => endsAt > clock.now)
@@ -102,6 +126,34 @@ export class LocalTags {
       if (isSent) outbox.reply<'set-tags'>(id, null, event)
       else outbox.replyError(id, new BroadcastTimeout('tags'))
     }
+  }
+
+  #update(meta: Uint8Array, finished?: () => void): void {
+    const { clock, settings } = this.#context
+    this.#hasChanged = true
+    this.#repeatTimes = REPEAT_AFTER_INTERVALS.map((count) => clock.now + count * settings.probeInterval)
+    this.#membership.own.update(meta, finished)
+  }
+
+  /**
+   * In a small cluster this node reaches all members itself. In a large one its peers must forward
+   * the message, which takes a new incarnation and costs as much as the change, so that is done once.
+   */
+  #repeat(): void {
+    const { broadcasts, clock, members, self } = this.#context
+    const isFirst = this.#repeatTimes.length === REPEAT_AFTER_INTERVALS.length
+    this.#repeatTimes = this.#repeatTimes.filter((time) => time > clock.now)
+    if (broadcasts.membership.has(self.row) || !this.#mayRepeat) return
+    if (this.#isSmallCluster) this.#announcer.broadcastAlive(self.row)
+    else if (isFirst) this.#membership.own.update(members.meta(self.row).slice())
+  }
+
+  get #mayRepeat(): boolean {
+    return this.#context.self.phase === 'alive' && !this.#membership.refutation.isSuspended
+  }
+
+  get #isSmallCluster(): boolean {
+    return this.#context.members.aliveCount - 1 <= MAX_FAN_OUT
   }
 
   /** Keeps the tags of the application, also for a restart after a crash. */

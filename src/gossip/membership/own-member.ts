@@ -87,6 +87,14 @@ export class OwnMember {
     else this.#statuses.onChange(row)
   }
 
+  /** Changes the address of this node in the table. The next `update` broadcasts it. */
+  moveTo(address: Uint8Array): void {
+    const { members, self } = this.#context
+    const before = members.snapshot(self.row)
+    members.setAddressAndMeta(self.row, writtenAs(this.#ownForm, address), before.meta)
+    this.#statuses.onUpdate(self.row, before)
+  }
+
   /**
    * A peer's state lists this node, possibly as an earlier process at the same address. memberlist
    * accepts an IPv4 address only in the form that it already has, so this node adopts that form and

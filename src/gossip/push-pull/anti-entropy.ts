@@ -56,7 +56,9 @@ export class AntiEntropy {
    * its state all the time.
    */
   #noExtrasBefore = Number.NEGATIVE_INFINITY
-  #noCatchUpBefore = Number.NEGATIVE_INFINITY
+  #catchUp = { row: -1, at: Number.POSITIVE_INFINITY }
+  /** When the latest catch-ups began, the oldest first. */
+  readonly #catchUpTimes: number[] = new Array(MAX_CATCH_UPS_PER_PERIOD).fill(Number.NEGATIVE_INFINITY)
   #isRunning = false
   #periodicAt = Number.POSITIVE_INFINITY
   /** By address. */
@@ -74,7 +76,7 @@ export class AntiEntropy {
   }
 
   get wakeAt(): number {
-    let next = Math.min(this.#periodicAt, this.#extraAt)
+    let next = Math.min(this.#periodicAt, this.#extraAt, this.#catchUp.at)
     for (const { reportAt } of this.#failures.values()) next = Math.min(next, reportAt)
     return next
   }
@@ -85,12 +87,13 @@ export class AntiEntropy {
     this.#extraAt = this.#context.clock.now
   }
 
-  /** This member responds after an outage, in which gossip may have begun and ended. */
+  /**
+   * This node had an outage, in which gossip may have begun and ended. `row` is a member that is
+   * known to run, or -1. Above the limit for a period, the push/pull is postponed.
+   */
   catchUp(row: number): void {
-    const { now } = this.#context.clock
-    if (now < this.#noCatchUpBefore || this.#interval === 0) return
-    this.#noCatchUpBefore = now + this.#period / MAX_CATCH_UPS_PER_PERIOD
-    this.#exchangeWith(row, () => undefined)
+    if (this.#interval === 0) return
+    this.#catchUp = { row, at: Math.max(this.#context.clock.now, this.#catchUpTimes[0] + this.#period) }
   }
 
   /**
@@ -129,6 +132,7 @@ export class AntiEntropy {
   wake(): void {
     const { now } = this.#context.clock
     this.#reportFailures()
+    if (now >= this.#catchUp.at) this.#startCatchUp()
     if (now >= this.#extraAt) {
       this.#extras -= 1
       this.#planExtra()
@@ -142,11 +146,19 @@ export class AntiEntropy {
     })
   }
 
-  /** Starts a push/pull with a random member. Returns whether there is one. */
-  #exchange(done: () => void): boolean {
+  #startCatchUp(): void {
+    this.#catchUp.at = Number.POSITIVE_INFINITY
+    if (!this.#exchange(() => undefined, this.#catchUp.row)) return
+    this.#catchUpTimes.shift()
+    this.#catchUpTimes.push(this.#context.clock.now)
+  }
+
+  /** Starts a push/pull with the preferred member, or else a random one. Returns whether there is one. */
+  #exchange(done: () => void, preferred = -1): boolean {
     const { members, random, self } = this.#context
     const isPartner = (row: number) => row !== self.row && members.state[row] === NODE_STATE.alive
-    const [row] = chooseRows(members.list, random, 1, isPartner)
+    const isPreferred = preferred >= 0 && members.isUsed(preferred) && isPartner(preferred)
+    const [row] = isPreferred ? [preferred] : chooseRows(members.list, random, 1, isPartner)
     if (row !== undefined) this.#exchangeWith(row, done)
     return row !== undefined
   }

@@ -65,7 +65,7 @@ test('exchanges state when the members respond again, at most three times in a p
     run(silence(lone), ms, () => true)
     return lone.dialled.length
   }
-  assert.deepEqual([10_000, 21_000, 1_000].map(dialsAfterOutage), [1, 0, 1])
+  assert.deepEqual([6_000, 6_000, 6_000, 6_000].map(dialsAfterOutage), [1, 1, 1, 0])
 })
 
 test('has no roll call among three members, and one at a time among four', () => {

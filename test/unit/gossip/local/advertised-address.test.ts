@@ -21,7 +21,7 @@ test('resolves the address again at each rejoin while alone', () => {
   assert.equal(lone.advertised.length, 2)
   lone.newEvents()
   lone.gossip.receive({ type: 'advertised', ip: '127.0.0.7' }, lone.now)
-  assert.deepEqual(lone.newEvents(), ['change self alive'])
+  assert.deepEqual(lone.newEvents(), ['update self alive', 'change self alive'])
   const told = lone.toDetector.flatMap((mail) => (mail.type === 'self' ? [mail.self.ip] : []))
   assert.deepEqual(told, ['127.0.0.7'])
   lone.advance(60_000)

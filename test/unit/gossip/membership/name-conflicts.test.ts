@@ -34,7 +34,7 @@ test('moves a name at once when its old address does not answer', () => {
   lone.receive(moved(6))
   assert.deepEqual(lone.newEvents(), [])
   assert.deepEqual(lone.answerPings(), [OLD])
-  assert.deepEqual(lone.newEvents(), ['change pod alive'])
+  assert.deepEqual(lone.newEvents(), ['update pod alive'])
   assert.ok(lone.peers.includes('pod alive 6'))
   lone.advance(300)
   assert.ok(lone.hasGossiped(moved(6)), 'and passed on')

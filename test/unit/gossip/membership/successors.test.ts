@@ -142,5 +142,5 @@ test('repeats a check that the predecessor has failed', () => {
   lone.gossip.receive({ ...check, ...failed, type: 'checked' }, lone.now)
   lone.answerChecks('alive')
   lone.advance(1_000)
-  assert.deepEqual(newEvents(lone), [])
+  assert.deepEqual(newEvents(lone), ['update pod alive'])
 })

@@ -53,3 +53,20 @@ test('does not report a member that has died', () => {
   )
   assert.equal(lone.stats()[FAILING], 0)
 })
+
+test('postpones a fourth catch-up until a period after the first', () => {
+  const lone = new LoneGossip({ profile: 'lan', pushPullInterval: 60_000 })
+  lone.receive(alive({ incarnation: 1, name: 'peer', port: 8001 }))
+  const dialsWithin = (ms: number) => {
+    lone.advance(ms)
+    return lone.dialled.splice(0).length
+  }
+  // Begin just after a periodic push/pull, so that the next one comes before the postponed one.
+  while (dialsWithin(1_000) === 0);
+  const dialsAfterPause = () => {
+    lone.gossip.receive({ type: 'resumed' }, lone.now)
+    return dialsWithin(1_000)
+  }
+  assert.deepEqual([1, 2, 3, 4].map(dialsAfterPause), [1, 1, 1, 0])
+  assert.equal(dialsWithin(58_000), 2, 'the periodic push/pull, and the catch-up')
+})
