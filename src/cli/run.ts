@@ -17,6 +17,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
   status: 'members',
   list: 'members',
   logs: 'monitor',
+  watch: 'members -watch',
 }
 
 const isHelp = (arg: string) => arg === '-h' || arg === '-help' || arg === '--help'

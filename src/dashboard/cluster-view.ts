@@ -4,10 +4,19 @@
  */
 
 import type { ClusterEvent, MemberEvent, QueryEvent, UserEvent } from '../cluster/event-types.ts'
+import { isReady } from '../cluster/members/member.ts'
 import type { HistoryEntry } from '../mail/history-entry.ts'
 import type { Member } from '../mail/member.ts'
+import { DRAIN_TAG } from '../options/reserved-tags.ts'
 import { EventLog } from './event-log.ts'
-import type { EventRecord, MemberRecord, MessageRecord, NoticeRecord, SnapshotRecord } from './records.ts'
+import type {
+  EventRecord,
+  MemberChangeRecord,
+  MemberRecord,
+  MessageRecord,
+  NoticeRecord,
+  SnapshotRecord,
+} from './records.ts'
 
 const MAX_SNAPSHOT_EVENTS = 100
 /** Two reports of one history entry differ by at most this many milliseconds. */
@@ -111,14 +120,23 @@ export class ClusterView {
 
   #change({ type, members }: MemberEvent, now: number): void {
     const records = members.map((member) => recordOf(member, now))
+    const readiness = type === 'member-update' ? this.#readinessChange(records) : {}
     for (const record of records) {
       if (type === 'member-reap') this.#members.delete(record.name)
       else this.#members.set(record.name, record)
     }
     const accusers = records.map(({ name }) => orNull(this.#accusers.get(name) ?? ''))
-    const event: EventRecord = { type, at: now, members: records }
+    const event: EventRecord = { type, at: now, members: records, ...readiness }
     this.log.add(type === 'member-failed' ? { ...event, accusers } : event)
     if (type !== 'member-update') for (const { name } of records) this.#accusers.delete(name)
+  }
+
+  /** Compares updated members with their records from before the update. */
+  #readinessChange(updated: readonly MemberRecord[]): Pick<MemberChangeRecord, 'became'> {
+    const allBecame = (holds: (member: MemberRecord) => boolean) =>
+      updated.every((member) => holds(member) && !holds(this.#members.get(member.name) ?? member))
+    if (allBecame(isReady)) return { became: 'ready' }
+    return allBecame(({ tags }) => tags[DRAIN_TAG] === 'true') ? { became: 'draining' } : {}
   }
 }
 

@@ -108,6 +108,8 @@ export interface MemberChangeRecord {
   readonly members: readonly MemberRecord[]
   /** Only for `member-failed`: the first member that suspected each, in the order of `members`. */
   readonly accusers?: readonly (string | null)[]
+  /** Only for a `member-update` in which all `members` became ready, or all began to drain. */
+  readonly became?: 'ready' | 'draining'
 }
 
 /** A user event or a query. */

@@ -64,7 +64,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
     for (const line of stdout.trimEnd().split('\n'))
       assert.match(line, /^\d+\.\d s ago +n3 +\S+ +incarnation \d+/)
     assert.match(stdout, /n3 +suspect +incarnation \d+ +by n[12]/)
-    assert.match(stdout, /n3 +(dead|failed) +incarnation \d+ +by n[12]/)
+    assert.match(stdout, /n3 +failed +incarnation \d+ +by n[12]/)
     const { history }: { history: { name: string; accuser: string; ago: number }[] } = JSON.parse(
       (await folkmootAt(one, 'why', '-format=json')).stdout,
     )
@@ -118,6 +118,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
     )
     const shown = (await folkmootAt(one, 'doctor')).stdout
     assert.match(shown, /^ok +network +UDP works in both directions with every live member$/m)
+    assert.match(shown, /^ok +keys +every member has the key$/m)
 
     const late = 'globalThis.was=Date.now;Date.now=()=>was()+5000'
     const [, , doomed] = await Promise.all([
@@ -351,7 +352,7 @@ describe('beyond the original', { concurrency: 2 }, () => {
       return seen
     }
     // With `exec` the command replaces the shell. A shell that stays would be ended by Ctrl-C.
-    const terminal = watch('script', ['-qefc', `stty rows 6 && exec ${words.join(' ')}`, '/dev/null'])
+    const terminal = watch('script', ['-qefc', `stty rows 7 && exec ${words.join(' ')}`, '/dev/null'])
     const piped = watch(words[0], words.slice(1))
     for (const seen of [terminal, piped]) await eventually('n1', () => seen.text.includes('n1  '), WAIT)
     const pictures = () => terminal.text.split('\u001b[H\u001b[2J').slice(1)
@@ -361,15 +362,16 @@ describe('beyond the original', { concurrency: 2 }, () => {
     // the line of the one before. The join of n1 can still share a line with that of n2.
     const other = await startPeer(t, 'n2', { tags: { role: 'db' } })
     await other.join([agent.ip])
-    await shows(/\nn2 {2}\S+ {2}alive .* s ago {2}role=db\r\n\r\n\d+ s ago {2}.*n2 joined\r\n/)
+    await shows(/\nn2 +\S+ +alive .* s ago +role=db\r\n\r\n\d+ s ago {2}.*n2 joined\r\n/)
     assert.equal((await folkmootAt(agent, 'tags', '-set=role=web')).exit, 0)
-    await shows(/^n1 {2}\S+ {2}alive .* s ago {2}role=web\r\nn2 .*\r\n\r\n\d+ s ago {2}n1 changed tags/)
-    await shows(/\nn2 {2}\S+ {2}alive {2}\d+\.\d+ ms {2}/)
+    await shows(/\nn1 +\S+ +alive .* s ago +role=web\r\nn2 .*\r\n\r\n\d+ s ago {2}n1 changed tags/)
+    await shows(/^MEMBER +ADDRESS +STATUS +ROUND TRIP +CHANGED +TAGS\r\n/)
+    await shows(/\nn2 +\S+ +alive +\d+\.\d+ ms {2}/)
     await eventually('n2 in the pipe', () => /\nn1 .*\nn2 .*role=db\n/.test(piped.text), WAIT)
     assert.ok(!piped.text.includes('\u001b'))
     await other.shutdown()
-    await shows(/^n2 {2}\S+ {2}failed .*\r\nn1 .*\r\n\r\n\d+ s ago {2}n2 failed · suspected by n1\r\n/)
-    for (const text of pictures()) assert.ok(text.split('\n').length <= 6, 'it fits the window')
+    await shows(/TAGS\r\nn2 +\S+ +failed .*\r\nn1 .*\r\n\r\n\d+ s ago {2}n2 failed · suspected by n1\r\n/)
+    for (const text of pictures()) assert.ok(text.split('\n').length <= 7, 'it fits the window')
     // The character that a terminal turns into an interrupt.
     terminal.child.stdin?.write('\u0003')
     piped.child.kill('SIGINT')

@@ -22,6 +22,10 @@ test('suggests a command for an unknown one', async () => {
   assert.equal((await run('folkmoot', ['help', 'nothing-like-it'])).exit, 127)
 })
 
+test('points from watch to members -watch', async () => {
+  assert.match((await run('folkmoot', ['watch'])).stderr, /Did you mean members -watch\?/)
+})
+
 test('prints how to start an agent when none listens', async () => {
   const { stdout, stderr, exit } = await run('folkmoot', ['members', '-rpc-addr=127.0.0.1:1'])
   // Scripts compare this line with that of Serf.

@@ -233,11 +233,30 @@ describe('the page', { skip: withoutBrowser }, () => {
     try {
       await refusals.waitFor()
       await load.getByText(/^[\d.]+ ms mean$/).waitFor()
-      await load.getByText(/^[\d.]+ [kM]B of [\d.]+ [MG]B fullest part \d+%$/).waitFor()
+      await load.getByText(/^[\d.]+ [kM]B of [\d.]+ [MG]B( \(fullest queue: \d+%\))?\s*$/).waitFor()
     } finally {
       isOverloaded = false
       await requests
     }
+  })
+
+  test('lists the address of each member', async (t) => {
+    const sim = new SimulatedCluster('web-1', positions(3))
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    await rowOf(page, 'web-1')
+      .getByRole('gridcell', { name: /^[\d.]+:\d+$/ })
+      .waitFor()
+  })
+
+  test('keeps polling round trips after a response that was cut off', async (t) => {
+    const sim = new SimulatedCluster('web-1', positions(3))
+    const page = await open(t, (await serve(t, sim.cluster)).url)
+    let polls = 0
+    await page.route('**/v1/coordinates', (route) => {
+      polls += 1
+      return route.fulfill({ body: '{"paths":[' })
+    })
+    await eventually('a second poll', () => polls > 1, { within: 60_000 })
   })
 
   test('asks for the token once', async (t) => {

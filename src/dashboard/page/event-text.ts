@@ -56,7 +56,7 @@ function partsOf(event: DescribedEvent): Part[] {
     case 'member-leave':
       return [...names(event.members), words('left')]
     case 'member-update':
-      return [...names(event.members), words('changed tags or address')]
+      return [...names(event.members), words(UPDATES[event.became ?? 'other'])]
     case 'member-reap':
       return [...names(event.members), words('removed from the list')]
     case 'member-failed':
@@ -77,6 +77,8 @@ function partsOf(event: DescribedEvent): Part[] {
     }
   }
 }
+
+const UPDATES = { ready: 'became ready', draining: 'began to drain', other: 'changed tags or address' }
 
 const NOTICES: Readonly<Record<NoticeRecord['type'], string>> = {
   'name-conflict': 'is the name of two members:',

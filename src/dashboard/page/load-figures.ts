@@ -28,6 +28,7 @@ export function loadFigures(before: MessagingRecord, after: MessagingRecord): Lo
   const refused = refusals.reduce((sum, { count }) => sum + count, 0)
   const dropped = after.droppedResponses - before.droppedResponses
   const starts = after.handlerWait.count - before.handlerWait.count
+  const percent = Math.round(100 * utilization)
   return [
     {
       label: 'Accepted requests',
@@ -50,7 +51,7 @@ export function loadFigures(before: MessagingRecord, after: MessagingRecord): Lo
     {
       label: 'Memory budget',
       value: `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`,
-      note: `fullest part ${Math.round(100 * utilization)}%`,
+      note: percent > 0 ? `(fullest queue: ${percent}%)` : '',
       isAlarming: utilization > MAX_UTILIZATION,
     },
   ]

@@ -29,7 +29,7 @@ export interface Row {
   readonly text: string
 }
 
-export type Column = 'condition' | 'name' | 'rtt' | 'change' | 'versions'
+export type Column = 'condition' | 'name' | 'rtt' | 'change'
 
 export interface Selection {
   /** Words that must all be in a row. A word after a minus must not. */
@@ -130,7 +130,6 @@ const RANKS: Readonly<Record<Column, (row: Row) => number>> = {
   rtt: ({ path }) => path?.rtt ?? UNKNOWN,
   // The last change first.
   change: ({ member }) => (member.changedAt === null ? UNKNOWN : -member.changedAt),
-  versions: ({ member }) => member.versions.serf.current * 100 + member.versions.memberlist.current,
 }
 
 function rowOf(

@@ -88,10 +88,13 @@ async function watchPaths(listener: Listener): Promise<void> {
     let members = 0
     if (feedState.value === 'open' && !document.hidden) {
       const answer = await ask('/v1/coordinates').catch(() => undefined)
-      if (answer?.ok) {
-        const { paths }: { paths: PathRecord[] } = await answer.json()
-        members = paths.length
-        listener.paths(paths)
+      // A server that stops can cut the body off.
+      const body: { paths: PathRecord[] } | undefined = answer?.ok
+        ? await answer.json().catch(() => undefined)
+        : undefined
+      if (body !== undefined) {
+        members = body.paths.length
+        listener.paths(body.paths)
       } else if (answer === undefined && feedState.value === 'open') {
         // A host that went down sends nothing, so its stream would stay open for minutes.
         setState('lost')

@@ -1,11 +1,11 @@
-/** One member: its tags, its versions, the way to it, and its history. */
+/** One member: its tags, its versions, its round trip, and its history. */
 import { useEffect, useRef } from 'preact/hooks'
 import { rttText } from '../page/durations.ts'
 import { linkText } from '../page/link-text.ts'
 import type { HistoryRecord, Versions } from '../records.ts'
 import type { Details } from './feed.ts'
 import { details, selected, self, table } from './store.ts'
-import { Ago, Moment, Name, StatusIcon } from './texts.tsx'
+import { Ago, addressText, Moment, Name, StatusIcon } from './texts.tsx'
 
 export function MemberDetails() {
   const name = selected.value ?? ''
@@ -57,14 +57,12 @@ function Properties({ member, path, history, links }: Details) {
           )}
         </dd>
         <dt>Address</dt>
-        <dd class="code">
-          {member.address.includes(':') ? `[${member.address}]` : member.address}:{member.port}
-        </dd>
+        <dd class="code">{addressText(member)}</dd>
         {member.name !== self.value && (
           <>
-            <dt>Way there</dt>
+            <dt>Round trip</dt>
             <dd>
-              {path?.rtt == null ? 'no round trip known' : rttText(path.rtt)}
+              {path?.rtt == null ? 'unknown' : rttText(path.rtt)}
               {path?.path != null && `, ${path.path}`}
             </dd>
           </>
@@ -148,7 +146,7 @@ function Change({ change, accuser, confirmations, evidence, incarnation }: Histo
           : <Name text={evidence} />
         </>
       )}{' '}
-      <span class="faint">incarnation {incarnation}</span>
+      <span class="faint">(incarnation {incarnation})</span>
     </>
   )
 }

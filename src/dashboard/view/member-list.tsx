@@ -22,7 +22,7 @@ import {
   sortedBy,
   table,
 } from './store.ts'
-import { Ago, Name, StatusIcon } from './texts.tsx'
+import { Ago, addressText, Name, StatusIcon } from './texts.tsx'
 
 const ROW_HEIGHT = { wide: 36, narrow: 60 }
 /** Rows above and below those in sight, so that scrolling shows no gaps. */
@@ -34,7 +34,7 @@ const COLUMNS: readonly [Column | undefined, string][] = [
   ['rtt', 'Round trip'],
   ['change', 'Last change'],
   [undefined, 'Tags'],
-  ['versions', 'Protocol'],
+  [undefined, 'Address'],
 ]
 
 export function MemberList() {
@@ -252,8 +252,8 @@ function MemberRow({ row, index, top, isActive, open }: MemberRowProps) {
           </span>
         ))}
       </div>
-      <div role="gridcell" class="versions" title="Protocol versions of Serf and memberlist">
-        {member.versions.serf.current} / {member.versions.memberlist.current}
+      <div role="gridcell" class="address" title={addressText(member)}>
+        {addressText(member)}
       </div>
     </div>
   )

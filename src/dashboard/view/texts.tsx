@@ -19,6 +19,10 @@ export function Name({ text, limit = Number.POSITIVE_INFINITY }: { text: string;
   )
 }
 
+export function addressText({ address, port }: { address: string; port: number }): string {
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
+}
+
 const TIME_FORMAT = new Intl.DateTimeFormat(undefined, {
   hour: '2-digit',
   minute: '2-digit',

@@ -68,3 +68,18 @@ test('forgets reaped members, and shows payloads that are no text as base64', ()
     { type: 'user-event', at: 2, name: 'n', base64: '/wA=', lamportTime: 3 },
   ])
 })
+
+for (const [before, after, became] of [
+  [{ starting: 'true' }, {}, 'ready'],
+  [{}, { draining: 'true' }, 'draining'],
+  [{ draining: 'true' }, { draining: 'true', zone: 'b' }, undefined],
+  [{}, { zone: 'b' }, undefined],
+] as const)
+  test(`marks an update from ${JSON.stringify(before)} to ${JSON.stringify(after)} as ${became}`, () => {
+    const view = new ClusterView('a', 'e')
+    view.apply({ type: 'members', members: [{ ...memberRecord('b'), tags: before }] }, 0)
+    view.apply({ type: 'member-update', members: [{ ...memberRecord('b'), tags: after }] }, 1)
+    const [update] = view.log.newest(1)
+    assert.ok(update.type === 'member-update')
+    assert.equal(update.became, became)
+  })

@@ -47,3 +47,13 @@ test('rounds durations and round trips', () => {
   ])
   assert.deepEqual([0.234, 12.34, 140.4].map(rttText), ['0.23 ms', '12.3 ms', '140 ms'])
 })
+
+test('says that a member has become ready or is draining', () => {
+  const update = { type: 'member-update', at: 0 } as const
+  assert.equal(eventText({ ...update, members: members('a'), became: 'ready' }), 'a became ready')
+  assert.equal(
+    eventText({ ...update, members: members('a', 'b'), became: 'draining' }),
+    'a and b began to drain',
+  )
+  assert.equal(eventText({ ...update, members: members('a') }), 'a changed tags or address')
+})

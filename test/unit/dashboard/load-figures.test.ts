@@ -31,7 +31,7 @@ test('shows what has happened between two readings', () => {
     '! Accepted requests: 2,000/s 0.5/s responses dropped',
     '! Refused: 1,000/s deadline, stalled',
     'Wait for a handler: 250 ms mean',
-    '! Memory budget: 30 MB of 64 MB fullest part 94%',
+    '! Memory budget: 30 MB of 64 MB (fullest queue: 94%)',
   ])
 })
 
@@ -40,7 +40,7 @@ test('raises no alarm for refusals of the past', () => {
     'Accepted requests: 0/s',
     'Refused: 0/s',
     'Wait for a handler: –',
-    'Memory budget: 2 kB of 64 MB fullest part 0%',
+    'Memory budget: 2 kB of 64 MB',
   ])
 })
 
