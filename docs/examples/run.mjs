@@ -4,6 +4,7 @@
  *     node run.mjs chat|cache|rooms|job
  */
 import { spawn } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createBalancer } from './balancer.mjs'
 
@@ -47,11 +48,19 @@ function stop(status) {
   for (const child of children.values()) child.kill('SIGTERM')
 }
 
+/** Prints the address as soon as an instance responds there. */
+async function announce(url) {
+  while (!isStopping) {
+    if (await fetch(url, { method: 'HEAD', headers: { connection: 'close' } }).catch(() => false)) return console.log(`Open ${url}`)
+    await sleep(100)
+  }
+}
+
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGBREAK']) process.on(signal, () => stop(0))
 numbers.forEach(start)
 // The clients of the chat need one address, so that they can move between the instances.
 if (example === 'chat') {
-  balancer.listen(3000, HOST, () => console.log(`Open http://${HOST}:3000`))
+  balancer.listen(3000, HOST, () => announce(`http://${HOST}:3000`))
   balancer.on('error', (error) => {
     console.error(error.message)
     stop(1)

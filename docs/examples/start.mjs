@@ -1,5 +1,6 @@
 /**
- * The demo of `npm start`: three members on this machine find each other, send an event, lose one member and see it come back. A page shows them meanwhile.
+ * The demo of `npm start`: three members on this machine find each other, send an event, and send a request to the owner of a key.
+ * That owner then crashes, another member takes its key, and it comes back. A page shows them meanwhile.
  * With `--join ADDRESS`, one member joins a cluster of yours instead, such as one of Serf agents.
  *
  *     npm start -- [--for SECONDS] [--join ADDRESS [--bind IP[:PORT]] [--name NAME]]
@@ -11,6 +12,8 @@ import { parseArgs } from 'node:util'
 import { Cluster, handleSignals, isFolkmootError } from 'folkmoot'
 import { dashboard } from 'folkmoot/dashboard'
 
+/** Among anna, bert and cleo, this key belongs to cleo. */
+const KEY = 'user:1'
 const startedAt = performance.now()
 const flags = readFlags()
 
@@ -41,7 +44,14 @@ async function startMember(nodeName, options) {
     })
   }
   cluster.on('user-event', (event) => print(nodeName, `user-event    ${event.name}: ${event.text()}`))
+  cluster.subscribe('owner', (message) => `${nodeName} owns the key "${message.text()}"`)
   return cluster
+}
+
+/** Sends a request to the member that owns the key. */
+async function askOwner(cluster, key) {
+  const reply = await cluster.request(cluster.owner(key), 'owner', key)
+  print(cluster.localMember().name, `request       ${reply.text()}`)
 }
 
 /** Sleeps until the time is over or the demo ends. */
@@ -66,9 +76,12 @@ async function showThreeMembers() {
   if (!ending.signal.aborted) await bert.userEvent('greeting', 'hello')
   await pause(1000)
   if (!ending.signal.aborted) {
+    await askOwner(anna, KEY)
+    await pause(1000)
     print('', 'cleo ends without a leave, as in a crash')
     await cleo.shutdown()
     await Promise.race([anna.waitFor({ status: 'failed' }, 1), pause(60_000)])
+    if (!ending.signal.aborted) await askOwner(anna, KEY)
     await pause(1000)
     print('', 'cleo starts again')
     cleo = await startMember('cleo', { ...local, seeds })

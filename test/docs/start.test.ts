@@ -8,6 +8,7 @@ import { type TestContext, test } from 'node:test'
 import { programFolder } from '../helpers/local.ts'
 import { startMember } from '../helpers/members.ts'
 import { root } from './pages.ts'
+import { Program } from './programs.ts'
 
 /** Runs the example in a folder in which the name `folkmoot` leads to the compiled sources. */
 async function demo(t: TestContext, ...args: string[]): Promise<{ status: number | null; output: string }> {
@@ -29,6 +30,15 @@ test('starts three members that leave after the given time', async (t) => {
   assert.equal(status, 0, output)
   assert.match(output, /anna +member-join +bert/)
   assert.match(output, /leaving/)
+})
+
+test('sends a request to the owner of a key', async (t) => {
+  const folder = programFolder()
+  copyFileSync(join(root, 'docs', 'examples', 'start.mjs'), join(folder, 'start.mjs'))
+  const program = new Program(t, join(folder, 'start.mjs'))
+  await program.prints(
+    /anna +request +cleo owns the key "user:\d+"[\s\S]*anna +request +(anna|bert) owns the key/,
+  )
 })
 
 test('joins a cluster with one member that leaves after the given time', async (t) => {
