@@ -41,7 +41,9 @@ export interface HealthOptions {
  *
  * @throws {InvalidArgument} Unless exactly one of `token` and `open: true` is set.
  * @example
- * app.use('/cluster', dashboard(cluster, { token }))
+ * import { createServer } from 'node:http'
+ *
+ * createServer(dashboard(cluster, { token: 'from-your-secrets' })).listen(8080)
  */
 export function dashboard(cluster: Cluster, options: DashboardOptions): HttpHandler {
   // The dashboard needs only the public API, which has had all that it uses since 0.4.

@@ -28,7 +28,9 @@ const NAME = /^[\w.:/-]{1,200}$/
  *
  * @example
  * const online = await presence<{ user: string }>(cluster, 'online')
- * socket.on('close', online.add('room 7', { user: 'ann' }).remove)
+ * const entry = online.add('room 7', { user: 'ann' })
+ * console.log(online.count('room 7'))
+ * entry.remove()
  */
 export function presence<Value = unknown, Input = Value>(
   cluster: Cluster,

@@ -68,7 +68,11 @@ const restartListeners = new WeakSet<object>()
  * A worker of `node:cluster` also shuts down when its primary disconnects.
  *
  * @example
- * const { close } = handleSignals(cluster, { drain: { until: finishRequests } })
+ * import { createServer } from 'node:http'
+ *
+ * const server = createServer().listen(8080)
+ * const until = () => new Promise((resolve) => server.close(resolve))
+ * const { close } = handleSignals(cluster, { drain: { until } })
  * await close() // the same shutdown, without a signal
  */
 export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): SignalHandlers {

@@ -1,6 +1,6 @@
 /**
  * The code in README and docs/. `js` and `ts` are whole programs: they run, end with status 0, and
- * print the `text` block that follows, in which `…` stands for anything. `js fragment` is checked
+ * print the `text` block that follows, in which `…` stands for anything. A `fragment` is checked
  * against the types, with a `cluster` that exists. Recipes and agent commands have their own tests.
  */
 import assert from 'node:assert/strict'
@@ -17,11 +17,11 @@ import { type Block, blocksOf, pages, patternOf, root } from './pages.ts'
 const IS_WINDOWS = process.platform === 'win32'
 const blocks = pages.filter((page) => page !== 'README.ko.md').flatMap(blocksOf)
 const programs = blocks.filter(({ info }) => info === 'js' || info === 'ts')
-const fragments = blocks.filter(({ info }) => info === 'js fragment' || info === 'ts')
+const fragments = blocks.filter(({ info }) => info.endsWith(' fragment') || info === 'ts')
 
 /** Kinds of code blocks that another test runs, or that are data. */
 const KNOWN =
-  /^(js|ts|js fragment|js bundle|js recipe|ts recipe|sh|sh agent|text|json|yaml|ini|sql|dockerfile)$/
+  /^(js|ts|js fragment|js bundle|js recipe|ts recipe|ts fragment|ts signature|sh|sh agent|text|json|yaml|ini|sql|dockerfile)$/
 
 async function run({ code, info, output, page, line }: Block): Promise<void> {
   const folder = programFolder()

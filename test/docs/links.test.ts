@@ -3,20 +3,17 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { test } from 'node:test'
-import { blocksOf, pages, root, rowsOf, textOf } from './pages.ts'
+import { anchorOf, blocksOf, pages, root, rowsOf, textOf } from './pages.ts'
 
-/** The anchor of a heading as Markdown renderers make it. */
-function anchorOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replace(/[^\p{L}\p{N} _-]/gu, '')
-    .trim()
-    .replaceAll(' ', '-')
-}
+const anchors = new Map<string, string[]>()
 
 function anchorsOf(page: string): string[] {
+  const known = anchors.get(page)
+  if (known !== undefined) return known
   const withoutCode = textOf(page).replace(/^```[\s\S]*?^```$/gm, '')
-  return [...withoutCode.matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading))
+  const found = [...withoutCode.matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading))
+  anchors.set(page, found)
+  return found
 }
 
 test('leads from every relative link to a file and a heading', () => {
@@ -43,10 +40,11 @@ test('has the same figures in the Korean README', () => {
   assert.deepEqual(figuresOf('README.ko.md'), figuresOf('README.md'))
 })
 
-test('links every page from the README', () => {
-  const readme = textOf('README.md')
+test('links every page from the index, or from the table of entry points', () => {
+  const links = textOf('docs/README.md') + textOf('docs/reference/cluster.md').replaceAll('(../api/', '(api/')
+  const listed = pages.filter((page) => page.startsWith('docs/') && page !== 'docs/README.md')
   assert.deepEqual(
-    pages.filter((page) => page.startsWith('docs/') && !readme.includes(`(${page})`)),
+    listed.filter((page) => !links.includes(`(${page.slice('docs/'.length)})`)),
     [],
   )
 })

@@ -43,6 +43,15 @@ export function blocksOf(page: string): Block[] {
   })
 }
 
+/** The anchor of a heading as Markdown renderers make it. */
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replace(/[^\p{L}\p{N} _-]/gu, '')
+    .trim()
+    .replaceAll(' ', '-')
+}
+
 /** The expected output as a pattern. */
 export function patternOf(output: string): RegExp {
   const escaped = output.trimEnd().replace(/[.*+?^${}()|[\]\\]/g, '\\$&')

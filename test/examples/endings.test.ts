@@ -19,8 +19,9 @@ const STEADFAST = { deadNodeReclaimTime: 0, pushPullInterval: 1_000 }
 
 /** Starts the program as the member `web`, and a member that it joins. */
 async function joined(t: TestContext, file: string) {
-  const options: ClusterOptions =
-    file === 'server.mjs' ? { label: 'web.production', encryptionKeys: [CLUSTER_KEY] } : {}
+  const options: ClusterOptions = ['server.mjs', 'fastify.mjs'].includes(file)
+    ? { label: 'web.production', encryptionKeys: [CLUSTER_KEY] }
+    : {}
   const member = (nodeName: string) => startLocal(t, { nodeName, ...STEADFAST, ...options })
   const [peer, { url, env }] = [await member('peer'), await onLoopback()]
   const SEEDS = addressOf(peer)

@@ -97,16 +97,14 @@ describe('deployment', { skip, concurrency: 2 }, () => {
       for (const name of ['ENVIRONMENT', 'CLUSTER_KEY', 'SEEDS']) assert.ok(code.includes(name), name)
   })
 
-  for (const file of ['fastify.mjs', 'nest.mts']) {
-    test(`${file} becomes ready, and leaves and exits on SIGTERM`, async (t) => {
-      const peer = await startLocal(t, { nodeName: 'peer', ready: false })
-      const app = start(t, recipe(file), { args: ['web', addressOf(peer)] })
-      const url = await app.prints(/http:\/\/127\.0\.0\.1:\d+(?=\n)/)
-      await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
-      assert.equal(await http('GET', `${url}/owner/key`), 'web')
-      app.child.kill('SIGTERM')
-      await app.exits(0)
-      await peer.waitFor({ name: 'web', status: 'left', tags: { draining: 'true' } }, 1)
-    })
-  }
+  test('the recipe for NestJS becomes ready, and leaves and exits on SIGTERM', async (t) => {
+    const peer = await startLocal(t, { nodeName: 'peer', ready: false })
+    const app = start(t, recipe('nest.mts'), { args: ['web', addressOf(peer)] })
+    const url = await app.prints(/http:\/\/127\.0\.0\.1:\d+(?=\n)/)
+    await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
+    assert.equal(await http('GET', `${url}/owner/key`), 'web')
+    app.child.kill('SIGTERM')
+    await app.exits(0)
+    await peer.waitFor({ name: 'web', status: 'left', tags: { draining: 'true' } }, 1)
+  })
 })

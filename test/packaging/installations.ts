@@ -273,12 +273,12 @@ export async function folderWithSocketIo(
 }
 
 /** The first code block of a language under a heading of the documentation. */
-export function blockUnder(heading: string, language: string, page = 'docs/guide/platforms.md'): string {
-  const [, section = ''] = readFileSync(join(root, page), 'utf8').split(
-    new RegExp(`^#+ ${heading}\\b.*$`, 'm'),
-  )
+export function blockUnder(heading: string, language: string, page?: string): string {
+  const pages = page === undefined ? ['docs/guide/platforms.md', 'docs/reference/packaging.md'] : [page]
+  const text = pages.map((one) => readFileSync(join(root, one), 'utf8')).join('\n')
+  const [, section = ''] = text.split(new RegExp(`^#+ ${heading}\\b.*$`, 'm'))
   const found = new RegExp(`^\`\`\`${language}\\b[^\\n]*\\n(.*?)^\`\`\``, 'ms').exec(section)
-  assert.ok(found, `${page} has a block of ${language} under «${heading}»`)
+  assert.ok(found, `${pages.join(' or ')} has a block of ${language} under «${heading}»`)
   return found[1]
 }
 

@@ -3,14 +3,17 @@
  * Docker, and in `next dev`.
  */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { isRunning } from '../harness/processes/child-process.ts'
 import { eventually } from '../helpers/eventually.ts'
+import { addressOf } from '../helpers/local.ts'
+import { tolerantMember } from '../helpers/members.ts'
 import { freePort } from '../helpers/networks/addresses.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 import { blockUnder, consumer, folderIn, hosts, run, withoutRegistry } from './installations.ts'
@@ -52,9 +55,20 @@ type Get = () => Promise<unknown>
  * Starts the server. `use` gets a function that gives what the route answers, or what the server
  * printed if it fails.
  */
-async function serving(cwd: string, command: string[], use: (get: Get) => Promise<unknown>) {
+async function serving(
+  cwd: string,
+  command: string[],
+  use: (get: Get, server: ChildProcess) => Promise<unknown>,
+  variables = {},
+) {
   const port = `${await freePort('127.0.0.1')}`
-  const env = { ...process.env, HOSTNAME: '127.0.0.1', PORT: port, NEXT_TELEMETRY_DISABLED: '1' }
+  const env = {
+    ...process.env,
+    ...variables,
+    HOSTNAME: '127.0.0.1',
+    PORT: port,
+    NEXT_TELEMETRY_DISABLED: '1',
+  }
   const server = spawn(process.execPath, command, { cwd, env })
   const gone = once(server, 'exit')
   let output = ''
@@ -70,7 +84,7 @@ async function serving(cwd: string, command: string[], use: (get: Get) => Promis
       if (answer.ok) return await answer.json()
       await until(() => output.includes('Error'))
       return output
-    })
+    }, server)
   } finally {
     server.kill('SIGKILL')
     await gone
@@ -101,6 +115,31 @@ if (IS_RELEASE) {
   test("runs in Next.js with threads: 'one' and the documented setting", { skip }, async (t) => {
     const folder = await build(t, blockUnder('Next.js', 'js bundle'), 'one')
     assert.deepEqual(await answerOf(moveAway(t, folder), 'server.js'), [HOST])
+  })
+
+  test('leaves and exits on SIGTERM under next start', { skip }, async (t) => {
+    const folder = await project(t, 'export default {}\n', blockUnder('Next.js', 'js'))
+    writeFileSync(join(folder, 'instrumentation.js'), blockUnder('Leaving on SIGTERM', 'js'))
+    await run(process.execPath, [await next(), 'build'], {
+      cwd: folder,
+      env: { NEXT_TELEMETRY_DISABLED: '1' },
+    })
+    const peer = await tolerantMember(t, { nodeName: 'peer' })
+    const [, variable, value] =
+      /^(\w+)=(\w+) next start$/m.exec(blockUnder('Leaving on SIGTERM', 'sh')) ?? assert.fail()
+    const env = { [variable]: value, SEEDS: addressOf(peer) }
+    await serving(
+      folder,
+      [await next(), 'start', '--hostname=127.0.0.1'],
+      async (get, server) => {
+        await eventually('the join', async () => isDeepStrictEqual(await get(), [HOST, 'peer'].sort()))
+        server.kill('SIGTERM')
+        await eventually('the exit', () => !isRunning(server), { within: 60_000 })
+        await eventually('the departure', () => ['left', 'failed'].includes(peer.member(HOST)?.status ?? ''))
+        assert.deepEqual([peer.member(HOST)?.status, server.exitCode], ['left', 0])
+      },
+      env,
+    )
   })
 
   test('keeps its member in next dev when a file is saved', { skip }, async (t) => {

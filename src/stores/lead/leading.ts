@@ -25,7 +25,8 @@ export interface Leading<Shown extends Term = Term> {
    * @throws {StoreRefused} On a permanent error, such as a missing permission.
    * @throws {ClusterLeft} If the member drains or leaves while it is waiting to lead.
    * @example
-   * await store.lead('nightly', async ({ signal, write }) => write({ report: await build(signal) }))
+   * const store = etcd({ url: 'http://127.0.0.1:2379' })
+   * await store.lead('nightly', ({ write }) => write({ 'jobs/nightly': 'done' }), { cluster })
    */
   lead<Value>(
     name: string,

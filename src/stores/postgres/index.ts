@@ -36,7 +36,10 @@ const MAX_IDENTIFIER_BYTES = 63
  *
  * @throws {InvalidArgument | InvalidOption} If an argument or option is invalid.
  * @example
- * await postgres(pool, { schema: 'public' }).lead('nightly', buildReport, { cluster })
+ * import pg from 'pg'
+ *
+ * const store = postgres(new pg.Pool(), { schema: 'public' })
+ * await store.lead('nightly', ({ token }) => console.log('leading', token), { cluster })
  */
 export function postgres(pool: PostgresPool, options: PostgresOptions = {}): Postgres {
   // A Client has connect() too, but its one connection would mix these transactions with others.

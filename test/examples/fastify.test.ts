@@ -1,0 +1,81 @@
+/** The service of the guide "Going to production". */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { eventually } from '../helpers/eventually.ts'
+import { addressOf, folderOf, programFolder } from '../helpers/local.ts'
+import { freshIp } from '../helpers/networks/addresses.ts'
+import { IS_RELEASE } from '../helpers/scale.ts'
+import { startLocal } from '../share/local-members.ts'
+import { http, Instance, rollingRestart, skip } from './instances.ts'
+import { CLUSTER_KEY, onLoopback, recipe, start } from './programs.ts'
+
+const ROLLING_RESTARTS = IS_RELEASE ? 5 : 1
+const USERS = 20
+const SETTINGS = { ENVIRONMENT: 'production', CLUSTER_KEY }
+const code = recipe('fastify.mjs')
+
+async function put(url: string, version: number): Promise<void> {
+  const headers = { 'content-type': 'application/json' }
+  const response = await fetch(url, { method: 'PUT', headers, body: JSON.stringify({ version }) })
+  assert.equal(response.status, 200, await response.text())
+}
+
+describe('the production example', { skip }, () => {
+  test('fails no request and keeps no stale user during a rolling restart', async (t) => {
+    const file = join(programFolder(), 'fastify.mjs')
+    writeFileSync(file, code)
+    const cwd = folderOf(t)
+    const ips = [freshIp(), freshIp(), freshIp()]
+    const common = { ...SETTINGS, SEEDS: ips.join(), PORT: '3001', DRAIN_DELAY_MS: '0' }
+    const instances = ips.map((HOST, i) => {
+      const env = { ...common, NAME: `web-${i + 1}`, HOST, BIND: `${HOST}:7946` }
+      return new Instance(env.NAME, HOST, () => spawn(process.execPath, [file], { cwd, env }))
+    })
+    t.after(() => Promise.all(instances.map((instance) => instance.kill())))
+    for (const instance of instances) await instance.start()
+
+    let version = 0
+    async function writeAndRead([writer, reader]: Instance[]) {
+      const path = `/users/${++version % USERS}`
+      // The owner now has the old version in its cache.
+      await http('GET', reader.url + path)
+      await put(writer.url + path, version)
+      let read: unknown
+      await eventually(
+        () => `version ${version} instead of ${read}`,
+        async () => {
+          read = JSON.parse(await http('GET', reader.url + path)).version
+          return read === version
+        },
+      )
+    }
+    for (let i = 0; i < ROLLING_RESTARTS; i++) await rollingRestart(instances, writeAndRead)
+    t.diagnostic(`${version} writes`)
+  })
+
+  test('serves metrics, and keeps serving while /readyz reports its drain', async (t) => {
+    const peer = await startLocal(t, { label: 'web.production', encryptionKeys: [CLUSTER_KEY], ready: false })
+    const { url, env } = await onLoopback()
+    const app = start(t, code, { env: { ...SETTINGS, ...env, NAME: 'web', SEEDS: addressOf(peer) } })
+    await app.prints(/web is ready/)
+    await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
+    assert.equal(await http('GET', `${url}/users/7`), '{}')
+    assert.match(await http('GET', `${url}/metrics`), /^folkmoot_links_requests_sent_total(\{.*\})? 1$/m)
+    app.child.kill('SIGTERM')
+    await eventually('503', async () => (await fetch(`${url}/readyz`)).status === 503)
+    await put(`${url}/users/7`, 1)
+    await app.exits(0)
+    await peer.waitFor({ name: 'web', status: 'left' }, 1)
+  })
+
+  test('exits with 1 if its key is wrong', async (t) => {
+    const peer = await startLocal(t, { label: 'web.production', encryptionKeys: [Buffer.alloc(32, 2)] })
+    const { env } = await onLoopback()
+    const app = start(t, code, { env: { ...SETTINGS, ...env, NAME: 'web', SEEDS: addressOf(peer) } })
+    await app.prints(/ERR_JOIN_REFUSED/)
+    await app.exits(1)
+  })
+})
