@@ -69,7 +69,7 @@ describe('programs', { concurrency: 2 }, () => {
 test('accepts all code fragments by their types', () => {
   const names = new Map<string, Block>()
   const preamble = (code: string) =>
-    ['cluster: import("folkmoot").Cluster', 'register: any', 'meter: any']
+    ['cluster: import("folkmoot").Cluster', 'meter: any']
       .filter((known) => !new RegExp(`\\bconst ${known.split(':')[0]}\\b`).test(code))
       .map((known) => `declare const ${known};`)
       .join(' ')

@@ -63,7 +63,10 @@ describe('the production example', { skip }, () => {
     await app.prints(/web is ready/)
     await eventually('200', async () => (await fetch(`${url}/readyz`)).status === 200)
     assert.equal(await http('GET', `${url}/users/7`), '{}')
-    assert.match(await http('GET', `${url}/metrics`), /^folkmoot_links_requests_sent_total(\{.*\})? 1$/m)
+    // A metric shows from the second scrape after its first count.
+    await eventually('the metric', async () =>
+      /^folkmoot_links_requests_sent_total(\{.*\})? 1$/m.test(await http('GET', `${url}/metrics`)),
+    )
     app.child.kill('SIGTERM')
     await eventually('503', async () => (await fetch(`${url}/readyz`)).status === 503)
     await put(`${url}/users/7`, 1)
