@@ -3,12 +3,13 @@
  * are held back for a short time, and sent as one event for each type. The log is not delayed.
  *
  * The rules are those of `mail/event-folding.ts`. A member that went and came back meanwhile is
- * no event, unless its tags have changed, and neither is one that came and went.
+ * no event, unless its tags or its address have changed, and neither is one that came and went.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type DeliveredState, eventsBetween, stateAfter } from '../mail/event-folding.ts'
 import { EVENT, MEMBER_EVENTS } from '../mail/event-records.ts'
 import type { MemberKind } from './event-filters.ts'
+import { isSameAddress } from './member-moves.ts'
 import type { RpcMember } from './rpc/records.ts'
 
 /** The order of events that are sent together. A member can be in two of them. */
@@ -107,6 +108,6 @@ export class AgentCoalescer {
 
 function eventsOf({ known, now, hasUpdate, departure, first, last }: HeldMember): number[] {
   if (now !== known) return eventsBetween(known, now, departure)
-  const isChanged = hasUpdate || !isDeepStrictEqual(first.tags, last.tags)
+  const isChanged = hasUpdate || !isSameAddress(first, last) || !isDeepStrictEqual(first.tags, last.tags)
   return now === 'alive' && isChanged ? [EVENT.memberUpdate] : []
 }

@@ -13,6 +13,7 @@ import { CLOCK_QUERY } from './commands/doctor.ts'
 import { respond, rpcMember } from './commands/serf-answers.ts'
 import type { AgentEvent, HandlerSpec, MemberKind } from './event-filters.ts'
 import type { AgentLog, Level } from './log.ts'
+import { MemberMoves } from './member-moves.ts'
 import { AgentMetrics } from './metrics/agent-metrics.ts'
 import type { RpcMember } from './rpc/records.ts'
 
@@ -43,6 +44,7 @@ export abstract class ServedCluster {
   /** For the regular expressions of clients. */
   readonly patterns = new Patterns(LOCAL_PATTERN_LIMITS)
   readonly #subscribers = new Set<(event: AgentEvent) => void>()
+  readonly #moves: MemberMoves
   readonly #ownLeave = deferred()
   /** Resolves after the event that this member has left. */
   protected readonly ownLeave = this.#ownLeave.promise
@@ -52,6 +54,7 @@ export abstract class ServedCluster {
     this.config = config
     this.environment = environment
     this.agentLog = agentLog
+    this.#moves = new MemberMoves(cluster.members().map(rpcMember))
     for (const kind of MEMBER_KINDS) cluster.on(kind, this.#onMembers)
     cluster.on('user-event', this.#onUserEvent)
     cluster.on('query', this.#onQuery)
@@ -98,7 +101,7 @@ export abstract class ServedCluster {
 
   /** Passes member events on to clients. */
   protected emitMembers(kind: MemberKind, members: RpcMember[]): void {
-    this.#emit({ kind, members }, kind)
+    for (const event of this.#moves.expand(kind, members)) this.#emit(event, event.kind)
     const own = this.cluster.localMember().name
     if (kind === 'member-leave' && members.some(({ name }) => name === own)) this.#ownLeave.resolve()
   }

@@ -34,6 +34,8 @@ export class LocalNode {
   isMuted = false
   /** The `ip:port` of another member that uses the same name; empty if there is none. */
   contestedBy = ''
+  /** In-flight pings to other addresses at which this name is listed. An ack sets `contestedBy`. */
+  rivalPings = 0
   #identity: Self = UNKNOWN_SELF
 
   constructor(identity?: Self) {

@@ -500,3 +500,15 @@ function checkHostStall({ hostStall = {}, threads }: ClusterOptions): Settings['
  * versions as Serf, and so get no links.
  */
 export const WITHOUT_LINKS = Symbol.for('folkmoot.withoutLinks')
+
+/** An internal key in the options of Consul nodes: the port on which Consul's agents listen. */
+export const CONSUL_PORT = Symbol.for('folkmoot.consulPort')
+
+/** A `bind` without a port replaces the port of `consulPool()` too. Running programs may rely on that. */
+export function consulPortWarning(options: ClusterOptions): string | undefined {
+  const { bind } = options
+  if (!(CONSUL_PORT in options) || bind === undefined || ownAddress('bind', bind).port !== undefined)
+    return undefined
+  const port = options[CONSUL_PORT]
+  return `bind has no port, so this node and its seeds use ${DEFAULT_PORT}, but Consul uses ${port}: add :${port} to bind`
+}

@@ -23,6 +23,7 @@ import { coalesceEvents, type WaitingMember, WaitingMembers } from '../../mail/w
 import { ByteBuffer } from '../../util/byte-buffer.ts'
 import { isEqual, toLatin } from '../../util/bytes.ts'
 import type { Gauges } from '../../util/metric-names.ts'
+import { formatIp } from '../../wire/address.ts'
 import { Delivery, type EventHold, keyOf } from './delivery.ts'
 
 /** In milliseconds; 0 disables a coalescer. */
@@ -184,7 +185,7 @@ function grouped(members: readonly WaitingMember<Uint8Array>[]): Flushed {
 function writeGroups(members: Iterable<WaitingMember<Uint8Array>>, byteBuffer: ByteBuffer): number {
   const groups = new Map<number, Uint8Array[]>(FLUSH_ORDER.map((kind) => [kind, []]))
   for (const member of members) {
-    const events = coalesceEvents(member, hasOtherTags)
+    const events = coalesceEvents(member, isUpdated)
     for (const [i, record] of recordsOf(events, member.newest).entries()) groups.get(events[i])?.push(record)
   }
   let count = 0
@@ -196,8 +197,10 @@ function writeGroups(members: Iterable<WaitingMember<Uint8Array>>, byteBuffer: B
   return count
 }
 
-function hasOtherTags(first: Uint8Array, newest: Uint8Array): boolean {
-  return !isEqual(new EventReader(first).meta, new EventReader(newest).meta)
+function isUpdated(first: Uint8Array, newest: Uint8Array): boolean {
+  const [before, now] = [new EventReader(first), new EventReader(newest)]
+  const isMoved = before.port !== now.port || formatIp(before.address) !== formatIp(now.address)
+  return isMoved || !isEqual(before.meta, now.meta) || !isEqual(before.versions, now.versions)
 }
 
 interface HeldName {

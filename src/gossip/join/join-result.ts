@@ -64,7 +64,7 @@ export function isNameTaken({ peers }: JoinEvidence, { contestedBy }: LocalNode)
   return peers.some(({ entry }) => entry.state === 'elsewhere' && entry.address === contestedBy)
 }
 
-export function nameTaken({ name }: LocalNode, address: string): JoinResult {
+export function nameTaken({ name }: LocalNode, address: string): JoinResult & { kind: 'refused' } {
   const ours = JSON.stringify(new TextDecoder().decode(name))
   return { kind: 'refused', reason: 'name', detail: `our name ${ours} is taken by the member at ${address}` }
 }

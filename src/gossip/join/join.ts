@@ -98,9 +98,13 @@ export class Joins {
         return onEnd(unreachedError(outcomes, this.#context.settings.keyringFile), outcomes, undialed)
       }
       this.#announce()
-      this.#confirmation.settle(pending, (result) => onEnd(errorOf(result, outcomes), outcomes, undialed))
+      this.#confirmation.settle(pending, (result) => {
+        if (result.kind === 'confirmed') this.waits.onListed()
+        onEnd(errorOf(result, outcomes), outcomes, undialed)
+      })
     }
     const reached: JoinRequest['reached'] = (address, peerEntry) => {
+      request.reached?.(address, peerEntry)
       this.#confirmation.onReached(pending, address, peerEntry)
     }
     return this.#dialer.start(ticket, { ...request, reached, done })
@@ -111,8 +115,10 @@ export class Joins {
     // A member without peers can change its address without harm.
     if (isAlone) this.#address.lookUp()
     const attempt = this.waits.onAttempt(isAlone, listedSeeds)
+    const reached: JoinRequest['reached'] = (_, peerEntry) =>
+      this.waits.onEntry(peerEntry, kind === 'silent' ? 'peer' : 'seed')
     if (kind === 'confirmed') {
-      attempt.progress = this.#start(0, request, (error, _, undialed) => {
+      attempt.progress = this.#start(0, { ...request, reached }, (error, _, undialed) => {
         this.waits.onAttemptEnd(attempt, error)
         this.#firstJoinReport.onEnd(error, undialed)
       })
@@ -125,7 +131,7 @@ export class Joins {
       this.#firstJoinReport.warnOfUnusable(undialed)
       if (outcomes.some(({ reached }) => reached)) this.#announce()
     }
-    this.#dialer.start(0, { ...request, done })
+    this.#dialer.start(0, { ...request, reached, done })
   }
 
   #announce(): void {
@@ -147,6 +153,7 @@ export class Joins {
 
   /** A push/pull that a peer started is finished. */
   onServed({ peerEntry }: MergeResult, reason: Reason): void {
+    if (peerEntry !== undefined) this.waits.onEntry(peerEntry, 'peer')
     this.#confirmation.onServed(reason, peerEntry)
   }
 

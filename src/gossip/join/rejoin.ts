@@ -5,8 +5,9 @@
  * - During a network partition no member is alone. So joined members also dial a few seeds at whose
  *   addresses they know no live member. That merges the sides even after they have reaped each other.
  *
- * Addresses of members that left are never dialed. Members from a snapshot count as seeds until this
- * member has joined, but another process at such an address gets no state.
+ * The address of a member that left is dialed only if the option `seeds` or a seed function lists it.
+ * Members from a snapshot count as seeds until this member has joined. At both kinds of address, a
+ * member with another name gets no state.
  */
 
 import type { SeedOutcome } from '../../errors/joins.ts'
@@ -47,6 +48,8 @@ const MAX_RESOLVED_SEEDS = 16
 const MAX_DIALS = 3
 /** Further new seeds wait until an attempt has ended. */
 const MAX_ATTEMPTS_IN_FLIGHT = 2
+/** How long a member that has started from a snapshot stays alone without a warning. */
+const SNAPSHOT_WARNING_DELAY_MS = 30_000
 const HAS_LEFT = 'the member there has left the cluster'
 
 export class Rejoin {
@@ -65,6 +68,7 @@ export class Rejoin {
   /** Whether all seeds were this member's own address at the last attempt. */
   #isOnlySeed = false
   #attemptsInFlight = 0
+  #snapshotWarningAt = Number.POSITIVE_INFINITY
   /** Whether seeds were added since the last attempt. */
   hasUntriedSeeds = false
 
@@ -91,6 +95,8 @@ export class Rejoin {
     if (!this.#settings.isOn || this.#isLeaving) return
     this.#schedule.resetBackoff()
     for (const { seed, name } of members.slice(-MAX_SEEDS)) this.#remembered.set(seed, name)
+    if (!this.#wasJoined && members.length > 0)
+      this.#snapshotWarningAt = this.#context.clock.now + SNAPSHOT_WARNING_DELAY_MS
     if (this.#hasSeeds) this.#onSeedsAdded()
   }
 
@@ -122,14 +128,18 @@ export class Rejoin {
   }
 
   get wakeAt(): number {
-    return this.#schedule.dueAt
+    return Math.min(
+      this.#schedule.dueAt,
+      this.#isLeaving ? Number.POSITIVE_INFINITY : this.#snapshotWarningAt,
+    )
   }
 
   /** Returns the attempt that is due, if any. Call it at each wake-up: it also notices isolation. */
   takeAttempt(): RejoinAttempt | undefined {
-    const { random, members } = this.#context
+    const { clock, random, members } = this.#context
     if (this.#isLeaving) return undefined
     this.#checkAlone()
+    if (clock.now >= this.#snapshotWarningAt) this.#warnOfSnapshot()
     if (!this.#schedule.isDue) return undefined
     const seeds = [...this.#seeds, ...this.#dynamicSeeds]
     if (this.#isAlone) return this.#attempt([...seeds, ...this.#remembered.keys()])
@@ -171,6 +181,7 @@ export class Rejoin {
       this.#wasJoined = true
       this.hasUntriedSeeds = false
       this.#remembered.clear()
+      this.#snapshotWarningAt = Number.POSITIVE_INFINITY
       if (!this.#settings.keepsSeeds) this.#seeds.clear()
     }
     if (isAlone === this.#isAlone) return
@@ -201,13 +212,32 @@ export class Rejoin {
       request: {
         seeds,
         oldEvents: this.oldEvents,
-        expectedName: (seed) =>
-          this.#seeds.has(seed) || this.#dynamicSeeds.has(seed) ? undefined : this.#remembered.get(seed),
-        skipReason: ({ ip, port }) => (this.#leftAddresses.nameAt(ip, port) ? HAS_LEFT : ''),
+        expectedName: (seed, { ip, port }) =>
+          this.#seeds.has(seed) || this.#dynamicSeeds.has(seed)
+            ? this.#leftAddresses.nameAt(ip, port)
+            : this.#remembered.get(seed),
+        skipReason: (seed, { ip, port }) =>
+          this.#leftAddresses.nameAt(ip, port) === undefined || this.#isConfigured(seed) ? '' : HAS_LEFT,
         done: (outcomes, undialed) => this.#onDone(outcomes, undialed),
         ...(select && { select }),
       },
     }
+  }
+
+  /** A seed of a `join()` does not count: as in Serf, its leave is final. */
+  #isConfigured(seed: string): boolean {
+    return this.#settings.seeds.includes(seed) || this.#dynamicSeeds.has(seed)
+  }
+
+  /** Members that restart with other addresses do not find each other, and nothing else shows that. */
+  #warnOfSnapshot(): void {
+    this.#snapshotWarningAt = Number.POSITIVE_INFINITY
+    this.#context.log(
+      'warn',
+      'cannot rejoin from the snapshot: no member responds at the address that it had. If the addresses ' +
+        'have changed, list a running member in the option seeds (for an agent: -retry-join)',
+      'unusable',
+    )
   }
 
   #onDone(outcomes: readonly SeedOutcome[], { own }: UndialedSeeds): void {

@@ -43,9 +43,9 @@ export interface JoinRequest {
   /** Whether the application gets the outcome of each seed. */
   countsSeeds?: boolean
   /** The only member that may get this member's state at a seed. Undefined if any member may. */
-  expectedName?(seed: string): Uint8Array | undefined
+  expectedName?(seed: string, address: ResolvedAddress): Uint8Array | undefined
   /** Why an address must not be dialed, or an empty string. */
-  skipReason?(address: ResolvedAddress): string
+  skipReason?(seed: string, address: ResolvedAddress): string
   /**
    * Selects the addresses to dial, once all names are resolved. Without it, each address is dialed
    * as soon as it is known.
@@ -329,7 +329,7 @@ export class SeedDialer {
     if (address.ip === '') return
     if (outcome.addresses.includes(text)) return
     outcome.addresses.push(text)
-    const skipReason = this.#skipReason(address) || (join.request.skipReason?.(address) ?? '')
+    const skipReason = this.#skipReason(address) || (join.request.skipReason?.(outcome.seed, address) ?? '')
     const dial = join.dials.get(text)
     join.skipReasons.get(outcome)?.push(skipReason)
     if (skipReason === OWN_ADDRESS) outcome.own = true
@@ -453,7 +453,7 @@ export class SeedDialer {
       this.#advance(join)
     }
     const exchange = { reason: 'join', oldEvents: join.request.oldEvents, done } as const
-    const names = dial.outcomes.map(({ seed }) => join.request.expectedName?.(seed))
+    const names = dial.outcomes.map(({ seed }) => join.request.expectedName?.(seed, dial.address))
     dial.expectedName = names.includes(undefined) ? undefined : names[0]
     dial.pushPullId =
       dial.expectedName === undefined

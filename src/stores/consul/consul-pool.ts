@@ -1,7 +1,7 @@
 /** The options that make a member a node of a Consul datacenter, as Consul's client agents are. */
 import { InvalidOption } from '../../errors/errors.ts'
 import { assertKnownOptions, texts } from '../../options/checks.ts'
-import { type ClusterOptions, WITHOUT_LINKS } from '../../options/options.ts'
+import { type ClusterOptions, CONSUL_PORT, WITHOUT_LINKS } from '../../options/options.ts'
 import { VERSION } from '../../util/version.ts'
 import { admissionModule } from './admission-module.ts'
 
@@ -22,6 +22,7 @@ export interface ConsulPoolOptions {
   tags?: Record<string, string> | undefined
 }
 
+const SERF_LAN_PORT = 8301
 const HOUR_MS = 3_600_000
 const OPTION_NAMES = ['datacenter', 'nodeName', 'forgetAfter', 'tags']
 const MAX_FORGET_AFTER_MS = 365 * 24 * HOUR_MS
@@ -54,11 +55,11 @@ export function consulPoolOptions(
   if (taken !== undefined)
     throw new InvalidOption(`tags.${taken}`, tags[taken], 'omitted: Consul reads this tag')
   return {
-    ...{ [WITHOUT_LINKS]: true },
+    ...{ [WITHOUT_LINKS]: true, [CONSUL_PORT]: SERF_LAN_PORT },
     nodeName,
     tags,
     fixedTags,
-    bind: '0.0.0.0:8301',
+    bind: `0.0.0.0:${SERF_LAN_PORT}`,
     protocolVersion: 4,
     // Consul's agents ignore events from before their start, such as a deployment of last week.
     ignoreOldEvents: true,

@@ -61,3 +61,33 @@ test('aborts it with the signal of join(), but not after it has returned', async
   await assert.rejects(sim.settled(joined, 1), (error) => error === controller.signal.reason)
   assert.deepEqual([aborted(), returned?.aborted], [[true], false])
 })
+
+test('keeps the functions of the options, and the last 16 of join()', async (t) => {
+  const called = new Set<number | 'option'>()
+  const sim = await simulate({ nodes: 1, pool: 'apart' })
+  t.after(() => sim.end())
+  const seedOf = (id: number | 'option') => () => {
+    called.add(id)
+    return [sim.nodes[0].address]
+  }
+  const ofOptions = seedOf('option')
+  const [{ cluster }] = await sim.start(1, { seeds: [ofOptions] })
+  await sim.settled(cluster.join([ofOptions]))
+  for (let id = 0; id < 40; id++) await sim.settled(cluster.join([seedOf(id)]))
+  called.clear()
+  await sim.advance('2m')
+  assert.deepEqual([...called], ['option', ...Array.from({ length: 16 }, (_, i) => 24 + i)])
+})
+
+test('logs an empty list at the level info, since the first member of a cluster finds nobody', async (t) => {
+  const lines: string[] = []
+  const keep = (level: string) => (text: string) => lines.push(`${level} ${text}`)
+  const options = { logger: { ...logger, info: keep('info'), warn: keep('warn') }, seeds: [() => []] }
+  const sim = await simulate({ nodes: 1, options })
+  t.after(() => sim.end())
+  await sim.advance('1m')
+  assert.deepEqual(
+    lines.filter((line) => line.includes('seeds')),
+    ['info seeds: a function: it names no address'],
+  )
+})

@@ -41,6 +41,7 @@ function scene(keepsSeeds = true) {
       aliveCount: () => state.alive,
       found: async (seeds) => log.push(`found ${seeds}`),
       warn: (text) => log.push(text),
+      info: (text) => log.push(`info: ${text}`),
     },
   )
   const client = {
@@ -73,7 +74,7 @@ test('calls functions with backoff while alone, and less often in a large cluste
   assert.deepEqual([sleeps.map(({ ms }) => ms), state.timers], [[600, 1_200, 2_400, 18_000, 36_000, 600], 0])
 })
 
-test('warns when the fault of a function changes, and keeps its addresses unless it returns none', async () => {
+test('logs when the fault of a function changes, and keeps its addresses unless it returns none', async () => {
   const { functions, sleeps, log } = scene()
   const results: unknown[] = [[SEED], 'text', [1], [], [], [SEED], []]
   const registry = () => results.shift() as string[]
@@ -85,7 +86,7 @@ test('warns when the fault of a function changes, and keeps its addresses unless
   const [found, invalid, empty] = [
     `found ${SEED}`,
     'seeds: registry(): it did not return an array of strings',
-    'seeds: registry(): it names no address',
+    'info: seeds: registry(): it names no address',
   ]
   assert.deepEqual(log, [found, found, invalid, found, empty, found, empty])
 })

@@ -80,12 +80,12 @@ test('refutes an alive message with its incarnation and other tags', () => {
   assert.ok(lone.hasGossiped(alive({ ...own, incarnation: 3 })))
 })
 
-test('passes changed versions on without an event', () => {
+test('passes changed versions on, and reports them as an update', () => {
   const lone = withPeers(1)
   const news = peer(0, { incarnation: PEER + 1, versions: Uint8Array.of(1, 5, 2, 2, 5, 4) })
   lone.receive(news)
   lone.advance(1_000)
-  assert.deepEqual(lone.newEvents(), ['change p0 alive'])
+  assert.deepEqual(lone.newEvents(), ['update p0 alive'])
   assert.ok(lone.hasGossiped(news))
 })
 

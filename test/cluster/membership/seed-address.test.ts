@@ -1,0 +1,29 @@
+/** What runs at the address of a seed that has left. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { eventually } from '../../helpers/eventually.ts'
+import { tolerantMember } from '../../helpers/members.ts'
+import { freshIp } from '../../helpers/networks/addresses.ts'
+
+const logger = { debug() {}, info() {}, warn() {}, error() {} }
+
+test('a stranger gets no state, and the seed is taken back', async (t) => {
+  const bind = `${freshIp()}:7946`
+  const seed = await tolerantMember(t, { nodeName: 'seed', bind })
+  const rejoin = { minInterval: 50, maxInterval: 100 }
+  const member = await tolerantMember(t, { nodeName: 'member', seeds: [bind], rejoin, logger })
+  await seed.waitFor({}, 2)
+  await seed.leave()
+  await seed.shutdown()
+  await eventually('the leave arrives', () => member.member('seed')?.status === 'left')
+
+  const stranger = await tolerantMember(t, { nodeName: 'stranger', bind, logger })
+  const tries = async () => (await member.stats()).gossip['folkmoot.rejoin.tries']
+  const before = await tries()
+  await eventually('a whole attempt has passed', async () => (await tries()) >= before + 2)
+  assert.deepEqual([stranger.memberCount, member.member('stranger')], [1, undefined])
+  await stranger.shutdown()
+
+  await tolerantMember(t, { nodeName: 'seed', bind })
+  await eventually('the seed is back', () => member.member('seed')?.status === 'alive')
+})
