@@ -13,14 +13,15 @@ import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { startMember } from '../helpers/members.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
+import { keptLog } from '../helpers/servers/fake-store.ts'
 import { isDefaultVersion, without } from '../helpers/servers/programs.ts'
 import { startNode } from './start-node.ts'
 
 const MASTER = '11111111-2222-3333-4444-555555555555'
 
 const guide = join('docs', 'reference', 'stores.md')
-/** The rules in the guide, in their order: those of a node, and those of a process that is none. */
-const [NODE, OTHER] = blocksOf(guide)
+/** The rules in the guide, in their order: those of a node, and of other processes with one address and with several. */
+const [NODE, OTHER, FAILOVER] = blocksOf(guide)
   .map(({ code }) => code)
   .filter((code) => code.includes('{ policy = "write" }'))
 
@@ -123,6 +124,18 @@ describe('with ACLs', { concurrency: 2, skip: without('consul') }, () => {
     const cluster = await startMember(t, { nodeName: 'web-1' })
     const { SecretID: token } = await server.tokenFor('web', OTHER)
     assert.equal(await consul(cluster, { url: server.agent.url, token }).lead('job', () => 'led'), 'led')
+
+    const url = [server.agent.url, server.agent.url]
+    await t.test('also with several addresses, and is warned once', async () => {
+      const { lines, logger } = keptLog()
+      const store = consul(cluster, { url, token, logger })
+      for (const name of ['one', 'two']) await store.lead(name, () => undefined)
+      assert.equal(lines.filter((line) => line.includes('"folkmoot-leaders"')).length, 1)
+    })
+    await t.test('or with the rights for the shared node alone', async () => {
+      const { SecretID } = await server.tokenFor('failover', FAILOVER)
+      assert.equal(await consul(cluster, { url, token: SecretID }).lead('job', () => 'led'), 'led')
+    })
   })
 
   test('a new token is read from its file', async (t) => {

@@ -12,6 +12,7 @@ import { eventually } from '../helpers/eventually.ts'
 import { folderOf } from '../helpers/local.ts'
 import { startMember } from '../helpers/members.ts'
 import { type Asked, keptLog, standIn } from '../helpers/servers/fake-store.ts'
+import { campaign } from '../helpers/servers/lost-server.ts'
 import { ConsulModel } from '../simulator/leaders/consul-model.ts'
 
 async function nodeOf(t: TestContext, options: ConsulOptions) {
@@ -75,6 +76,30 @@ describe('answers of Consul', { concurrency: 2 }, () => {
     await leading
     assert.equal(await waiting, 'next')
     assert.deepEqual(lines, [])
+  })
+
+  test('candidates of several names query the prefix that these share', async (t) => {
+    const answer = model()
+    const prefixes = new Set<string>()
+    const url = await standIn(t, (asked) => {
+      if (asked.path.includes('&index=')) prefixes.add(asked.path.replace(/\?.*/, ''))
+      return answer(asked)
+    })
+    const names = ['shop/.a😀', 'shop/.a😁', 'shop/.b']
+    const holder = await campaign(t, await nodeOf(t, { url }), names)
+    await eventually('all are held', () => holder.terms.length === names.length)
+    const candidate = await nodeOf(t, { url })
+    const leads: Promise<string>[] = []
+    for (const name of names) {
+      leads.push(candidate.lead(name, () => name))
+      await eventually('it waits', () => prefixes.size === leads.length)
+    }
+    assert.deepEqual(
+      [...prefixes].map(decodeURIComponent),
+      ['shop/.a😀', 'shop/.a', 'shop/'].map((prefix) => `/v1/kv/folkmoot/lead/${prefix}`),
+    )
+    await holder.resign()
+    assert.deepEqual(await Promise.all(leads), names)
   })
 
   test('a name that Consul reads as another path is refused before it is asked', async (t) => {

@@ -43,6 +43,18 @@ describe('answers at the address of etcd', { concurrency: 2 }, () => {
     await assert.rejects(store.seeds('shop')({ signal: controller.signal }), { name: 'AbortError' })
   })
 
+  test('a refused login is tried once for 300 names', async (t) => {
+    let logins = 0
+    const url = await standIn(t, () => {
+      logins += 1
+      return { status: 400, body: { message: 'etcdserver: authentication failed' }, index: 0 }
+    })
+    await using store = etcd({ url, user: { name: 'shop', password: 'wrong' } })
+    const leads = Array.from({ length: 300 }, (_, n) => store.lead(`job-${n}`, () => 0))
+    await Promise.all(leads.map((led) => assert.rejects(led, { code: 'ERR_STORE_REFUSED' })))
+    assert.equal(logins, 1)
+  })
+
   test('addresses are taken as etcdctl takes them', async (t) => {
     const url = await standIn(t, () => PAGE)
     const endpoint = url.replace('http://', '')

@@ -79,6 +79,26 @@ describe('folkmoot/postgres', { skip: WITHOUT_POSTGRES, concurrency: 2 }, () => 
     }
   })
 
+  test('tries a refused login once for 300 names', async (t) => {
+    const { store, pool } = open(t, server.url('postgres', 'unknown'))
+    const connect = t.mock.method(pool, 'connect')
+    const leads = Array.from({ length: 300 }, (_, n) => store.lead(`job ${n}`, () => 0))
+    await Promise.all(leads.map((led) => assert.rejects(led, { code: 'ERR_STORE_REFUSED' })))
+    assert.equal(connect.mock.callCount(), 1)
+  })
+
+  test('a name that row-level security refuses does not affect others', async (t) => {
+    const database = await server.database()
+    await sql(
+      server.url(database),
+      `${MIGRATION} CREATE ROLE tenant LOGIN; GRANT ALL ON folkmoot_leases TO tenant;
+      ALTER TABLE folkmoot_leases ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON folkmoot_leases USING (name = 'own')`,
+    )
+    const { store } = open(t, server.url(database, 'tenant'))
+    const outcomes = ['own', 'foreign'].map((name) => store.lead(name, () => 'led').catch(({ code }) => code))
+    assert.deepEqual(await Promise.all(outcomes), ['led', 'ERR_STORE_REFUSED'])
+  })
+
   test('warns without a logger while the server is silent or read-only', async (t) => {
     const url = await fresh()
     await sql(url, MIGRATION)

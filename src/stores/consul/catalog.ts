@@ -44,6 +44,8 @@ export type Operation = { Service: object } | { Check: object }
 const SOURCE_META = { 'external-source': 'folkmoot' }
 const STATUSES: readonly string[] = ['passing', 'warning', 'critical']
 const MAX_PORT = 65_535
+/** Operations in one transaction of Consul. */
+const MAX_TXN_OPERATIONS = 64
 
 /** Checks services and fills in what they leave out. Throws InvalidArgument. */
 export function servicesOf(call: string, services: unknown): CatalogService[] {
@@ -106,9 +108,9 @@ export function healthOf(status: unknown, note: unknown): ServiceHealth {
 }
 
 /**
- * The operations that bring the catalog to the desired state. `found` is the response of
- * `/v1/catalog/node/NAME`, and `checks` that of `/v1/health/node/NAME`. No operation creates a
- * node: they fail if it is missing.
+ * The transactions that bring the catalog to the desired state, in their order. `found` is the
+ * response of `/v1/catalog/node/NAME`, and `checks` that of `/v1/health/node/NAME`. No operation
+ * creates a node: they fail if it is missing.
  */
 export function corrections(
   node: string,
@@ -116,23 +118,39 @@ export function corrections(
   health: ReadonlyMap<string, ServiceHealth>,
   found: unknown,
   checks: unknown,
-): Operation[] {
-  const present = Object.entries(Object(valueAt(found, 'Services')))
-  const ids = new Set(wanted.map(({ ID }) => ID))
-  const stale = present.filter(
-    ([id, service]) =>
-      !ids.has(id) && textAt(service, 'Meta', 'external-source') === SOURCE_META['external-source'],
-  )
-  return [
-    ...stale.map(([ID, service]) => ({
-      Service: { Verb: 'delete', Node: node, Service: { ID, Service: textAt(service, 'Service') } },
-    })),
-    ...wanted.flatMap((service) => {
-      const isThere = isSame(service, valueAt(found, 'Services', service.ID))
-      return isThere ? [] : [{ Service: { Verb: 'set', Node: node, Service: service } }]
-    }),
-    ...wanted.flatMap((service) => healthCorrection(node, service, health.get(service.ID), checks)),
+): Operation[][] {
+  const present = (id: string) => valueAt(found, 'Services', id)
+  const deletion = (ID: string): Operation[] => [
+    { Service: { Verb: 'delete', Node: node, Service: { ID, Service: textAt(present(ID), 'Service') } } },
   ]
+  const ids = new Set(wanted.map(({ ID }) => ID))
+  const staleIds = Object.keys(Object(valueAt(found, 'Services'))).filter(
+    (id) => !ids.has(id) && textAt(present(id), 'Meta', 'external-source') === SOURCE_META['external-source'],
+  )
+  // Current versions of Consul refuse a new name for an ID that exists when the transaction begins.
+  const renamed = wanted.filter(({ ID, Service }) => ![Service, ''].includes(textAt(present(ID), 'Service')))
+  const updates = wanted.map((service): Operation[] => [
+    ...(isSame(service, present(service.ID))
+      ? []
+      : [{ Service: { Verb: 'set', Node: node, Service: service } }]),
+    // The deletion of a service also deletes its check.
+    ...healthCorrection(node, service, health.get(service.ID), renamed.includes(service) ? [] : checks),
+  ])
+  return [
+    ...transactionsOf(renamed.map(({ ID }) => deletion(ID))),
+    ...transactionsOf([...staleIds.map(deletion), ...updates]),
+  ]
+}
+
+/** Keeps each group in one transaction, so that a service never appears without its check. */
+function transactionsOf(groups: readonly Operation[][]): Operation[][] {
+  const transactions: Operation[][] = []
+  for (const group of groups) {
+    const last = transactions.at(-1)
+    if (last !== undefined && last.length + group.length <= MAX_TXN_OPERATIONS) last.push(...group)
+    else if (group.length > 0) transactions.push([...group])
+  }
+  return transactions
 }
 
 /** A service without its own health has no check, and is as healthy as its node. */

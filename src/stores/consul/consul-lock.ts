@@ -11,7 +11,7 @@
  * first.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
-import { StoreUnavailable } from '../../errors/stores.ts'
+import { StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Changes, Holding, Lock } from '../lead/lock.ts'
 import {
   type AskStore,
@@ -19,20 +19,20 @@ import {
   integerAt,
   listAt,
   type StoreAnswer,
-  type StoreRequest,
   textAt,
   toBase64,
   valueAt,
 } from '../lead/requests.ts'
+import { type LockWatch, pathOfKey } from './lock-watch.ts'
 
-/**
- * The duration of a blocking query, after which the key is read again. Consul adds up to a
- * sixteenth. Many proxies, and Consul 1.22.4, cut off requests after 30 s.
- */
-const MAX_WAIT_MS = 25_000
-const WAIT_SLACK_MS = 5_000
 /** The longest lock delay that Consul allows (`MaxLockDelay`). */
 const MAX_LOCK_DELAY_MS = 60_000
+/**
+ * Every session belongs to a node of the catalog, and ends with it. By default that is the agent
+ * that handles the request, and Consul removes a dead server within seconds. This node has no agent,
+ * so it stays.
+ */
+export const SHARED_NODE = 'folkmoot-leaders'
 
 export interface ConsulLockOptions {
   readonly name: string
@@ -45,6 +45,13 @@ export interface ConsulLockOptions {
    * not a node.
    */
   readonly node: string | undefined
+  /**
+   * Set if a process that is not a node puts its sessions on `SHARED_NODE`. If the token may not use
+   * that node, they belong to the agent, and `onRefusal` is called.
+   */
+  readonly sharedNode?: { onRefusal(refusal: StoreRefused): void } | undefined
+  /** Shared by all locks of a client. */
+  readonly watch: LockWatch
 }
 
 export class ConsulLock implements Lock {
@@ -77,15 +84,30 @@ export class ConsulLock implements Lock {
   }
 
   async open(): Promise<string> {
-    const { name, ttl, node } = this.#options
+    const { node, sharedNode } = this.#options
+    if (node !== undefined) return this.#createSession(node, ['serfHealth'])
+    if (sharedNode === undefined) return this.#createSession(undefined, [])
+    try {
+      const registration = { Node: SHARED_NODE, SkipNodeUpdate: true }
+      await this.#put('/v1/catalog/register', registration, ({ body }) => body === true)
+      return await this.#createSession(SHARED_NODE, [])
+    } catch (error) {
+      if (!(error instanceof StoreRefused)) throw error
+      const session = await this.#createSession(undefined, [])
+      sharedNode.onRefusal(error)
+      return session
+    }
+  }
+
+  /** Consul ends the session when one of the node's `checks` fails. */
+  async #createSession(node: string | undefined, checks: readonly string[]): Promise<string> {
     const session = {
-      Name: `lead ${name}`,
-      TTL: `${ttl}ms`,
+      Name: `lead ${this.name}`,
+      TTL: `${this.#options.ttl}ms`,
       LockDelay: `${this.ttl}ms`,
       Behavior: 'release',
-      // Without its own node, the session belongs to the agent that handles the request, and must
-      // not depend on that agent's health.
-      ...(node === undefined ? { NodeChecks: [] } : { Node: node, NodeChecks: ['serfHealth'] }),
+      Node: node,
+      NodeChecks: checks,
     }
     const answer = await this.#put('/v1/session/create', session, ({ body }) => textAt(body, 'ID') !== '')
     return textAt(answer.body, 'ID')
@@ -136,20 +158,17 @@ export class ConsulLock implements Lock {
   }
 
   async whenFree(signal: AbortSignal): Promise<void> {
-    const { body, index } = await this.#get(this.#key)
-    if (textAt(body, 0, 'Session') === '') return
-    const timeout = MAX_WAIT_MS + WAIT_SLACK_MS
-    await this.#get(this.#key, `?index=${index}&wait=${MAX_WAIT_MS}ms`, { timeout, signal, waits: true })
+    const { body } = await this.#get(this.#key)
+    if (textAt(body, 0, 'Session') !== '') await this.#options.watch.whenFree(this.#key, signal)
   }
 
-  #get(key: string, query = '', options: Partial<StoreRequest> = {}): Promise<StoreAnswer> {
+  #get(key: string, query = ''): Promise<StoreAnswer> {
     return this.#ask({
       method: 'GET',
-      path: `/v1/kv/${key.split('/').map(encodeURIComponent).join('/')}${query}`,
+      path: `${pathOfKey(key)}${query}`,
       timeout: this.ttl / 3,
       // Only Consul reports the index at which a key is missing.
       isAnswer: ({ status, body, index }) => (status === 200 ? textAt(body, 0, 'Key') === key : index > 0),
-      ...options,
     })
   }
 

@@ -68,6 +68,9 @@ export interface ConsulOptions {
   logger?: Logger | undefined
 }
 
+/** A Consul agent accepts 200 connections from all processes of a host together. */
+const CONNECTION_LIMITS = { maxRequestsInFlight: 16, maxIdleConnections: 4 }
+
 /**
  * Returns options for `Cluster.create()` that make the member a node of a Consul datacenter. The
  * tags that Consul reads cannot be changed later.
@@ -99,12 +102,14 @@ export function consul(cluster: Cluster, options: ConsulOptions = {}): ConsulNod
     example: 'http://10.0.0.10:8500',
     tls: options.tls ?? certificatesOf(access),
     serverName: access.serverName || undefined,
+    ...CONNECTION_LIMITS,
     logger,
   })
   return new ConsulNode({
     cluster,
     ask: withCredentials(CONSUL.store, client.ask, credentials),
     close: () => client.close(),
+    hasFailover: access.urls.length > 1,
     services,
     coordinates: coordinates ? 'sent' : 'kept',
     logger,

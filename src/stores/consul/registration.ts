@@ -57,8 +57,6 @@ const CATALOG_TIMEOUT_MS = 10_000
 const POOL_TIMEOUT_MS = 60_000
 /** A node that is missing for this long causes a warning, since it may never appear. */
 const MAX_QUIET_WAIT_MS = 5_000
-/** Operations in one transaction of Consul. */
-const MAX_TXN_OPERATIONS = 64
 const STATUS_ALIVE = 1n
 const MISSING_NODE_ERROR = 'Missing node registration'
 
@@ -193,9 +191,8 @@ export class Registration {
     this.#missingSince = Number.POSITIVE_INFINITY
     this.#unlistedSince = Number.POSITIVE_INFINITY
     this.#unshownSince = Number.POSITIVE_INFINITY
-    const operations = corrections(node, this.#services, this.#wantedHealth(), found, checks)
-    for (let i = 0; i < operations.length; i += MAX_TXN_OPERATIONS)
-      if (!(await this.#transact(operations.slice(i, i + MAX_TXN_OPERATIONS)))) return false
+    for (const operations of corrections(node, this.#services, this.#wantedHealth(), found, checks))
+      if (!(await this.#transact(operations))) return false
     return true
   }
 

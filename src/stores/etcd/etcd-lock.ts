@@ -21,9 +21,11 @@ import {
 import { isOfEtcd, isOfLease } from './answers.ts'
 
 /**
- * The duration of a watch, after which the key is read again: a connection can die silently, and
- * many proxies close those that are idle for 30 s.
+ * A watch at a dead server looks like a quiet one. It therefore ends after this fraction of the
+ * `ttl`, and the next read of the key fails over.
  */
+const WATCH_TTL_FRACTION = 1 / 2
+/** Many proxies close connections that are idle for 30 s. */
 const MAX_WATCH_MS = 25_000
 
 export interface EtcdLockOptions {
@@ -113,14 +115,19 @@ export class EtcdLock implements Lock {
   }
 
   async whenFree(signal: AbortSignal): Promise<void> {
-    const key = this.#key
-    const { body } = await this.#call('kv/range', { key })
-    if (listAt(body, 'kvs').length === 0) return
-    const after = integerAt(body, 'header', 'revision') + 1n
-    await this.#ask({
+    for (;;) {
+      const { body } = await this.#call('kv/range', { key: this.#key })
+      if (listAt(body, 'kvs').length === 0) return
+      const change = await this.#watchDeletion(integerAt(body, 'header', 'revision') + 1n, signal)
+      if (change.body !== undefined) return
+    }
+  }
+
+  #watchDeletion(fromRevision: bigint, signal: AbortSignal): Promise<StoreAnswer> {
+    return this.#ask({
       path: '/v3/watch',
-      body: { create_request: { key, start_revision: String(after), filters: ['NOPUT'] } },
-      timeout: MAX_WATCH_MS,
+      body: { create_request: { key: this.#key, start_revision: String(fromRevision), filters: ['NOPUT'] } },
+      timeout: Math.min(MAX_WATCH_MS, this.ttl * WATCH_TTL_FRACTION),
       signal,
       waits: true,
       isAnswer: isOfEtcd,

@@ -15,6 +15,7 @@ import type { Logger } from '../../options/options.ts'
 import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
+import { RequestSlots } from './request-slots.ts'
 import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
 import { Outages } from './store-log.ts'
 
@@ -35,6 +36,10 @@ export interface HttpClientOptions {
   /** The name in the server's certificate, where it is not that of the URL. */
   readonly serverName?: string | undefined
   readonly logger?: Logger | undefined
+  /** Further requests wait for their turn. Default: no limit. */
+  readonly maxRequestsInFlight?: number
+  /** For each server. Default 256. */
+  readonly maxIdleConnections?: number
 }
 
 /** The address of a server, taken apart. */
@@ -83,18 +88,22 @@ export class HttpClient {
   readonly #endpoints: readonly Endpoint[]
   readonly #agents: { plain: Agent; secure: TlsAgent }
   readonly #outages: Outages
+  readonly #slots: RequestSlots
+  /** The index of the server at which new requests start. */
   #current = 0
 
   constructor(options: HttpClientOptions) {
-    const { urls, tls = {}, serverName, example } = options
+    const { urls, tls = {}, serverName, example, maxIdleConnections: maxFreeSockets } = options
     if (urls.length === 0) throw new InvalidOption('url', urls, 'at least one address of a server')
     this.#options = options
     this.#outages = new Outages(options.logger)
+    this.#slots = new RequestSlots(options.maxRequestsInFlight ?? Number.POSITIVE_INFINITY)
     this.#endpoints = urls.map((url) => endpointOf(url, example))
     this.#agents = {
-      plain: new Agent({ keepAlive: true }),
+      plain: new Agent({ keepAlive: true, maxFreeSockets }),
       secure: new RenewingAgent(typeof tls === 'function' ? tls : () => tls, {
         keepAlive: true,
+        maxFreeSockets,
         ...(serverName !== undefined && { servername: serverName }),
       }),
     }
@@ -105,14 +114,18 @@ export class HttpClient {
     this.#agents.secure.destroy()
   }
 
-  readonly ask: AskStore = async (request) => {
+  readonly ask: AskStore = (request) => this.#slots.run(request.timeout, () => this.#askInTurn(request))
+
+  async #askInTurn(request: StoreRequest): Promise<StoreAnswer> {
     const { store } = this.#options.rules
     const outcomes: EndpointOutcome[] = []
     const from = performance.now()
     const endsAt = from + request.timeout
+    const first = this.#current
     for (let tries = 0; tries < this.#endpoints.length; tries++) {
       request.signal?.throwIfAborted()
-      const endpoint = this.#endpoints[this.#current]
+      const index = (first + tries) % this.#endpoints.length
+      const endpoint = this.#endpoints[index]
       const left = endsAt - performance.now()
       if (left <= 0) break
       const isLast = tries === this.#endpoints.length - 1 || request.waits === true
@@ -123,14 +136,15 @@ export class HttpClient {
         })
         const server = `${store}: ${endpoint.shown}`
         const answer = await (request.waits === true ? asked : this.#outages.watch(server, asked))
-        this.#outages.succeeded(`${server} is reachable again`)
+        if (answer !== NO_CHANGE) this.#outages.succeeded(`${server} is reachable again`)
         return answer
       } catch (error) {
         request.signal?.throwIfAborted()
         if (error instanceof StoreRefused || error instanceof Unauthenticated) throw error
         if (request.waits === true && performance.now() - from > MIN_LONG_POLL_MS) return NO_CHANGE
         outcomes.push({ url: endpoint.shown, error: reasonOf(error) })
-        this.#current = (this.#current + 1) % this.#endpoints.length
+        // A concurrent request may have failed at this server already, and moved on to a healthy one.
+        if (this.#current === index) this.#current = (index + 1) % this.#endpoints.length
       }
     }
     const unavailable = new StoreUnavailable(store, outcomes)

@@ -3,8 +3,8 @@
  * does not grow with the number of names.
  */
 import { untilAborted } from '../../cluster/actor-client.ts'
-import { StoreRefused } from '../../errors/stores.ts'
 import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
+import { isValueRefusal } from './database.ts'
 
 export interface BatchItem {
   /** Milliseconds to wait for a connection, and for each response. */
@@ -97,12 +97,12 @@ export class Batches<Item extends BatchItem, Result> {
     return outcomes
   }
 
-  /** A refusal can be due to one item, such as a name outside the database's encoding. */
+  /** Splits the batch if one item can have caused a refusal, such as a name outside the database's encoding. */
   async #outcomesOf(items: readonly Item[], signal: AbortSignal): Promise<Outcome<Result>[]> {
     try {
       return (await this.#send(items, signal)).map((result) => ({ result }))
     } catch (error) {
-      if (!(error instanceof StoreRefused) || items.length === 1) return items.map(() => ({ error }))
+      if (!isValueRefusal(error) || items.length === 1) return items.map(() => ({ error }))
       const middle = items.length >> 1
       const halves = [items.slice(0, middle), items.slice(middle)]
       return (await Promise.all(halves.map((half) => this.#outcomesOf(half, signal)))).flat()

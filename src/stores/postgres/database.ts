@@ -35,6 +35,17 @@ const PERMANENT_IN_POOLER = /authentication failed|no such (database|user)/
 const PERMANENT_IN_CLIENT = /client password must be|does not support SSL|ERR_INVALID_URL/
 /** The stop before a wraparound of transaction IDs is in the class of limits, but ends with a VACUUM. */
 const WRAPAROUND = /^54000 .*(wraparound|GetNew(Transaction|MultiXact)Id)/s
+/** SQLSTATE classes that a single value can cause: data, constraint, limit. */
+const VALUE_STATE = /^(22|23|54)/
+/** Row-level security reports a refused row as a missing permission, from this routine. */
+const ROW_SECURITY_ROUTINE = 'ExecWithCheckOptions'
+
+/** The refusals that a single value of a statement can cause, unlike a refused login. */
+const valueRefusals = new WeakSet<object>()
+
+export function isValueRefusal(error: unknown): boolean {
+  return error instanceof StoreRefused && valueRefusals.has(error)
+}
 
 export class Database {
   readonly #connections: Connections
@@ -61,7 +72,12 @@ export class Database {
         (PERMANENT_STATE.test(state) && !WRAPAROUND.test(`${state} ${detail} ${textAt(error, 'routine')}`)) ||
         (state === POOLER_STATE && PERMANENT_IN_POOLER.test(detail)) ||
         PERMANENT_IN_CLIENT.test(detail)
-      if (isPermanent) throw new StoreRefused(STORE, statement.purpose, 0, detail)
+      if (isPermanent) {
+        const refusal = new StoreRefused(STORE, statement.purpose, 0, detail)
+        if (VALUE_STATE.test(state) || textAt(error, 'routine') === ROW_SECURITY_ROUTINE)
+          valueRefusals.add(refusal)
+        throw refusal
+      }
       const unavailable = new StoreUnavailable(STORE, [{ url: 'the pool', error: detail }])
       this.#outages.failed(unavailable.message)
       throw unavailable

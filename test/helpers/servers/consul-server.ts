@@ -18,6 +18,9 @@ export interface ConsulAgentOptions {
   join?: string
   /** Further settings of the configuration file. */
   settings?: Record<string, unknown>
+  ip?: string
+  /** The addresses of all servers of its datacenter, `ip` included. Default: it is the only one. */
+  peers?: readonly string[]
 }
 
 export class ConsulAgent {
@@ -35,10 +38,13 @@ export class ConsulAgent {
 
   /** Starts one, and waits until it answers and the datacenter has a leader. */
   static async start(t: Scope, options: ConsulAgentOptions = {}): Promise<ConsulAgent> {
-    const { datacenter = 'dc1', encrypt, join: seed, settings = {} } = options
+    const { datacenter = 'dc1', encrypt, join: seed, settings = {}, ip = freshIp(), peers = [ip] } = options
     const name = options.name ?? (seed === undefined ? 'server' : 'client')
-    const ip = freshIp()
-    const kind = seed === undefined ? ['-server', '-bootstrap-expect=1'] : [`-retry-join=${seed}`]
+    const seeds = seed === undefined ? peers.filter((peer) => peer !== ip) : [seed]
+    const kind = [
+      ...(seed === undefined ? ['-server', `-bootstrap-expect=${peers.length}`] : []),
+      ...seeds.map((address) => `-retry-join=${address}`),
+    ]
     const server = new Server(t, 'consul', (folder) => {
       const file = join(folder, 'config.json')
       const base = {
@@ -54,6 +60,20 @@ export class ConsulAgent {
     const agent = new ConsulAgent(server, name, ip)
     await agent.isReady()
     return agent
+  }
+
+  /** Starts a datacenter of three servers. Its leader comes last. */
+  static async startThree(t: Scope): Promise<ConsulAgent[]> {
+    const peers = [freshIp(), freshIp(), freshIp()]
+    // A busy machine must not cause an election.
+    const settings = { performance: { raft_multiplier: 4 }, retry_interval: '500ms' }
+    const servers = await Promise.all(
+      peers.map((ip, n) => ConsulAgent.start(t, { name: `server-${n}`, ip, peers, settings })),
+    )
+    for (const { name } of servers) await servers[0].hasHealth(name, 'passing')
+    const leader = await servers[0].get('/v1/status/leader')
+    const isLeader = ({ ip }: ConsulAgent) => leader === `${ip}:8300`
+    return servers.sort((a, b) => Number(isLeader(a)) - Number(isLeader(b)))
   }
 
   async isReady(): Promise<void> {

@@ -84,19 +84,20 @@ export class ConsulModel implements StoreModel {
 
   #read({ pathname, searchParams }: URL): StoreAnswer | undefined {
     const key = decodeURIComponent(pathname.replace('/v1/kv/', ''))
-    const entry = this.#entries.get(key)
-    const known = Number(searchParams.get('index') ?? 0)
-    if (known > 0 && entry?.index === known) return undefined
-    if (entry === undefined) return { status: 404, body: '', index: this.#index }
-    const { value, flags, session, index } = entry
-    const shown = {
-      Key: key,
+    const found = [...this.#entries].filter(([name]) =>
+      searchParams.has('recurse') ? name.startsWith(key) : name === key,
+    )
+    if (found.length === 0) return { status: 404, body: '', index: this.#index }
+    const index = Math.max(...found.map(([, entry]) => entry.index))
+    if (index === Number(searchParams.get('index'))) return undefined
+    const body = found.map(([Key, { value, flags, session, index }]) => ({
+      Key,
       Value: value,
       Flags: flags,
       ModifyIndex: index,
       ...(session !== '' && { Session: session }),
-    }
-    return { status: 200, body: [shown], index }
+    }))
+    return { status: 200, body, index }
   }
 
   #transact(body: unknown, now: number): StoreAnswer {

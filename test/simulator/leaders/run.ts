@@ -16,6 +16,7 @@ import { type SimulatedProcess, type Simulation, simulate } from 'folkmoot/simul
 import { StoreRefused, StoreUnavailable } from '../../../src/errors/stores.ts'
 import { CONSUL } from '../../../src/stores/consul/answers.ts'
 import { ConsulLock } from '../../../src/stores/consul/consul-lock.ts'
+import { LockWatch } from '../../../src/stores/consul/lock-watch.ts'
 import { ETCD } from '../../../src/stores/etcd/answers.ts'
 import { EtcdLock } from '../../../src/stores/etcd/etcd-lock.ts'
 import { EtcdCredentials } from '../../../src/stores/etcd/etcd-user.ts'
@@ -255,7 +256,7 @@ class LeadRun {
     const lock: Lock =
       this.#store === 'etcd'
         ? new EtcdLock(withCredentials('etcd', ask, user), options)
-        : new ConsulLock(ask, options)
+        : new ConsulLock(ask, { ...options, watch: new LockWatch(ask) })
     const clock = clockOf(this.#speedOf(process.name))
     const { signal } = new AbortController()
     const random = () => this.#random.next()

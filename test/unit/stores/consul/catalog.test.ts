@@ -20,7 +20,7 @@ describe('corrections of the catalog', () => {
   })
 
   test('write what is missing or different', () => {
-    const expected = [{ Service: { Verb: 'set', Node: 'web-1', Service: shop } }]
+    const expected = [[{ Service: { Verb: 'set', Node: 'web-1', Service: shop } }]]
     assert.deepEqual(corrections('web-1', wanted, none, { Services: {} }, []), expected)
     const changed = { Services: { shop: { ...shown, Port: 81 } } }
     assert.deepEqual(corrections('web-1', wanted, none, changed, []), expected)
@@ -33,14 +33,36 @@ describe('corrections of the catalog', () => {
       theirs: { ID: 'theirs', Service: 'db', Meta: {} },
     }
     assert.deepEqual(corrections('web-1', wanted, none, { Services }, []), [
-      { Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'old', Service: 'shop' } } },
+      [{ Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'old', Service: 'shop' } } }],
     ])
+  })
+
+  test('delete a renamed service in a transaction of its own, and restore its check with it', () => {
+    const health = new Map([['shop', healthOf('critical', '')]])
+    const found = { Services: { shop: { ...shown, Service: 'store' } } }
+    const checks = [{ CheckID: 'service:shop', Status: 'critical', Output: '' }]
+    const [first, second] = corrections('web-1', wanted, health, found, checks)
+    assert.deepEqual(first, [
+      { Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'shop', Service: 'store' } } },
+    ])
+    assert.deepEqual(second.flatMap(Object.keys), ['Service', 'Check'])
+  })
+
+  test('fill transactions of up to 64 operations, and never part a service from its check', () => {
+    const names = Array.from({ length: 40 }, (_, n) => `shop-${n}`)
+    const many = servicesOf(
+      'consul',
+      names.map((name) => ({ name })),
+    )
+    const health = new Map(names.slice(1).map((name) => [name, healthOf('critical', '')]))
+    const sizes = corrections('web-1', many, health, { Services: {} }, []).map(({ length }) => length)
+    assert.deepEqual(sizes, [63, 16])
   })
 
   test('keep a check only while a service has a health of its own', () => {
     const found = { Services: { shop: shown } }
     const health = new Map([['shop', healthOf('warning', 'slow')]])
-    const [set] = corrections('web-1', wanted, health, found, [])
+    const [[set]] = corrections('web-1', wanted, health, found, [])
     const Check = {
       Node: 'web-1',
       CheckID: 'service:shop',
@@ -53,7 +75,7 @@ describe('corrections of the catalog', () => {
     }
     assert.deepEqual(set, { Check: { Verb: 'set', Check } })
     assert.deepEqual(corrections('web-1', wanted, health, found, [Check]), [])
-    assert.deepEqual(corrections('web-1', wanted, none, found, [Check]), [
+    assert.deepEqual(corrections('web-1', wanted, none, found, [Check]).flat(), [
       {
         Check: {
           Verb: 'delete',

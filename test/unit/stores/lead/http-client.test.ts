@@ -53,6 +53,19 @@ describe('requests to a store', () => {
     assert.deepEqual(asked, ['hung', 'leaderless', 'good', 'good'])
   })
 
+  test('that fail at the same server at the same time all go to the next one', async (t) => {
+    const broken = await serve(t, (request) => void request.socket.destroy())
+    const good = await serve(t, (_, response) => void response.end('{}'))
+    const client = clientOf(t, [`http://${broken}`, `http://${good}`])
+    const outcomes = await Promise.allSettled(
+      Array.from({ length: 10 }, () => client.ask({ path: '/', timeout })),
+    )
+    assert.deepEqual(
+      outcomes.filter(({ status }) => status === 'rejected'),
+      [],
+    )
+  })
+
   test('read the first value of a stream that fits, and end quietly without one', async (t) => {
     const url = await serve(t, (_, response) => {
       response.write('{"n":1}\n{"n"')

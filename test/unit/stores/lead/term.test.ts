@@ -1,0 +1,57 @@
+/** One term, with a clock that the test moves. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { TermOver } from '../../../../src/errors/stores.ts'
+import type { Clock, Lock } from '../../../../src/stores/lead/lock.ts'
+import { ActiveTerm } from '../../../../src/stores/lead/term.ts'
+
+const TTL_MS = 9_000
+const STEP_MS = 100
+
+class ManualClock implements Clock {
+  #now = 0
+  readonly #sleepers = new Map<() => void, number>()
+
+  now(): number {
+    return this.#now
+  }
+
+  sleep(milliseconds: number): Promise<void> {
+    return new Promise((resolve) => this.#sleepers.set(resolve, this.#now + milliseconds))
+  }
+
+  async advanceTo(time: number): Promise<void> {
+    while (this.#now < time) {
+      this.#now += STEP_MS
+      for (const [wake, at] of this.#sleepers) if (at <= this.#now && this.#sleepers.delete(wake)) wake()
+      await nextTurn()
+    }
+  }
+}
+
+/** Calls of the lock that `calls` does not have never settle. */
+function startTerm(clock: Clock, calls: Partial<Lock>): ActiveTerm {
+  const never = () => new Promise<never>(() => undefined)
+  const silent = { open: never, renew: never, take: never, write: never, close: never, whenFree: never }
+  const lock = { name: 'job', ttl: TTL_MS, ...silent, ...calls }
+  return new ActiveTerm(lock, clock, { session: 'one', token: 1n, version: 0n }, clock.now())
+}
+
+test('a term counts from when its renewal was sent, however late the response is', async () => {
+  const clock = new ManualClock()
+  const receivedAt: number[] = []
+  const renew = async () => {
+    // The store gets the first renewal at once and responds slowly. Later ones are lost.
+    await clock.sleep(receivedAt.push(clock.now()) === 1 ? TTL_MS / 2 : Number.POSITIVE_INFINITY)
+    return 'renewed' as const
+  }
+  const { signal, check } = startTerm(clock, { renew }).shown
+  await clock.advanceTo(TTL_MS)
+  assert.equal(signal.aborted, false, 'the renewal has extended the term')
+
+  // From this time, the store lets another process lead.
+  await clock.advanceTo(receivedAt[0] + TTL_MS)
+  assert.equal(signal.aborted, true)
+  assert.throws(check, TermOver)
+})
