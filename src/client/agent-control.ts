@@ -1,5 +1,7 @@
 /** `client.agent`: the agent itself, which other applications on the host may use too. */
+
 import { assertKnownOptions, assertSignal } from '../options/checks.ts'
+import { copyOf } from '../util/copy.ts'
 import { errorOf, type MemberPatterns } from './agent-session.ts'
 import type { Connections } from './connections.ts'
 import { type Member, memberOf } from './member.ts'
@@ -38,8 +40,9 @@ export class AgentControl {
    */
   async members(patterns: MemberPatterns = {}): Promise<readonly Member[]> {
     assertKnownOptions('agent.members', patterns, ['name', 'status', 'tags'])
+    const wanted = copyOf(patterns)
     const records = await this.#context.connections.callApart('agent.members', (agent) =>
-      agent.matching(patterns),
+      agent.matching(wanted),
     )
     return records.flatMap((record) => memberOf(record) ?? [])
   }
@@ -48,7 +51,11 @@ export class AgentControl {
    * Lines of the agent's log, beginning with the last 512. If the reader is slow, the oldest lines
    * beyond 512 are dropped.
    */
-  async *monitor(options: MonitorOptions = {}): AsyncGenerator<string, void> {
+  monitor(options: MonitorOptions = {}): AsyncGenerator<string, void> {
+    return this.#monitor(copyOf(options))
+  }
+
+  async *#monitor(options: MonitorOptions): AsyncGenerator<string, void> {
     assertKnownOptions('agent.monitor', options, ['level', 'signal'])
     const { level = 'info', signal } = options
     assertSignal('agent.monitor', signal)

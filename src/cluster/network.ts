@@ -16,6 +16,7 @@ import type { MemberPath, NetworkCoordinate, PathReport, ProbePath } from '../ma
 import { assertOptions } from '../options/checks.ts'
 import { onAbort } from '../util/abort-signals.ts'
 import { textOf } from '../util/bytes.ts'
+import { copyOf } from '../util/copy.ts'
 import { messageOf } from '../util/error-text.ts'
 import type { Ask } from './actor-client.ts'
 import { CallIds } from './call-ids.ts'
@@ -141,7 +142,7 @@ export class Network {
   }
 
   pings(options: PingsOptions): AsyncIterableIterator<PingCompleted> {
-    return completedPings(this.#context.ask, this.#pingReaders, options)
+    return completedPings(this.#context.ask, this.#pingReaders, copyOf(options))
   }
 
   async paths(): Promise<MemberPath[]> {

@@ -1,8 +1,10 @@
 /** `folkmoot/socket.io`: a Socket.IO adapter that needs no broker. */
+
 import type { Cluster } from '../cluster/cluster.ts'
 import { assertCluster } from '../cluster/internals.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { assertKnownOptions } from '../options/checks.ts'
+import { copyOf } from '../util/copy.ts'
 import { type FolkmootAdapter, type Namespace, NamespaceAdapter } from './adapter.ts'
 import { Endpoint, type LocalServer } from './endpoint.ts'
 
@@ -91,5 +93,5 @@ function checkOptions(cluster: Cluster, options: AdapterOptions) {
   const lacksTags =
     tags !== undefined && cluster.members({ name: cluster.localMember().name, tags }).length === 0
   if (lacksTags && !emitOnly) throw new InvalidArgument('createAdapter: this member must have the given tags')
-  return { topic, tags, requestsTimeout, emitOnly }
+  return { topic, tags: copyOf(tags), requestsTimeout, emitOnly }
 }

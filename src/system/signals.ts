@@ -5,6 +5,7 @@
 import nodeCluster from 'node:cluster'
 import { constants } from 'node:os'
 import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
+import { copyOf } from '../util/copy.ts'
 import { performance, setImmediate, sleep } from './timers.ts'
 
 export interface SignalOptions {
@@ -77,9 +78,9 @@ const restartListeners = new WeakSet<object>()
  */
 export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): SignalHandlers {
   const isWindows = process.platform === 'win32'
-  const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = options
+  const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = copyOf(options)
   const drainOptions =
-    options.drain === false ? undefined : options.drain === true ? {} : (options.drain ?? {})
+    options.drain === false ? undefined : options.drain === true ? {} : { ...options.drain }
   let closing: Promise<void> | undefined
   let lastSignalAt: number | undefined
   const shutDown = async (drain: DrainOptions | undefined) => {

@@ -30,7 +30,12 @@ const LIBRARIES: Record<string, (t: Scope, url: string) => Promise<[db: unknown,
   },
 }
 
-const lines = rowsOf(textOf('docs/guide/leader-election.md')).filter(([, , call]) => call?.includes('fence('))
+/** The guide also has these, which the project does not depend on. */
+const NOT_INSTALLED = ['Drizzle', 'postgres.js']
+
+const lines = rowsOf(textOf('docs/guide/leader-election.md')).filter(
+  ([library, , call]) => call?.includes('fence(') && !NOT_INSTALLED.includes(library),
+)
 
 describe('fence()', { skip: WITHOUT_POSTGRES }, () => {
   const scope = suiteScope()

@@ -8,6 +8,7 @@ import type { Member } from '../../mail/member.ts'
 import { assertKnownOptions, throwIfAborted } from '../../options/checks.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { captureContext } from '../../util/async-context.ts'
+import { copyOf } from '../../util/copy.ts'
 import type { MemberFilter } from '../event-types.ts'
 
 /**
@@ -52,10 +53,12 @@ export class MemberWaits<Of = Member> {
       throw new InvalidArgument(`waitFor: ${MAX_WAITS} calls are already waiting`)
     throwIfAborted('waitFor', signal)
     const inContext = captureContext()
+    const filter =
+      typeof selector === 'function' ? {} : copyOf({ ...selector, status: selector.status ?? 'alive' })
     const select = () =>
       typeof selector === 'function'
         ? inContext(() => this.#members().filter((member) => selector(member)))
-        : this.#members({ ...selector, status: selector?.status ?? 'alive' })
+        : this.#members(filter)
     return new Promise((resolve, reject) => {
       const end = () => {
         this.#waiting.delete(wait)

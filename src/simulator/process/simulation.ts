@@ -7,6 +7,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterOptions } from 'folkmoot'
 import { InvalidArgument, SimulationBroken, SimulationTimeout } from '../../errors/errors.ts'
+import { copyOf } from '../../util/copy.ts'
 import { deferred } from '../../util/deferred.ts'
 import { parseDuration } from '../../util/durations.ts'
 import type { Optional } from '../../util/optional.ts'
@@ -78,9 +79,10 @@ export async function simulate(options: SimulationOptions = {}): Promise<Simulat
     throw new InvalidArgument(`simulate: nodes must be a non-negative integer, not ${nodes}`)
   const simulation = begun(options)
   running = simulation
+  const awaitsOneView = options.pool !== 'apart' && !options.isLight
   try {
     await simulation.start(nodes)
-    if (options.pool !== 'apart' && !options.isLight) await simulation.until(() => simulation.isOneView)
+    if (awaitsOneView) await simulation.until(() => simulation.isOneView)
     return simulation
   } catch (error) {
     await simulation.end()
@@ -118,7 +120,9 @@ export class Simulation {
   private constructor(options: SimulationOptions) {
     const { seed = 1, weather, startAt = DEFAULT_START } = options
     this.seed = seed
-    this.#options = options
+    // Restarts read the options again. A logger's methods need their own object.
+    const { logger, ...memberOptions } = options.options ?? {}
+    this.#options = { ...options, options: { ...copyOf(memberOptions), logger } }
     this.#startAt = Number(startAt)
     this.#world = new World({
       seed,
@@ -446,5 +450,5 @@ function millisecondsOf(time: Duration): number {
 
 function weatherOf(given: Optional<Weather> | undefined): Weather {
   const { loss = CALM.loss, duplicates = CALM.duplicates, delay = CALM.delay, ...others } = given ?? {}
-  return { loss, duplicates, delay, ...others }
+  return { loss, duplicates, delay: copyOf(delay), ...others }
 }

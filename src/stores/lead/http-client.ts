@@ -13,6 +13,7 @@ import { InvalidOption } from '../../errors/errors.ts'
 import { type EndpointOutcome, StoreRefused, StoreUnavailable } from '../../errors/stores.ts'
 import type { Logger } from '../../options/options.ts'
 import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
+import { copyOf } from '../../util/copy.ts'
 import { messageOf } from '../../util/error-text.ts'
 import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
 import { RequestSlots } from './request-slots.ts'
@@ -93,7 +94,8 @@ export class HttpClient {
   #current = 0
 
   constructor(options: HttpClientOptions) {
-    const { urls, tls = {}, serverName, example, maxIdleConnections: maxFreeSockets } = options
+    const tls = copyOf(options.tls ?? {})
+    const { urls, serverName, example, maxIdleConnections: maxFreeSockets } = options
     if (urls.length === 0) throw new InvalidOption('url', urls, 'at least one address of a server')
     this.#options = options
     this.#outages = new Outages(options.logger)

@@ -25,6 +25,7 @@ export interface Term {
    * Writes keys atomically, and deletes those set to `null`. Writes apply in call order.
    *
    * @throws {TermOver} If the term has ended. Nothing was written, unless the response was lost.
+   * @throws {InvalidArgument} If the changes are invalid, or too many writes are waiting.
    */
   write(changes: Record<string, string | null>): Promise<void>
 }
@@ -36,6 +37,9 @@ const RENEWALS_PER_TTL = 3
 const RETRY_TTL_FRACTION = 1 / 20
 /** Keys of one write. Consul takes 64 operations in one transaction, and the lock needs some. */
 const MAX_KEYS_PER_WRITE = 60
+/** Writes that wait for earlier ones, and their keys and values. A further write rejects. */
+const MAX_QUEUED_WRITES = 65_536
+const MAX_QUEUED_CHARS = 64 * 2 ** 20
 
 export class ActiveTerm {
   readonly #lock: Lock
@@ -48,6 +52,8 @@ export class ActiveTerm {
   /** Renewals stop at this time if the work was told to stop and does not. */
   #lastAt = Number.POSITIVE_INFINITY
   #writing: Promise<void> = Promise.resolve()
+  #queuedWrites = 0
+  #queuedChars = 0
 
   /** `renewedAt`: when the session was asked for, or its last renewal. */
   constructor(lock: Lock, clock: Clock, holding: Holding, renewedAt: number) {
@@ -85,9 +91,30 @@ export class ActiveTerm {
   }
 
   #queue(changes: unknown): Promise<void> {
-    const written = this.#writing.then(() => this.#write(checked(changes)))
-    this.#writing = written.catch(() => undefined)
+    const before = this.#writing
+    const written = this.#writeAfter(before, changes)
+    // An invalid call rejects before the earlier writes are done.
+    this.#writing = written.catch(() => before)
     return written
+  }
+
+  async #writeAfter(before: Promise<void>, given: unknown): Promise<void> {
+    const changes = copyChanges(given)
+    if (this.#queuedWrites >= MAX_QUEUED_WRITES || this.#queuedChars >= MAX_QUEUED_CHARS)
+      throw new InvalidArgument(`write: ${this.#queuedWrites} writes are already waiting: await write()`)
+    const chars = Object.entries(changes).reduce(
+      (sum, [key, value]) => sum + key.length + (value?.length ?? 0),
+      0,
+    )
+    this.#queuedWrites += 1
+    this.#queuedChars += chars
+    try {
+      await before
+      await this.#write(changes)
+    } finally {
+      this.#queuedWrites -= 1
+      this.#queuedChars -= chars
+    }
   }
 
   /** Resolves when no write waits. */
@@ -158,7 +185,8 @@ export class ActiveTerm {
   }
 }
 
-function checked(changes: unknown): Changes {
+/** Throws InvalidArgument. */
+function copyChanges(changes: unknown): Changes {
   const entries = typeof changes === 'object' && changes !== null ? Object.entries(changes) : []
   if (entries.length < 1 || entries.length > MAX_KEYS_PER_WRITE)
     throw new InvalidArgument(`write: the changes must be an object of 1 to ${MAX_KEYS_PER_WRITE} keys`)

@@ -1,10 +1,11 @@
 /** One term, with a clock that the test moves. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { InvalidArgument } from '../../../../src/errors/errors.ts'
 import { TermOver } from '../../../../src/errors/stores.ts'
-import type { Clock, Lock } from '../../../../src/stores/lead/lock.ts'
-import { ActiveTerm } from '../../../../src/stores/lead/term.ts'
+import type { Changes, Clock, Lock } from '../../../../src/stores/lead/lock.ts'
+import { ActiveTerm, type Term } from '../../../../src/stores/lead/term.ts'
 
 const TTL_MS = 9_000
 const STEP_MS = 100
@@ -54,4 +55,48 @@ test('a term counts from when its renewal was sent, however late the response is
   await clock.advanceTo(receivedAt[0] + TTL_MS)
   assert.equal(signal.aborted, true)
   assert.throws(check, TermOver)
+})
+
+/** A term whose store accepts each write in the next turn. */
+function recordingTerm(): { write: Term['write']; written: Changes[] } {
+  const written: Changes[] = []
+  const write: Lock['write'] = async (holding, changes) => {
+    await nextTurn()
+    written.push(changes)
+    return holding
+  }
+  return { write: startTerm(new ManualClock(), { write }).shown.write, written }
+}
+
+test('writes with one reused object store the values of each call', async () => {
+  const { write, written } = recordingTerm()
+  const checkpoint = { row: '' }
+  const writes = ['1', '2', '3'].map((row) => write(Object.assign(checkpoint, { row })))
+  checkpoint.row = 'never written'
+  await Promise.all(writes)
+  assert.deepEqual(written, [{ row: '1' }, { row: '2' }, { row: '3' }])
+})
+
+test('a write after an invalid one still waits for the earlier ones', async () => {
+  const write = mock.fn(() => new Promise<never>(() => undefined))
+  const term = startTerm(new ManualClock(), { write }).shown
+  void term.write({ row: '1' })
+  await assert.rejects(term.write({}), InvalidArgument)
+  void term.write({ row: '2' })
+  await nextTurn()
+  assert.equal(write.mock.callCount(), 1)
+})
+
+test('at most 65,536 writes wait', async () => {
+  const { write } = startTerm(new ManualClock(), {}).shown
+  for (let n = 0; n < 65_536; n++) void write({ row: '' })
+  await assert.rejects(write({ row: '' }), { message: /65536 writes are already waiting/ })
+})
+
+test('writes are refused while 64 MiB wait, and accepted again afterwards', async () => {
+  const { write } = recordingTerm()
+  const large = write({ row: 'x'.repeat(64 * 2 ** 20) })
+  await assert.rejects(write({ row: '' }), InvalidArgument)
+  await large
+  await write({ row: '' })
 })
