@@ -81,6 +81,7 @@ export type ClusterState = 'alive' | 'leaving' | 'left' | 'shutdown'
 export interface MemberFilter {
   /** Exactly this name. */
   name?: string | undefined
+  /** Only members with this status. */
   status?: MemberStatus | undefined
   /**
    * Tags that must have these values. A tag with comma-separated values, as a shared member has

@@ -70,6 +70,7 @@ export interface Presence<Value = unknown, Input = Value>
   add(key: string, value: Input): PresenceHandle<Input>
   /** Returns a new array, oldest first. The order is the same in all processes. */
   get(key: string): PresenceEntry<Value>[]
+  /** The number of entries under a key. */
   count(key: string): number
   /** The keys that have entries, in no particular order. A loop skips those that are added or removed meanwhile. */
   keys(): IterableIterator<string>
