@@ -39,7 +39,7 @@ test('streams what a script publishes, and ends the streams at a drain', unix, a
   changes.length = 0
   await new Program(t, join(folder, 'publish.mjs'), addressOf(watcher), 'sports', 'goal\n\ndata: 2').ends()
   await watcher.waitFor({ status: 'left' }, 1)
-  assert.deepEqual(changes, [])
+  assert.deepEqual(changes, ['resync'])
 
   await server.ends('SIGTERM')
   assert.equal(await sports.text(), 'data: "goal\\n\\ndata: 2"\n\n')

@@ -8,7 +8,7 @@ test('resync names up to 1,024 members, each once, and beyond that concerns any 
   const emitted: Resync[] = []
   const causes = new ResyncCauses({ defer: (task) => deferred.push(task) }, (event) => emitted.push(event))
   for (const count of [1_024, 1_025, 1]) {
-    for (let i = 0; i < 2 * count; i++) causes.onEvent({ type: 'messages-lost', source: `n${i % count}` }, [])
+    for (let i = 0; i < 2 * count; i++) causes.onEvent({ type: 'messages-lost', source: `n${i % count}` })
     deferred.shift()?.()
   }
   assert.deepEqual(

@@ -30,7 +30,7 @@ import { callEach } from './call-listeners.ts'
 import { EventIterator, type EventsOptions } from './event-iterator.ts'
 import { EventQueue, type EventSink } from './event-queue.ts'
 import { OpenQueries, type OpenQuery, type SendResponse } from './open-queries.ts'
-import { mayCauseResync, ResyncCauses } from './resync.ts'
+import { causesResync, ResyncCauses } from './resync.ts'
 
 /** The cluster as an EventEmitter. */
 export interface Emitter {
@@ -138,7 +138,7 @@ export class Listeners implements EventSink {
    */
   emit(event: ClusterEvent, before: readonly DeliveredRecord[] = []): void {
     if (event.type === 'query') this.#openQueries.add(event)
-    if (this.#leadsToResync(event.type)) this.#resyncCauses.onEvent(event, before)
+    if (this.#leadsToResync(event.type)) this.#resyncCauses.onEvent(event)
     const returned: unknown[] = []
     for (const iterator of this.#iterators) {
       if (!iterator.wants(event.type)) continue
@@ -274,8 +274,7 @@ export class Listeners implements EventSink {
 
   #leadsToResync(type: ClusterEventType): boolean {
     return (
-      mayCauseResync(type) &&
-      (this.#emitter.listenerCount('resync') > 0 || this.#mainThread.isTraced('resync'))
+      causesResync(type) && (this.#emitter.listenerCount('resync') > 0 || this.#mainThread.isTraced('resync'))
     )
   }
 }

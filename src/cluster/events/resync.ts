@@ -1,11 +1,8 @@
 /**
  * The event `resync`, which sums up all events after which this member may have missed something.
  */
-import type { Member } from '../../mail/member.ts'
-import { STARTING_TAG } from '../../options/reserved-tags.ts'
 import type { EventLoop } from '../environment.ts'
 import type { ClusterEvent, Resync, ResyncCause } from '../event-types.ts'
-import { type DeliveredRecord, memberIn } from '../members/delivered-members.ts'
 
 /** A record, so that the compiler finds a missing cause. */
 const CAUSES: Readonly<Record<ResyncCause, true>> = {
@@ -14,7 +11,7 @@ const CAUSES: Readonly<Record<ResyncCause, true>> = {
   lagged: true,
   restarted: true,
   connection: true,
-  // The member may come from the other side of a partition.
+  // The member may have published before its join, or come from the other side of a partition.
   'member-join': true,
   // A process can crash before its last messages are sent.
   'member-failed': true,
@@ -24,15 +21,9 @@ const CAUSES: Readonly<Record<ResyncCause, true>> = {
 /** More names than this are reported as "any member". */
 const MAX_MEMBERS = 1_024
 
-export function mayCauseResync(type: string): boolean {
-  return Object.hasOwn(CAUSES, type) || type === 'member-update'
-}
-
-function isCause(type: string): type is ResyncCause {
+export function causesResync(type: string): type is ResyncCause {
   return Object.hasOwn(CAUSES, type)
 }
-
-const isStarting = (member: Member | undefined): boolean => member?.tags[STARTING_TAG] === 'true'
 
 /** Collects the causes of one event loop iteration into one event. */
 export class ResyncCauses {
@@ -47,19 +38,8 @@ export class ResyncCauses {
     this.#emit = emit
   }
 
-  /**
-   * `before` has the members of the event as they were known. A new member that is still starting counts
-   * as joined when it is ready, so that a script that never is clears nobody's cache.
-   */
-  onEvent(event: ClusterEvent, before: readonly DeliveredRecord[]): void {
-    if (event.type !== 'member-join' && event.type !== 'member-update')
-      return isCause(event.type) ? this.add(event.type, namesIn(event)) : undefined
-    const hasJoined = (member: Member, index: number): boolean =>
-      event.type === 'member-join'
-        ? !isStarting(member) || memberIn(before[index])?.status === 'failed'
-        : !isStarting(member) && isStarting(memberIn(before[index]))
-    const names = event.members.filter(hasJoined).map(({ name }) => name)
-    if (names.length > 0) this.add('member-join', names)
+  onEvent(event: ClusterEvent): void {
+    if (causesResync(event.type)) this.add(event.type, namesIn(event))
   }
 
   /** Without names, the cause concerns any member. */
@@ -92,6 +72,7 @@ function namesIn(event: ClusterEvent): readonly string[] | undefined {
       return [event.source]
     case 'member-restart':
       return [event.name]
+    case 'member-join':
     case 'member-failed':
       return event.members.length > MAX_MEMBERS ? undefined : event.members.map(({ name }) => name)
     default:

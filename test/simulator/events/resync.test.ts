@@ -59,23 +59,30 @@ test('is emitted when events cannot be recovered', async (t) => {
   assert.deepEqual(members.at(-1), [others[0].name])
 })
 
-test('is emitted for a starting member when it is ready or returns, and not if it only joins and leaves', async (t) => {
-  const { sim, cache, causes, members } = await scene(t)
-  const [script, service] = await sim.start(2, { ready: false })
+test('is emitted for the join of a starting member, and not again when it is ready', async (t) => {
+  const { sim, causes, members } = await scene(t)
+  const [service] = await sim.start(1, { ready: false })
   await sim.advance('5s')
-  await sim.settled(script.cluster.setTags({ role: 'script' }))
-  await sim.settled(script.cluster.drain())
-  await sim.advance('5s')
-  assert.deepEqual([causes, cache.cluster.member(script.name)?.status], [[], 'left'])
-  sim.partition([service])
-  await sim.until(() => causes.length > 0)
-  sim.heal()
-  await sim.until(() => cache.cluster.member(service.name)?.status === 'alive')
-  await sim.advance('5s')
+  assert.deepEqual([causes, members], [['member-join'], [[service.name]]])
   await sim.settled(service.cluster.setReady())
   await sim.advance('5s')
-  assert.deepEqual(
-    [causes, members],
-    [['member-failed', 'member-join', 'member-join'], Array(3).fill([service.name])],
-  )
+  assert.deepEqual(causes, ['member-join'])
+})
+
+test('repairs a cache whose invalidation a script has published before its join', async (t) => {
+  const sim = await simulate({ nodes: 2, pool: 'apart' })
+  t.after(() => sim.end())
+  const [service, other] = sim.nodes
+  await sim.settled(other.cluster.join([service.address]))
+  await sim.advance('5s')
+  const prices = new Map([['tea', 'old']])
+  service.cluster.subscribe('invalidate', (message) => void prices.delete(message.text()))
+  service.cluster.on('resync', () => prices.clear())
+
+  const [{ cluster: script }] = await sim.start(1, { ready: false })
+  await sim.settled(script.publish('invalidate', 'tea'))
+  await sim.settled(script.join([service.address]))
+  await sim.settled(script.drain())
+  await sim.advance('5s')
+  assert.deepEqual([...prices], [])
 })

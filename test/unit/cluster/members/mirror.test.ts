@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { ClusterEvent } from '../../../../src/cluster/event-types.ts'
-import { mayCauseResync, ResyncCauses } from '../../../../src/cluster/events/resync.ts'
+import { causesResync, ResyncCauses } from '../../../../src/cluster/events/resync.ts'
 import { DeliveredMembers, memberIn } from '../../../../src/cluster/members/delivered-members.ts'
 import { MemberSelection } from '../../../../src/cluster/members/member-selection.ts'
 import { Mirror } from '../../../../src/cluster/members/mirror.ts'
@@ -297,38 +297,21 @@ test('passes on the same objects for the members that listeners are not behind o
   assert.equal(delivered.members()[0], mirror.member('a'))
 })
 
-const STARTING = { starting: 'true' }
-
-for (const [type, name, before, tags, isCause] of [
-  ['member-join', 'a ready newcomer', undefined, {}, true],
-  ['member-join', 'a starting newcomer', undefined, STARTING, false],
-  [
-    'member-join',
-    'a starting member that had failed',
-    record(EVENT.memberFailed, 0, 'a', {}, 1, STATUS.failed),
-    STARTING,
-    true,
-  ],
-  ['member-update', 'a member that becomes ready', record(EVENT.memberJoin, 0, 'a', STARTING), {}, true],
-  [
-    'member-update',
-    'a member that is still starting',
-    record(EVENT.memberJoin, 0, 'a', STARTING),
-    STARTING,
-    false,
-  ],
-  ['member-update', 'a member that was ready', record(EVENT.memberJoin, 0, 'a'), {}, false],
-  ['member-failed', 'any member', undefined, {}, true],
-  ['member-leave', 'any member', undefined, {}, false],
+for (const [type, name, tags, isCause] of [
+  ['member-join', 'a ready newcomer', {}, true],
+  ['member-join', 'a starting newcomer', { starting: 'true' }, true],
+  ['member-update', 'any member', {}, false],
+  ['member-failed', 'any member', {}, true],
+  ['member-leave', 'any member', {}, false],
 ] as const)
-  test(`the delivered record makes ${type} of ${name} ${isCause ? 'a' : 'no'} cause of resync`, async () => {
+  test(`${type} of ${name} is ${isCause ? 'a' : 'no'} cause of resync`, async () => {
     const emitted: unknown[] = []
     const causes = new ResyncCauses({ defer: queueMicrotask }, ({ members }) => emitted.push(members))
     causes.add('lagged')
     causes.clear()
-    causes.onEvent({ type, members: [{ ...memberRecord('a'), tags }] } as unknown as ClusterEvent, [before])
+    causes.onEvent({ type, members: [{ ...memberRecord('a'), tags }] } as unknown as ClusterEvent)
     await setImmediate()
-    assert.deepEqual([emitted, mayCauseResync(type)], [isCause ? [['a']] : [], type !== 'member-leave'])
+    assert.deepEqual([emitted, causesResync(type)], [isCause ? [['a']] : [], isCause])
   })
 
 test('releases the memory of replaced records', () => {
