@@ -65,6 +65,31 @@ console.log(met.join(' '))
     )
 })
 
+test('a request is answered under the fake timers of Sinon only with the real nextTick', {
+  skip,
+}, async (t) => {
+  const program = `import { createRequire } from 'node:module'
+import { Cluster } from 'folkmoot'
+const sinon = createRequire(import.meta.url)('sinon')
+const create = (nodeName) => Cluster.create({ nodeName, bind: '127.0.0.1:0' })
+async function request(fakes, timeout) {
+  const [one, two] = [await create('one'), await create('two')]
+  await two.join(['127.0.0.1:' + one.localMember().port])
+  one.subscribe('work', () => 'answered')
+  const clock = sinon.useFakeTimers(fakes)
+  const outcome = await two.request('one', 'work', '', { timeout }).then((reply) => reply.text(), () => 'failed')
+  clock.runMicrotasks()
+  clock.restore()
+  await Promise.all([one.shutdown(), two.shutdown()])
+  return outcome
+}
+console.log(await request({ toNotFake: ['nextTick'] }, 30_000), await request(undefined, 2_000))
+`
+  const folder = await folderWith(t, await bundlers(), { 'main.mjs': program })
+  const output = await run(process.execPath, [join(folder, 'main.mjs')], { timeout: 60_000 })
+  assert.equal(output.trim(), 'answered failed')
+})
+
 test('members join, query and leave under the fake timers of Jest', { skip }, async (t) => {
   const suite = `${MEET}
 for (const options of [{}, { legacyFakeTimers: true }])
