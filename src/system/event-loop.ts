@@ -1,4 +1,5 @@
 /** Deferred calls, and warnings for the application. */
+import { ignoredOptions } from '../options/ignored-options.ts'
 import type { Logger } from '../options/options.ts'
 import { printableLine } from '../util/printable.ts'
 import { WarningLimit } from '../util/safe-logger.ts'
@@ -23,6 +24,16 @@ export function showWarning(message: string, error?: unknown): void {
 export function warn(error: unknown, message: string, logger: Pick<Logger, 'warn'> | undefined): void {
   if (logger !== undefined) return logger.warn(message)
   showWarning(message, error)
+}
+
+/** Warns of each option that the call does not have. */
+export function warnOfIgnored(
+  call: string,
+  options: unknown,
+  known: readonly string[],
+  logger?: Logger,
+): void {
+  for (const warning of ignoredOptions(call, options, known)) warn(undefined, warning, logger)
 }
 
 /** A stack begins with the error's message, in which a peer's text could imitate frames. */

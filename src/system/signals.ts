@@ -4,8 +4,11 @@
  */
 import nodeCluster from 'node:cluster'
 import { constants } from 'node:os'
+import { type ClusterInternals, INTERNALS } from '../cluster/internals.ts'
 import type { Drained, DrainOptions } from '../cluster/lifecycle.ts'
-import { copyOf } from '../util/copy.ts'
+import { messageOf } from '../util/error-text.ts'
+import { showWarning } from './event-loop.ts'
+import { checkSignalOptions } from './signal-options.ts'
 import { performance, setImmediate, sleep } from './timers.ts'
 
 export interface SignalOptions {
@@ -56,6 +59,7 @@ const WINDOWS_SIGNALS = ['SIGBREAK', 'SIGHUP'] as const
 /** Windows kills a process 5 s after its console was closed, and the leave takes about 2 s. */
 const CLOSED_CONSOLE_DRAIN_MS = 2_500
 
+const ENDED_CODES = ['ERR_CLUSTER_LEFT', 'ERR_CLUSTER_CLOSED']
 const CHANNEL_CLOSED_CODES = ['EPIPE', 'ECONNRESET', 'ERR_IPC_CHANNEL_CLOSED']
 
 /** nodemon restarts an application with this signal, which otherwise kills it. */
@@ -67,6 +71,7 @@ const restartListeners = new WeakSet<object>()
  * Shuts the member down gracefully on the first signal: it drains, leaves and shuts down, so that
  * the process can exit. A second signal kills the process, unless it arrives within half a second.
  * A worker of `node:cluster` also shuts down when its primary disconnects.
+ * A mistake in the arguments causes a warning, and so does a drain whose result is not `done`.
  *
  * @example
  * import { createServer } from 'node:http'
@@ -78,16 +83,28 @@ const restartListeners = new WeakSet<object>()
  */
 export function handleSignals(cluster: SignalledCluster, options: SignalOptions = {}): SignalHandlers {
   const isWindows = process.platform === 'win32'
-  const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = copyOf(options)
-  const drainOptions =
-    options.drain === false ? undefined : options.drain === true ? {} : { ...options.drain }
+  const internals: ClusterInternals | undefined = Object(cluster)[INTERNALS]
+  const warn = (message: string) =>
+    internals === undefined ? showWarning(message) : internals.warn(message, 'unusable')
+  if (typeof cluster?.leave !== 'function')
+    warn('handleSignals: the first argument must be a Cluster. Await the result of Cluster.create()')
+  const settings = checkSignalOptions(options, warn)
+  const { signals = ['SIGINT', 'SIGTERM', ...(isWindows ? WINDOWS_SIGNALS : [])], ended } = settings
+  const drainOptions = settings.drain
   let closing: Promise<void> | undefined
   let lastSignalAt: number | undefined
+  const onDrainError = (error: unknown) => {
+    // The application may have ended the member itself. Then only `until` is left undone.
+    const hasEnded = ENDED_CODES.includes(Object(error).code)
+    if (!hasEnded || drainOptions?.until !== undefined)
+      warn(`handleSignals: the drain was skipped or interrupted: ${messageOf(error)}`)
+  }
   const shutDown = async (drain: DrainOptions | undefined) => {
+    const member: SignalledCluster = cluster instanceof Promise ? await cluster : cluster
     // An error, such as a failed leave after a crash, must not keep the process alive.
-    if (drain !== undefined) await cluster.drain(drain).catch(() => undefined)
-    await cluster.leave().catch(() => undefined)
-    await cluster.shutdown().catch(() => undefined)
+    if (drain !== undefined) await member.drain(drain).catch(onDrainError)
+    await member.leave().catch(() => undefined)
+    await member.shutdown().catch(() => undefined)
     remove()
     // The primary of `node:cluster` may have sent connections before it learned that the server was
     // closed. This process must hand them back, or they would never be served.
@@ -96,7 +113,13 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
     process.channel?.unref()
     ended?.()
   }
-  const close = () => (closing ??= shutDown(drainOptions))
+  const close = () => {
+    // A leader's job may await this call. The drain stops waiting for a job that calls it.
+    if (closing !== undefined && drainOptions !== undefined && internals !== undefined)
+      cluster.drain(drainOptions).catch(() => undefined)
+    closing ??= shutDown(drainOptions)
+    return closing
+  }
   const onSignal = (signal: NodeJS.Signals) => {
     const isSecond = lastSignalAt !== undefined && performance.now() - lastSignalAt >= DUPLICATE_WINDOW_MS
     lastSignalAt = performance.now()
@@ -135,7 +158,7 @@ export function handleSignals(cluster: SignalledCluster, options: SignalOptions 
   }
   for (const signal of signals) process.on(signal, onSignal)
   restartListeners.add(onRestart)
-  if (options.signals === undefined) process.prependListener(RESTART_SIGNAL, onRestart)
+  if (settings.signals === undefined) process.prependListener(RESTART_SIGNAL, onRestart)
   // In another process this listener would keep the channel to its parent open.
   if (nodeCluster.isWorker) process.prependListener('disconnect', onDisconnect)
   nodeCluster.worker?.on('error', onChannelError)

@@ -11,6 +11,7 @@
 
 import { InvalidArgument } from '../../src/errors/errors.ts'
 import type { PacketEvents, Packets, StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
+import { warnOfIgnored } from '../../src/system/event-loop.ts'
 import { setImmediate, setTimeout } from '../../src/system/timers.ts'
 import { parseIp } from '../../src/wire/address.ts'
 
@@ -29,7 +30,9 @@ export class MemoryNetwork {
   readonly #sockets = new Map<string, MemoryPackets>()
   readonly #listeners = new Map<string, MemoryStreams>()
 
-  constructor({ fate = () => 0 }: MemoryNetworkOptions = {}) {
+  constructor(options: MemoryNetworkOptions = {}) {
+    warnOfIgnored('MemoryNetwork', options, ['fate'])
+    const { fate = () => 0 } = options
     if (typeof fate !== 'function') throw new InvalidArgument('MemoryNetwork: fate must be a function')
     this.#fate = fate
   }

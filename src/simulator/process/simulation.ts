@@ -7,6 +7,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ClusterOptions } from 'folkmoot'
 import { InvalidArgument, SimulationBroken, SimulationTimeout } from '../../errors/errors.ts'
+import { showWarning, warnOfIgnored } from '../../system/event-loop.ts'
 import { copyOf } from '../../util/copy.ts'
 import { deferred } from '../../util/deferred.ts'
 import { parseDuration } from '../../util/durations.ts'
@@ -50,6 +51,9 @@ export interface SimulationOptions {
   isLight?: boolean | undefined
 }
 
+const OPTION_NAMES = ['seed', 'nodes', 'options', 'program', 'pool', 'weather', 'startAt', 'isLight']
+const POOLS = ['joined', 'formed', 'apart']
+const WEATHER_NAMES = ['loss', 'duplicates', 'delay', 'delays', 'corruption', 'breaks', 'late']
 const DEFAULT_START = Date.UTC(2026, 0, 1)
 const DEFAULT_LIMIT_MS = 300_000
 /**
@@ -74,7 +78,10 @@ export async function simulate(options: SimulationOptions = {}): Promise<Simulat
     throw new InvalidArgument(
       'simulate: another simulation runs in this process. Call sim.end() in t.after() or onTestFinished(), which also run after a timeout',
     )
-  const { nodes = 3 } = options
+  warnOfIgnored('simulate', options, OPTION_NAMES)
+  const { nodes = 3, pool = 'joined' } = options
+  if (!POOLS.includes(pool))
+    showWarning(`simulate: the option pool is ignored: it must be one of ${POOLS.join(', ')}`)
   if (!Number.isInteger(nodes) || nodes < 0)
     throw new InvalidArgument(`simulate: nodes must be a non-negative integer, not ${nodes}`)
   const simulation = begun(options)
@@ -260,7 +267,9 @@ export class Simulation {
    * Adds a firewall that rejects new TCP connections from one process to another. An omitted `from`
    * or `to` means every process. Datagrams and open connections are unaffected.
    */
-  reject({ from, to }: { from?: SimulatedProcess | undefined; to?: SimulatedProcess | undefined }): void {
+  reject(rule: { from?: SimulatedProcess | undefined; to?: SimulatedProcess | undefined }): void {
+    warnOfIgnored('reject', rule, ['from', 'to'])
+    const { from, to } = rule
     this.#note(`a firewall rejects TCP from ${from?.name ?? 'all'} to ${to?.name ?? 'all'}`)
     this.#world.network.reject({ from: from && nodeOf(from), to: to && nodeOf(to) })
   }
@@ -449,6 +458,7 @@ function millisecondsOf(time: Duration): number {
 }
 
 function weatherOf(given: Optional<Weather> | undefined): Weather {
+  warnOfIgnored('weather', given, WEATHER_NAMES)
   const { loss = CALM.loss, duplicates = CALM.duplicates, delay = CALM.delay, ...others } = given ?? {}
   return { loss, duplicates, delay: copyOf(delay), ...others }
 }

@@ -6,6 +6,7 @@ import { simulate } from '../../../../src/simulator/process/index.ts'
 import { Leads } from '../../../../src/stores/lead/leading.ts'
 import type { Lock } from '../../../../src/stores/lead/lock.ts'
 import type { Term } from '../../../../src/stores/lead/term.ts'
+import { handleSignals } from '../../../../src/system/signals.ts'
 
 const ttl = 600_000
 const RELEASE_MS = 200
@@ -124,6 +125,14 @@ describe('drain()', () => {
     void lead('job', (term) => stopsAfter(6_000)(term).then(() => cluster.drain()), { cluster })
     await sim.until(() => held.size === 1, '1s')
     assert.equal((await sim.settled(cluster.drain())).how, 'done')
+  })
+
+  test('stops waiting for a job that awaits close() of handleSignals()', async (t) => {
+    const { sim, cluster, held, lead, timeOf } = await scene(t)
+    const { close } = handleSignals(cluster, { signals: [] })
+    void lead('job', (term) => stopsAfter(1_000)(term).then(close), { cluster })
+    await sim.until(() => held.size === 1, '1s')
+    assert.ok((await timeOf(close)) < 5_000)
   })
 
   test('does not wait for a job whose inner job awaits it', async (t) => {

@@ -1,0 +1,104 @@
+/**
+ * The options of `handleSignals()`. A mistake in them would show only at the shutdown, and earlier
+ * releases accepted it. So it causes a warning at the call, and is corrected where the intent is clear.
+ */
+import { constants } from 'node:os'
+import { type DrainOptions, isUntil, MAX_DEADLINE_MS } from '../cluster/lifecycle.ts'
+import { ignoredOptions } from '../options/ignored-options.ts'
+
+export interface SignalSettings {
+  readonly signals: readonly string[] | undefined
+  /** Undefined if the member leaves without a drain. */
+  readonly drain: DrainOptions | undefined
+  readonly ended: (() => void) | undefined
+}
+
+type Warn = (message: string) => void
+
+/** A list may name these on any system, although some do not have them. */
+const SYSTEM_SPECIFIC_SIGNALS = ['SIGBREAK', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']
+const UNCATCHABLE_SIGNALS = ['SIGKILL', 'SIGSTOP']
+
+export function checkSignalOptions(options: unknown, showWarning: Warn): SignalSettings {
+  const warn: Warn = (message) => showWarning(`handleSignals: ${message}`)
+  if (!isObject(options)) warn('the options are ignored: they must be an object')
+  const given = isObject(options) ? options : {}
+  const { until, deadline, timeout, ...others } = given
+  ignoredOptions('handleSignals', others, ['signals', 'drain', 'ended']).forEach(showWarning)
+  const misplaced = definedOf({ until, deadline, timeout })
+  for (const name of Object.keys(misplaced)) warn(`${name} belongs in the option drain`)
+  const { signals, ended } = given
+  if (ended !== undefined && !isCallback(ended)) warn('ended is ignored: it must be a function')
+  const drain = drainOf(given.drain, warn)
+  return {
+    signals: signals === undefined ? undefined : signalsOf(signals, warn),
+    drain: drain && checkDrain({ ...misplaced, ...drain }, warn),
+    ended: isCallback(ended) ? ended : undefined,
+  }
+}
+
+function drainOf(drain: unknown, warn: Warn): Record<string, unknown> | undefined {
+  if (drain === false) return undefined
+  if (drain === undefined || drain === true) return {}
+  // An instance of a class can inherit its options.
+  if (isObject(drain) && !isUntil(drain))
+    return { ...drain, ...definedOf({ until: drain.until, deadline: drain.deadline }) }
+  warn('drain must be true, false or { until, deadline }')
+  if (isUntil(drain)) return { until: drain }
+  if (drain === 'false') return undefined
+  return Number.isNaN(numberOf(drain)) ? {} : { deadline: numberOf(drain) }
+}
+
+function checkDrain({ timeout, ...drain }: Record<string, unknown>, warn: Warn): DrainOptions {
+  ignoredOptions('drain', drain, ['until', 'deadline']).forEach(warn)
+  if (timeout !== undefined) warn('the time limit of a drain is called deadline, not timeout')
+  const { until, deadline = timeout } = drain
+  if (until !== undefined && !isUntil(until)) warn('until is ignored: it must be a promise or a function')
+  return {
+    ...(isUntil(until) && { until }),
+    ...(deadline !== undefined && { deadline: deadlineOf(deadline, warn) }),
+  }
+}
+
+function deadlineOf(given: unknown, warn: Warn): number | undefined {
+  const deadline = numberOf(given) >= 0 ? Math.min(numberOf(given), MAX_DEADLINE_MS) : undefined
+  if (deadline !== given)
+    warn(`the deadline must be a number from 0 to ${MAX_DEADLINE_MS}. Using ${deadline ?? 'the default'}`)
+  return deadline
+}
+
+function signalsOf(given: unknown, warn: Warn): string[] | undefined {
+  const isList = Array.isArray(given) || given instanceof Set
+  if (!isList) warn('signals must be a list of names')
+  if (!isList && typeof given !== 'string') return undefined
+  const names = isList ? Array.from(given, String) : given.split(/[\s,]+/)
+  return names.flatMap((name) => {
+    const signal = name.toUpperCase().replace(/^(SIG)?/, 'SIG')
+    const isSignal = Object.hasOwn(constants.signals, signal) || SYSTEM_SPECIFIC_SIGNALS.includes(signal)
+    if (UNCATCHABLE_SIGNALS.includes(signal)) {
+      warn(`${name} is ignored: no process can handle it`)
+      return []
+    }
+    if (!isSignal || signal !== name) warn(`there is no signal ${name}${isSignal ? `. Using ${signal}` : ''}`)
+    // Another event of the process, such as `beforeExit`, also starts the shutdown.
+    return isSignal ? signal : name
+  })
+}
+
+/** Environment variables are strings. NaN for what is not a number. */
+function numberOf(value: unknown): number {
+  if (typeof value === 'number') return value
+  return typeof value === 'string' && value.trim() !== '' ? Number(value) : Number.NaN
+}
+
+function definedOf(options: Record<string, unknown>): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+function isCallback(value: unknown): value is () => void {
+  return typeof value === 'function'
+}
