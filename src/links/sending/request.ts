@@ -86,13 +86,13 @@ export class Request extends Outgoing {
   }
 
   /** Fails the request for a reason that this process has detected. */
-  fail(reason: RequestFailure, detail?: string): void {
+  fail(reason: RequestFailure, cause?: string): void {
     if (reason === 'timeout') this.#onMissed()
     if (!this.#settle(true)) return
     const { member } = this.call
     const isUnknown = reason === 'not-alive' && this.#context.environment.member(member) === undefined
-    const text = isUnknown ? `no member is named ${JSON.stringify(member)}` : detail
-    this.#reject(reason, this.carrier !== undefined, text)
+    const detail = isUnknown ? `no member is named ${JSON.stringify(member)}` : cause
+    this.#reject(reason, this.carrier !== undefined, detail)
   }
 
   /** Fails the request as its receiver has reported. */
