@@ -109,10 +109,9 @@ export class LargeCluster {
 
   /**
    * Prepares the next measurement: each member with an incomplete list joins a member that it lacks.
-   * Otherwise it would wait for its next push/pull, which can take minutes. Returns whether all
-   * lists are right and gossip has ended.
+   * Otherwise it would wait for its next push/pull, which can take minutes.
    */
-  async repair(limitMs: number): Promise<boolean> {
+  repair(limitMs: number): Promise<Measurement> {
     const goal = this.#rightLists()
     const endsAt = Date.now() + limitMs
     const joinMissing = async (pack: Pack) => {
@@ -125,8 +124,7 @@ export class LargeCluster {
       }
     }
     const joinAll = () => void Promise.all(this.packs.map(joinMissing))
-    const { missing, hasGossipEnded } = await this.#measure(joinAll, goal, limitMs)
-    return missing === 0 && hasGossipEnded
+    return this.#measure(joinAll, goal, limitMs)
   }
 
   event(sender: Pack, limitMs: number): Promise<Measurement> {

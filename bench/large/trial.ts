@@ -89,6 +89,28 @@ export function chooseSystems({ systems, withRelease }: Context, defaults: reado
   return chosen
 }
 
+/** A rough estimate for the progress line. */
+export function expectedSeconds(orders: readonly TrialOrder[]): number {
+  const secondsOf = ({ system, members, scenarios, joinsPerSecond, repeats, ...order }: TrialOrder) => {
+    const singles = Math.min(repeats, SINGLE_PROCESSES)
+    const seconds: Record<Scenario, number> = {
+      join: 0,
+      burst: 0,
+      idle: order.idleMs / 1_000,
+      event: 3 * repeats,
+      crash: singles * (system === 'Serf' ? 14 : 6),
+      newcomer: 4 * singles,
+      unreachable: 15,
+      isolated: 60,
+      partition: scenarios.includes('heal') ? 0 : 35,
+      heal: order.partitionMs / 1_000 + 15,
+    }
+    const formation = 8 + members / (scenarios.includes('burst') ? 20 : joinsPerSecond)
+    return scenarios.reduce((sum, scenario) => sum + seconds[scenario], formation)
+  }
+  return orders.reduce((sum, order) => sum + secondsOf(order), 0)
+}
+
 export async function runTrial(order: TrialOrder): Promise<Trial> {
   const firewall = hasFirewall() ? 'firewall' : 'none'
   const output = await runInOwnNetwork(import.meta.filename, [JSON.stringify(order), firewall])
@@ -104,7 +126,7 @@ function packSizes(members: number): number[] {
   return Array.from({ length: packs }, (_, i) => Math.ceil((members - i) / packs))
 }
 
-async function play(cluster: LargeCluster, order: TrialOrder): Promise<Trial> {
+async function play(cluster: LargeCluster, order: TrialOrder, isOwnNetwork: boolean): Promise<Trial> {
   const { scenarios, repeats } = order
   const kinds: readonly Kind[] = SYSTEMS[order.system]
   const start = (sizes: number[]) => cluster.start(sizes.map((size, i) => [kinds[i % kinds.length], size]))
@@ -123,11 +145,14 @@ async function play(cluster: LargeCluster, order: TrialOrder): Promise<Trial> {
   }
   record(first, formation)
 
+  // On a shared loopback, the datagrams of other programs can hide the end of gossip.
+  const isAtRest = ({ missing, hasGossipEnded }: Measurement) =>
+    missing === 0 && (hasGossipEnded || !isOwnNetwork)
   /** Runs `measure` if the scenario was chosen, and if the cluster comes to rest. */
   const atRest = async (scenario: Scenario, measure: () => Promise<void>) => {
     if (!scenarios.includes(scenario) || trial.isAbandoned) return
-    if (last.missing > 0 || !last.hasGossipEnded)
-      trial.isAbandoned = !(await cluster.repair(Math.max(REPAIR_LIMIT_MS, order.limitMs ?? 0)))
+    if (!isAtRest(last)) last = await cluster.repair(Math.max(REPAIR_LIMIT_MS, order.limitMs ?? 0))
+    trial.isAbandoned = !isAtRest(last)
     if (trial.isAbandoned) return
     await sleep(MAX_PAUSE_MS * Math.random())
     await measure()
@@ -180,7 +205,7 @@ async function play(cluster: LargeCluster, order: TrialOrder): Promise<Trial> {
 const [, script, loopback, order, firewall] = process.argv
 if (script === import.meta.filename) {
   const cluster = new LargeCluster(loopback === 'own' && firewall === 'firewall')
-  const trial = await play(cluster, JSON.parse(order))
+  const trial = await play(cluster, JSON.parse(order), loopback === 'own')
   await cluster.end()
   process.stdout.write(JSON.stringify(trial), () => process.exit(0))
 }

@@ -5,8 +5,7 @@
  */
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
-import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
 import { FolkmootProcess } from './folkmoot-process.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'
@@ -41,7 +40,7 @@ export interface AskingMember extends PoolMember {
  */
 export type StartMember<Member = PoolMember> = (number: number) => Promise<Member>
 
-export type MemberKind = 'Folkmoot' | 'last release' | 'serf agent' | 'Serf library'
+export type MemberKind = 'Folkmoot' | 'previous' | 'serf agent' | 'Serf library'
 
 /**
  * Returns a function that starts members of a kind. On a shared loopback this process has
@@ -53,8 +52,7 @@ export function starterOf(kind: MemberKind): StartMember<AskingMember> {
     return (number) => SerfAgentProcess.start(`m${number}`, 'prints its events', ip(number))
   if (kind === 'Serf library')
     return (number) => SerfLibraryProcess.start(`m${number}`, ip(number), 'prints its events')
-  const library =
-    kind === 'last release' ? pathToFileURL(`${releasedFolder(PREVIOUS_RELEASE)}/lib/index.js`) : undefined
+  const library = kind === 'previous' ? new URL(releasedLibrary(PREVIOUS_RELEASE)) : undefined
   return async (number) => {
     const member = await FolkmootProcess.start(`m${number}`, { bind: `${ip(number)}:7946` }, library)
     await member.printEvents()
@@ -80,9 +78,10 @@ const EVENT_TIMEOUT = 15_000
 const CHECK_EVERY = 50
 /** The number of processes that start at once. More would only wait for each other. */
 const STARTS = 4
-/** The pauses after an event, and after a death and the return of that member. */
+/** The pauses after an event, between the start of a member and its join, and after that join. */
 const BETWEEN_EVENTS = 500
-const BETWEEN_DEATHS = 8_000
+const AFTER_START = 2_000
+const AFTER_RESTART = 2_000
 const JOIN_TRIES = 3
 const PROBE_INTERVAL = 1_000
 const TICK = 200
@@ -150,60 +149,37 @@ export class ProcessPool<Member extends PoolMember = PoolMember> {
     return times.map((at) => at - from)
   }
 
-  /** The names of the user events that each member has printed since the last call, in order. */
-  takeEvents(): string[][] {
-    const events = this.#received.splice(0).filter(({ kind }) => kind === 'user-event')
-    return this.members.map((member) =>
-      events.filter(({ who }) => who === member.name).map(({ name }) => name),
-    )
-  }
-
-  /**
-   * Ends some members at once. Returns for each the times until the others declared it failed. A
-   * silent one is stopped: it answers nothing and closes no connection, like a host that is gone.
-   */
-  async fail(victims: readonly number[], how: 'killed' | 'silent' = 'killed'): Promise<Times[]> {
+  /** Kills a member. Returns the times until each of the others declared it failed. */
+  async crash(victim: number): Promise<Times> {
     await this.#calm()
     await sleep(PROBE_INTERVAL * Math.random())
-    const survivors = this.members.length - victims.length
+    const member = this.members[victim]
     const from = performance.now()
-    return Promise.all(
-      victims.map(async (victim) => {
-        const member = this.members[victim]
-        if (how === 'silent') process.kill(member.pid, 'SIGSTOP')
-        else await member.kill()
-        const times = await this.#times('EventMemberFailed', member.name, survivors, TIMEOUT)
-        return times.map((at) => at - from)
-      }),
-    )
+    await member.kill()
+    const times = await this.#times('EventMemberFailed', member.name, this.members.length - 1, TIMEOUT)
+    return times.map((at) => at - from)
   }
 
   /**
-   * Starts killed members again, and joins them after a pause. Returns for each the times from its
-   * join until the others listed it. One that gossip has missed waits for a push/pull, and could
-   * not report the next death before.
+   * Starts a killed member again, and joins it after a pause. Returns the times from its join until
+   * the others listed it. One that gossip has missed waits for a push/pull, and could not report
+   * the next crash before.
    */
-  revive(victims: readonly number[], pause = 0): Promise<Times[]> {
-    const survivors = this.members.length - victims.length
-    return Promise.all(
-      victims.map(async (victim) => {
-        const member = await this.#start(victim)
-        this.members[victim] = member
-        await sleep(pause)
-        const from = performance.now()
-        await this.#rejoin(member, this.members[0])
-        const times = await this.#times('EventMemberJoin', member.name, survivors, TIMEOUT, member.name)
-        return times.map((at) => at - from)
-      }),
+  async restart(victim: number): Promise<Times> {
+    const member = await this.#start(victim)
+    this.members[victim] = member
+    await sleep(AFTER_START)
+    const from = performance.now()
+    await this.#rejoin(member, this.members[0])
+    const times = await this.#times(
+      'EventMemberJoin',
+      member.name,
+      this.members.length - 1,
+      TIMEOUT,
+      member.name,
     )
-  }
-
-  /** Kills some members at once, and starts them again. Returns the times of `fail`. */
-  async deaths(victims: readonly number[]): Promise<Times[]> {
-    const found = await this.fail(victims)
-    await this.revive(victims)
-    this.#calmAt = performance.now() + BETWEEN_DEATHS
-    return found
+    this.#calmAt = performance.now() + AFTER_RESTART
+    return times.map((at) => at - from)
   }
 
   /** Repeats a join, which can time out on a busy machine. */

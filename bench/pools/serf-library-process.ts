@@ -10,6 +10,7 @@ import { createInterface, type Interface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { killAtExit } from '../../test/harness/processes/child-process.ts'
+import { works } from '../../test/harness/processes/namespaces.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { EmbeddedMember, MeasuredMember } from './measured-member.ts'
 import { SerfAgentProcess } from './serf-agent-process.ts'
@@ -18,7 +19,7 @@ const GO_PATH = '/usr/share/gocode'
 const SOURCES = join(import.meta.dirname, '..', '..', '..', 'bench', 'go')
 
 export const hasSerfLibrary =
-  existsSync('/usr/bin/go') && existsSync(join(GO_PATH, 'src', 'github.com', 'hashicorp', 'serf'))
+  existsSync(join(GO_PATH, 'src', 'github.com', 'hashicorp', 'serf')) && works('go', 'version')
 
 const programs = new Map<string, Promise<string>>()
 let started = 0

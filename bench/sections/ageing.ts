@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
-import { formatNumber, median } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { formatNumber } from '../../test/harness/report/statistics.ts'
 import type { Costs } from '../ageing/failed-members.ts'
 import { HEALINGS } from '../ageing/healing.ts'
 import type { JoinCost } from '../ageing/many-seeds.ts'
@@ -20,27 +20,20 @@ const SIZES = {
   },
   quick: { replacements: 40, failed: 300, idleMs: 1_000, seeds: 50, lost: [10], old: 10 },
 } as const
-const MAX_RATIO = { cpu: 1.5, heap: 1.1, healing: 1.5 } as const
-const MAX_EXCHANGES = 10
-const maxAloneSeconds = (members: number) => (members <= 10 ? 35 : 60)
 const MEGABYTE = 1_000_000
 
 async function trial<Line>(context: Context, ...args: (string | number)[]): Promise<Line[]> {
-  context.log(`ageing: ${args.join(' ')}`)
+  context.log(`${args.join(' ')}`)
   const program = join(import.meta.dirname, '..', 'ageing', 'program.js')
   const running = promisify(execFile)(process.execPath, ['--expose-gc', program, ...args.map(String)])
-  running.child.stdout?.on('data', (lines) => context.log(`ageing: ${lines}`.trim()))
+  running.child.stdout?.on('data', (lines) => context.log(`${lines}`.trim()))
   return (await running).stdout
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
 }
 
-function ratioAim(what: string, ratio: number, most: number) {
-  return aim(`${what}: at most ${most} times`, `${formatNumber(ratio)} times`, ratio <= most)
-}
-
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const { replacements, failed, idleMs, seeds, lost, old } = SIZES[context.size]
   const [{ fresh, aged }] = await trial<{ fresh: Costs; aged: Costs }>(context, 'failed', failed, idleMs)
   const [joined] = await trial<JoinCost>(context, 'seeds', seeds)
@@ -50,12 +43,8 @@ async function run(context: Context): Promise<Result> {
   for (const members of lost) alone.push({ members, seconds: await secondsOf('alone', members) })
   const healing = { fresh: await secondsOf('healing', 0), aged: await secondsOf('healing', old) }
   const checkpoints = await trial<Checkpoint>(context, 'replacements', replacements)
-  const growth = (what: keyof Checkpoint, from: number) =>
-    median(checkpoints.slice(-3).map((one) => one[what])) /
-    median(checkpoints.slice(from, from + 3).map((one) => one[what]))
   const withFailed = `with ${formatNumber(failed)} failed members`
   return {
-    name: 'ageing',
     title: 'Old clusters',
     method: `In virtual time, ${MEMBERS} members publish and have presence entries, without compression. ${OLD_MEMBERS} stay, and ${BATCH.members} of the others are replaced under new names every ${BATCH.intervalMs} ms, a third of them by a kill. Departed members are reaped after half of the run. The calls are measured on real sockets.`,
     tables: [
@@ -96,34 +85,5 @@ async function run(context: Context): Promise<Result> {
       },
     ],
     plots: [],
-    aims: [
-      ratioAim(
-        'CPU time of a message at the end, against the start',
-        growth('usPerMessage', 0),
-        MAX_RATIO.cpu,
-      ),
-      ratioAim(
-        'CPU time of a replacement at the end, against the start',
-        growth('msPerReplacement', 1),
-        MAX_RATIO.cpu,
-      ),
-      ratioAim('heap at the end, against the first reaping', growth('heapBytes', 5), MAX_RATIO.heap),
-      ratioAim(`publish() ${withFailed}`, aged['publish()'] / fresh['publish()'], MAX_RATIO.cpu),
-      aim(
-        `a join with ${formatNumber(seeds)} addresses: at most ${MAX_EXCHANGES} exchanges`,
-        String(joined.exchanges),
-        joined.exchanges <= MAX_EXCHANGES,
-      ),
-      ratioAim(`healing with ${old} failed members`, healing.aged / healing.fresh, MAX_RATIO.healing),
-      ...alone.map(({ members, seconds }) =>
-        aim(
-          `the last of ${formatNumber(members)} members is alone within ${maxAloneSeconds(members)} s`,
-          `${formatNumber(seconds)} s`,
-          seconds <= maxAloneSeconds(members),
-        ),
-      ),
-    ],
   }
 }
-
-export const ageing: Section = { name: 'ageing', run }

@@ -3,19 +3,9 @@
  * events, and the processor time of a sending member. Folkmoot and Serf take turns.
  */
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Plot,
-  type Result,
-  type Section,
-  type Table,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
 import {
   formatNumber,
-  median,
   pairOfSeries,
   type Runs,
   ratios,
@@ -27,22 +17,14 @@ import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../pools/measured-member.ts'
 import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../pools/serf-library-process.ts'
 
-/** Events per second, and the aimed multiple of Serf's events per CPU second. */
-const RATES = new Map([
-  [1_000, 1],
-  [10_000, 2],
-  [50_000, 3],
-  [200_000, 4],
-])
+/** Events per second. */
+const RATES = [1_000, 10_000, 50_000, 200_000]
 /** These events are not measured. They let V8 compile the code. */
 const WARM_UP = { messagesPerSecond: 20_000, seconds: 2 }
 /** Below this rate a run is longer. Otherwise a single garbage collection would be much of it. */
 const FEW = 5_000
-/** A smaller loss than this counts as none. */
-const LOSSLESS = 0.9999
 const FIRST_TIME = 100_000
 const SENT = 2_000
-const MAX_SEND_US = 40
 
 interface Measured {
   delivered: number
@@ -88,8 +70,8 @@ async function received(context: Context): Promise<Map<number, Runs<Measured>>> 
   const all = new Map<number, Runs<Measured>>()
   // The highest rate comes first. After it V8 has compiled all code, which takes much of
   // the time at the lowest.
-  for (const rate of [...RATES.keys()].reverse()) {
-    context.log(`events: ${formatNumber(rate)} a second`)
+  for (const rate of RATES.toReversed()) {
+    context.log(`${formatNumber(rate)} a second`)
     const seconds = isQuick ? 1 : rate < FEW ? 6 : 2
     const runs: Runs<Measured> = { ours: [], theirs: [] }
     for (let i = 0; i < times; i++) {
@@ -131,34 +113,15 @@ function tableOf(all: ReadonlyMap<number, Runs<Measured>>): Table {
     rows: [...all].map(([rate, { ours, theirs }]) => ({
       'events a second': rate,
       'delivered %': percent(ours),
-      'CPU us an event': spreadOf(valuesOf(ours, 'cpu')),
+      'CPU per event, µs': spreadOf(valuesOf(ours, 'cpu')),
       ...(theirs.length > 0 && {
         'delivered %, Serf': percent(theirs),
-        'CPU us an event, Serf': spreadOf(valuesOf(theirs, 'cpu')),
-        'events per CPU second, times': ratios(valuesOf(theirs, 'cpu'), valuesOf(ours, 'cpu')),
+        'CPU per event, µs, Serf': spreadOf(valuesOf(theirs, 'cpu')),
+        'Serf’s CPU / Folkmoot’s': ratios(valuesOf(theirs, 'cpu'), valuesOf(ours, 'cpu')),
       }),
     })),
     note: 'CPU of the whole process for each event that was delivered. The sender shares the processors.',
   }
-}
-
-function aims(all: ReadonlyMap<number, Runs<Measured>>, sending: Runs<{ cpu: number }>): Aim[] {
-  const toSend = median(valuesOf(sending.ours, 'cpu'))
-  return [
-    ...[...all].map(([rate, { ours, theirs }]) => {
-      const times = RATES.get(rate) ?? 1
-      const what = `${formatNumber(rate)} events a second: none lost, ${times} times Serf’s events per CPU second`
-      if (theirs.length === 0) return unmeasuredAim(what, 'there is no Serf here')
-      const ratio = ratios(valuesOf(theirs, 'cpu'), valuesOf(ours, 'cpu')).median
-      const share = Math.min(...valuesOf(ours, 'share'))
-      return aim(
-        what,
-        `${formatNumber(ratio)} times, ${formatNumber(100 * share)}%`,
-        ratio >= times && share >= LOSSLESS,
-      )
-    }),
-    aim(`sending an event: at most ${MAX_SEND_US} us`, `${formatNumber(toSend)} us`, toSend <= MAX_SEND_US),
-  ]
 }
 
 function plots(all: ReadonlyMap<number, Runs<Measured>>): Plot[] {
@@ -176,13 +139,12 @@ function plots(all: ReadonlyMap<number, Runs<Measured>>): Plot[] {
   ]
 }
 
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const all = await received(context)
   const sending = await sent(context)
   const senders = [['Folkmoot', sending.ours] as const, ['Serf', sending.theirs] as const]
   return {
-    name: 'events',
-    title: 'User events',
+    title: 'One member that receives user events',
     method: `Another process sends user events over UDP on loopback, 10 in a packet, with 32 bytes of payload each. The member has one listener. It is compared with ${hasSerfLibrary ? 'Serf’s Go library' : 'a `serf agent`'}.`,
     tables: [
       tableOf(all),
@@ -190,13 +152,10 @@ async function run(context: Context): Promise<Result> {
         title: 'Events sent',
         rows: senders
           .filter(([, runs]) => runs.length > 0)
-          .map(([who, runs]) => ({ who, 'CPU us an event': spreadOf(valuesOf(runs, 'cpu')) })),
+          .map(([who, runs]) => ({ system: who, 'CPU per event, µs': spreadOf(valuesOf(runs, 'cpu')) })),
         note: `${formatNumber(SENT)} events one after the other, by a member that is alone.`,
       },
     ],
     plots: plots(all),
-    aims: aims(all, sending),
   }
 }
-
-export const eventIntake: Section = { name: 'events', run }

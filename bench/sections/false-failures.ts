@@ -1,10 +1,10 @@
-/** False failures under packet loss, overload and partitions in virtual time, beside those of 0.6.0. */
+/** False failures under packet loss, overload and partitions in virtual time, beside those of the previous release. */
 
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ClusterOptions } from '../../src/options/options.ts'
 import { PREVIOUS_RELEASE, releasedFolder } from '../../test/harness/released.ts'
-import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { type SimulatedNode, World } from '../../test/harness/simulated/simulator.ts'
 
 const MEMBERS = 12
@@ -98,7 +98,7 @@ function measure(Simulated: typeof World, trial: Trial, seeds: number) {
   return found
 }
 
-async function run({ size, tries, rows: chosen, log }: Context): Promise<Result> {
+export async function run({ size, tries, rows: chosen, log }: Context): Promise<SectionResult> {
   const seeds = tries ?? SEEDS[size]
   const module = join(releasedFolder(PREVIOUS_RELEASE), 'dist', 'src', 'simulator', 'world.js')
   const released: { World: typeof World } = await import(pathToFileURL(module).href)
@@ -106,28 +106,22 @@ async function run({ size, tries, rows: chosen, log }: Context): Promise<Result>
     .filter(([fault]) => chosen?.some((start) => fault.startsWith(start)) ?? true)
     .map(([fault, trial]) => {
       const [now, before] = [World, released.World].map((Simulated) => measure(Simulated, trial, seeds))
-      log(`false-failures: ${fault}: ${JSON.stringify({ now, before })}`)
+      log(`${fault}: ${JSON.stringify({ now, before })}`)
       return {
         fault,
         'at healthy members': now.healthy,
-        'at healthy members, 0.6.0': before.healthy,
+        'at healthy members, previous': before.healthy,
         'at affected members': now.affected,
-        'at affected members, 0.6.0': before.affected,
+        'at affected members, previous': before.affected,
       }
     })
   const title = 'Healthy members that are reported as failed'
   return {
-    name: 'false-failures',
     title,
     method: `${MEMBERS} members in virtual time, with the LAN profile and ${seeds} seeds for each fault.`,
     tables: [
       { title, rows, note: 'Each report counts. A member that is cut off for long should fail all others.' },
     ],
     plots: [],
-    aims: rows.map(({ fault, 'at healthy members': now, 'at healthy members, 0.6.0': before }) =>
-      aim(`${fault}: no more false failures than 0.6.0`, `${now} against ${before}`, now <= before),
-    ),
   }
 }
-
-export const falseFailures: Section = { name: 'false-failures', run }

@@ -7,21 +7,8 @@ import { once } from 'node:events'
 import { Agent, get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { killAtExit } from '../../test/harness/processes/child-process.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Result,
-  type Section,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
-import {
-  formatNumber,
-  medianWithin,
-  quantile,
-  ratios,
-  spreadOf,
-} from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { formatNumber, quantile, ratios, spreadOf } from '../../test/harness/report/statistics.ts'
 import type { Beside, Listening } from '../load/http-server.ts'
 import { Peer } from '../load/process.ts'
 
@@ -31,8 +18,6 @@ const BUSY = 10_000
 const REQUESTS = 1_000
 const CONNECTIONS = 16
 const STEP = 2
-const MAX_RATIO = 1.05
-const AIM = 'p99 of requests within 5% of a server without a member'
 
 interface Setting {
   title: string
@@ -133,7 +118,7 @@ async function measured(context: Context): Promise<Map<Setting, Measured[]>> {
   }
   const rounds = isQuick ? 2 : Math.max(...settings.map((setting) => setting.rounds))
   for (let round = 0; round < rounds; round++) {
-    if (round % 8 === 0) context.log(`http: round ${round + 1} of ${rounds}`)
+    if (round % 8 === 0) context.log(`round ${round + 1} of ${rounds}`)
     for (const { server, setting } of servers.filter((one) => round < one.setting.rounds)) {
       const took = await server.measure(isQuick ? 0.5 : 1.5, setting.gossip)
       all.get(setting)?.push({ p50: quantile(took, 0.5), p99: quantile(took, 0.99) })
@@ -143,19 +128,10 @@ async function measured(context: Context): Promise<Map<Setting, Measured[]>> {
   return all
 }
 
-/** The aim is judged only if the whole confidence interval lies on one side of it. */
-function aimOf(pairs: readonly number[]): Aim {
-  const { median, low, high } = medianWithin(pairs)
-  const text = `${formatNumber(median)} times, by ${pairs.length} pairs likely ${formatNumber(low)} to ${formatNumber(high)}`
-  if (high <= MAX_RATIO || low > MAX_RATIO) return aim(AIM, text, high <= MAX_RATIO)
-  return unmeasuredAim(AIM, `${text}: too noisy to tell`)
-}
-
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const all = await measured(context)
-  const [base, beside] = [...all.values()].map((runs) => runs.map(({ p99 }) => p99))
+  const [base] = [...all.values()].map((runs) => runs.map(({ p99 }) => p99))
   return {
-    name: 'http',
     title: 'An HTTP server beside a member',
     method: `Servers that parse and write a little JSON are asked ${formatNumber(REQUESTS)} times a second, one after the other. Each member is in a made-up cluster of ${formatNumber(POOL)} that sends it ${QUIET} messages a second, a busy one ${formatNumber(BUSY)}. The client, the clusters and the servers share the processors.`,
     tables: [
@@ -165,7 +141,7 @@ async function run(context: Context): Promise<Result> {
           server: title,
           'p50, ms': spreadOf(runs.map(({ p50 }) => p50)),
           'p99, ms': spreadOf(runs.map(({ p99 }) => p99)),
-          'p99 to no member': ratios(
+          'p99, relative to no member': ratios(
             runs.map(({ p99 }) => p99),
             base,
           ),
@@ -174,8 +150,5 @@ async function run(context: Context): Promise<Result> {
       },
     ],
     plots: [],
-    aims: [aimOf(beside.map((p99, i) => p99 / base[i]))],
   }
 }
-
-export const httpLatency: Section = { name: 'http', run }

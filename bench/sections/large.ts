@@ -1,14 +1,16 @@
 /** Hundreds of live members on real sockets, while they join, fail, and heal a partition. */
 import { pushPullPeriod } from '../../src/gossip/table/protocol-rules.ts'
 import { LAN } from '../../src/options/defaults.ts'
-import type { Cell, Context, Result, Section, Table } from '../../test/harness/report/report.ts'
+import type { Cell, Context, SectionResult, Table } from '../../test/harness/report/report.ts'
 import { formatCell, formatNumber, spreadOf } from '../../test/harness/report/statistics.ts'
+import { checkNames } from '../../test/harness/usage.ts'
 import { completionCell, gossipEndCell } from '../large/cells.ts'
 import { hasFirewall } from '../large/firewall.ts'
 import type { Measurement } from '../large/large-cluster.ts'
 import {
   chooseSystems,
   defaultJoinRate,
+  expectedSeconds,
   LIMITS_MS,
   MIN_MEMBERS,
   runTrial,
@@ -17,7 +19,6 @@ import {
   type Trial,
   type TrialOrder,
 } from '../large/trial.ts'
-import { checkNames } from './messaging.ts'
 
 type Run = Trial & { order: TrialOrder }
 type Row = Record<string, Cell>
@@ -157,15 +158,26 @@ function tablesOf(runs: readonly Run[]): Table[] {
     .filter(({ rows, note }) => rows.length > 0 || note !== '')
 }
 
-function resultOf(runs: readonly Run[]): Result {
+function summaryOf({ title, rows }: Table): Row[] {
+  const bySystem = (column: string) => Object.fromEntries(rows.map((row) => [row.system, row[column]]))
+  if (!rows.some((row) => 'complete, s' in row)) return []
+  return [
+    { measurement: `${title}, s`, ...bySystem('complete, s') },
+    ...(rows.some((row) => formatCell(row['falsely failed']) !== '0')
+      ? [{ measurement: `${title}, falsely failed`, ...bySystem('falsely failed') }]
+      : []),
+  ]
+}
+
+function resultOf(runs: readonly Run[]): SectionResult {
+  const tables = groupBy(runs, ({ order }) => String(order.members)).flatMap(([, ofSize]) => tablesOf(ofSize))
   return {
-    name: 'large',
     title: 'Large clusters',
     method:
       'Live members on real sockets join a seed in its own process, at a fixed rate or at once. "Complete" is the time until every member has the result, and ">" marks a try that reached its limit. CPU time and traffic are totals of all members until gossip has ended. A member is falsely failed if one that can reach it reports it as failed.',
-    tables: groupBy(runs, ({ order }) => String(order.members)).flatMap(([, ofSize]) => tablesOf(ofSize)),
+    tables,
+    summary: tables.flatMap(summaryOf),
     plots: [],
-    aims: [],
   }
 }
 
@@ -193,22 +205,25 @@ function ordersOf(context: Context): TrialOrder[] {
   })
 }
 
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   checkNames('--rows', context.rows, LIMITS_MS)
   checkNames('--systems', context.systems, SYSTEMS)
   const runs: Run[] = []
-  for (const order of ordersOf(context)) {
-    context.log(`${order.members} members, ${order.system}: ${order.scenarios.join(', ')}`)
+  const orders = ordersOf(context)
+  for (const order of orders) {
+    context.log(
+      `${order.members} members, ${order.system}: ${order.scenarios.join(', ')}`,
+      expectedSeconds(orders.slice(runs.length)),
+    )
     const trial = await runTrial(order)
     runs.push({ ...trial, order })
+    context.keep?.(resultOf(runs))
     for (const [scenario, tries] of groupBy(trial.measurements, (one) => one.scenario)) {
       const cells = Object.entries(measurementCells(tries))
       context.log(
-        `  ${scenario}: ${cells.map(([heading, cell]) => `${heading} ${formatCell(cell)}`).join('; ')}`,
+        `  ${scenario}: ${cells.map(([heading, cell]) => `${heading} = ${formatCell(cell)}`).join('; ')}`,
       )
     }
   }
   return resultOf(runs)
 }
-
-export const large: Section = { name: 'large', run }

@@ -1,8 +1,8 @@
-/** The two experiments of the Lifeguard paper in virtual time. The aims are the paper's ratios. */
+/** The two experiments of the Lifeguard paper in virtual time. */
 
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
-import { formatNumber, median, quantile } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { median, quantile } from '../../test/harness/report/statistics.ts'
 import { CONFIGURATIONS, interval, threshold } from '../../test/harness/simulated/lifeguard.ts'
 
 const FULL = {
@@ -51,22 +51,14 @@ function latencies({ members, thresholds }: typeof FULL, options: ClusterOptions
   }
 }
 
-async function run({ size, log }: Context): Promise<Result> {
+export async function run({ size, log }: Context): Promise<SectionResult> {
   const plan = size === 'quick' ? QUICK : FULL
   const rows = Object.entries(CONFIGURATIONS).map(([configuration, options]) => {
-    log(`lifeguard: ${configuration}`)
+    log(`${configuration}`)
     return { configuration, ...falsePositives(plan, options), ...latencies(plan, options) }
   })
-  const { SWIM: swim, Lifeguard: ours } = Object.fromEntries(rows.map((row) => [row.configuration, row]))
-  const atMost = (figure: Exclude<keyof typeof swim, 'configuration'>, percent: number): Aim =>
-    aim(
-      `${figure}: at most ${percent}% of SWIM`,
-      `${formatNumber(ours[figure])} against ${formatNumber(swim[figure])}`,
-      swim[figure] > 0 && ours[figure] <= (swim[figure] * percent) / 100,
-    )
   const title = 'Lifeguard compared with SWIM'
   return {
-    name: 'lifeguard',
     title,
     method: `${plan.members} members in virtual time. A blocked member can neither send nor receive.`,
     tables: [
@@ -77,16 +69,5 @@ async function run({ size, log }: Context): Promise<Result> {
       },
     ],
     plots: [],
-    aims: [
-      atMost('false positives', 3),
-      atMost('at healthy members', 4),
-      atMost('datagrams', 115),
-      atMost('bytes', 105),
-      atMost('first detection, ms', 102),
-      atMost('detected by all, ms', 102),
-      aim('all members detect each long block', `${ours.undetected} undetected`, ours.undetected === 0),
-    ],
   }
 }
-
-export const lifeguard: Section = { name: 'lifeguard', run }

@@ -111,5 +111,5 @@ export function compression(bench: Bench): void {
   for (let i = 0; i < 24; i++) packet.set(alive, i * alive.length)
   const packed = compress(packet)
   bench.add('compress 24 suspects', () => compress(packet))
-  bench.add('expand 24 suspects', () => expand(packed, 65_536))
+  bench.add('decompress 24 suspects', () => expand(packed, 65_536))
 }

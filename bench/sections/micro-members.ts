@@ -72,7 +72,7 @@ export function mirrors(bench: Bench): void {
     growing.apply(pack.take(), growing.size + 1)
     return selection.select(growing.members(), { ready: true })
   })
-  bench.add('a mirror filled with 10,000', () => mirrorOf(events))
+  bench.add('fill a member list with 10,000', () => mirrorOf(events))
 }
 
 /** Delivers user events to one listener, as the main thread does. */
@@ -125,13 +125,13 @@ export function buffers(bench: Bench): void {
     ...{ sourceStart: 0, sourceEnd: 0, processNumber: 0, seq: 0 },
   }
   let time = 0
-  bench.add('ring of events: a new one', () => {
+  bench.add('event buffer: a new event', () => {
     time += 1
     const novelty = seen.statusOf(time, time + 1, event)
     seen.add(time, event)
     return novelty
   })
-  bench.add('ring of events: one seen before', () => seen.statusOf(time, time + 1, event))
+  bench.add('event buffer: a duplicate', () => seen.statusOf(time, time + 1, event))
   const suspicions = new SuspicionTimers({
     probeInterval: 1_000,
     suspicionMult: 4,
@@ -159,7 +159,7 @@ export function mail(bench: Bench): () => Promise<void> {
   let answered: (buffer: Uint8Array) => void = () => undefined
   let buffer = new Uint8Array(4_096)
   port1.on('message', (back: { bytes: Uint8Array<ArrayBuffer> }) => answered(back.bytes))
-  bench.add('mail of 4 KiB to another thread and back', async () => {
+  bench.add('a message of 4 KiB to another thread and back', async () => {
     port1.postMessage({ type: 'messages', lane: 'others', weight: 50, bytes: buffer }, [buffer.buffer])
     buffer = await new Promise<Uint8Array<ArrayBuffer>>((resolve) => {
       answered = (bytes) => resolve(new Uint8Array(bytes))

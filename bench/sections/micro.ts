@@ -1,5 +1,5 @@
 /**
- * Micro-benchmarks of frequently used code with tinybench: the codec, the framing of packets,
+ * Microbenchmarks of frequently used code with tinybench: the codec, the framing of packets,
  * tables, and the parts between them and the application.
  */
 import { randomFillSync } from 'node:crypto'
@@ -11,7 +11,7 @@ import { SeededRandom } from '../../src/util/random.ts'
 import type { Framing } from '../../src/wire/framing/framing.ts'
 import { Keyring } from '../../src/wire/framing/keyring.ts'
 import { PacketReader, writePacket } from '../../src/wire/framing/packet.ts'
-import type { Context, Result, Section } from '../../test/harness/report/report.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { utf8 } from '../../test/harness/text.ts'
 import { claims, compression, probes, serf } from './micro-codec.ts'
 import { buffers, listeners, mail, mirrors } from './micro-members.ts'
@@ -34,19 +34,21 @@ function framing(bench: Bench): void {
       label: new Uint8Array(0),
       encryption: { keyring, version: 1, verifyIncoming: true, verifyOutgoing: true },
     }
-    bench.add(`seal a packet of 120 bytes, ${name}`, () => writePacket(ping, 'plain', encrypted))
-    bench.add(`seal a packet of 1,300 bytes, ${name}, checksum`, () => writePacket(packet, 'crc', encrypted))
+    bench.add(`encrypt a packet of 120 bytes, ${name}`, () => writePacket(ping, 'plain', encrypted))
+    bench.add(`encrypt a packet of 1,300 bytes, ${name}, checksum`, () =>
+      writePacket(packet, 'crc', encrypted),
+    )
     const packetReader = new PacketReader(encrypted, new Counters(), () => undefined)
     const sealed = writePacket(ping, 'plain', encrypted)
-    bench.add(`open a packet of 120 bytes, ${name}`, () => packetReader.read(sealed))
+    bench.add(`decrypt a packet of 120 bytes, ${name}`, () => packetReader.read(sealed))
   }
   const keyring = new Keyring([fillWith(16), fillWith(16), fillWith(16)], fill)
   const junk = fillWith(120)
   junk[0] = 1
-  bench.add('refuse junk of 120 bytes, three keys', () => keyring.open(junk, new Uint8Array(0)))
+  bench.add('reject 120 random bytes, three keys', () => keyring.open(junk, new Uint8Array(0)))
   const plain: Framing = { compression: false, label: new Uint8Array(0) }
-  bench.add('dress a packet of 120 bytes, no coat', () => writePacket(ping, 'plain', plain))
-  bench.add('dress a packet of 120 bytes, label and checksum', () =>
+  bench.add('frame a plain packet of 120 bytes', () => writePacket(ping, 'plain', plain))
+  bench.add('frame a packet of 120 bytes, label and checksum', () =>
     writePacket(ping, 'crc', { ...plain, label: utf8('east') }),
   )
 }
@@ -84,7 +86,7 @@ function tables(bench: Bench): void {
   })
 }
 
-async function run({ size }: Context): Promise<Result> {
+export async function run({ size }: Context): Promise<SectionResult> {
   const isQuick = size === 'quick'
   const [time, warmupTime, iterations] = isQuick ? [20, 5, 8] : [150, 50, 16]
   const bench = new Bench({ time, warmupTime, iterations, warmupIterations: 4, throws: true })
@@ -106,13 +108,15 @@ async function run({ size }: Context): Promise<Result> {
       : [],
   )
   return {
-    name: 'micro',
-    title: 'Micro-benchmarks',
-    method: 'The hot paths by themselves, by tinybench.',
-    tables: [{ title: 'Micro-benchmarks', rows, note: 'a call that does nothing measures about 50 ns here' }],
+    title: 'Microbenchmarks',
+    method:
+      'tinybench times single calls of the codec, the packet framing, the member table and the delivery of events.',
+    tables: [
+      { title: 'Microbenchmarks', rows, note: 'Each time includes some tens of nanoseconds for the clock.' },
+    ],
     plots: [],
-    aims: [],
+    summary: rows
+      .filter(({ task }) => task === 'read alive')
+      .map((row) => ({ measurement: 'decode an alive message, ns', Folkmoot: row['median ns'] })),
   }
 }
-
-export const micro: Section = { name: 'micro', run }

@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
-import { type Aim, aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
-import { formatNumber, median, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { formatNumber, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
 import { FolkmootProcess } from '../pools/folkmoot-process.ts'
 import type { MeasuredMember } from '../pools/measured-member.ts'
@@ -18,8 +18,6 @@ const RATE = 1_000
 const FLOOD_UNDER_WAY = 32
 const COST_RATE = 4_000
 const EVENTS = 20_000
-const AIM_P99 = 5
-const AIM_CPU = 60
 const FIRST_TIME = 100_000
 const TENTH = 100
 
@@ -31,7 +29,7 @@ interface AtRest {
 interface Trips {
   idle: number[]
   merging: number[]
-  pouring: number[]
+  flooded: number[]
 }
 
 interface Measured {
@@ -65,7 +63,7 @@ async function measure(member: MeasuredMember, into: Measured, seconds: number):
     perPacket: 10,
     from: FIRST_TIME,
   })
-  const pouring = await under
+  const flooded = await under
   // Merging comes last, since the member then keeps a large cluster.
   const along = pings(member, pinger, RATE, 2)
   await sleep(500)
@@ -74,14 +72,14 @@ async function measure(member: MeasuredMember, into: Measured, seconds: number):
   const took = performance.now() - startedAt
   const whole = await along
   into.trips.idle.push(...idle.trips)
-  into.trips.pouring.push(...pouring.trips)
+  into.trips.flooded.push(...flooded.trips)
   // The pinger has another clock, so all pings from shortly before the join until its end are used.
   const merging = whole.trips.filter(
     (_, i) => whole.sentAt[i] > 500 - TENTH && whole.sentAt[i] < 500 + took + TENTH,
   )
   into.trips.merging.push(...merging)
   into.lost.idle += idle.sent - idle.answered
-  into.lost.pouring += pouring.sent - pouring.answered
+  into.lost.flooded += flooded.sent - flooded.answered
   into.lost.merging += whole.sent - whole.answered
   for (const peer of [pinger, sender, other]) peer.stop()
 }
@@ -98,21 +96,21 @@ async function cost(member: MeasuredMember, pinger: Peer, into: Measured, second
 function empty(): Measured {
   return {
     atRest: [],
-    trips: { idle: [], merging: [], pouring: [] },
-    lost: { idle: 0, merging: 0, pouring: 0 },
+    trips: { idle: [], merging: [], flooded: [] },
+    lost: { idle: 0, merging: 0, flooded: 0 },
   }
 }
 
 const KINDS = [
-  ['idle', 'nothing to do'],
+  ['idle', 'idle'],
   ['merging', `merging ${formatNumber(POOL)} members`],
-  ['pouring', `${formatNumber(EVENTS)} events a second`],
+  ['flooded', `${formatNumber(EVENTS)} events a second`],
 ] as const
 
-function latencyRows(who: string, { trips, lost }: Measured): Result['tables'][number]['rows'] {
+function latencyRows(who: string, { trips, lost }: Measured): SectionResult['tables'][number]['rows'] {
   return KINDS.map(([kind, title]) => ({
     while: `${title}, ${who}`,
-    'pings judged': trips[kind].length,
+    pings: trips[kind].length,
     unanswered: lost[kind],
     'p50, ms': quantile(trips[kind], 0.5),
     'p99, ms': quantile(trips[kind], 0.99),
@@ -121,31 +119,20 @@ function latencyRows(who: string, { trips, lost }: Measured): Result['tables'][n
   }))
 }
 
-function costRow(who: string, { atRest }: Measured): Result['tables'][number]['rows'][number] {
+function costRow(who: string, { atRest }: Measured): SectionResult['tables'][number]['rows'][number] {
   return {
-    who,
-    'CPU us/ping': spreadOf(atRest.map(({ cpu }) => cpu)),
+    system: who,
+    'CPU per ping, µs': spreadOf(atRest.map(({ cpu }) => cpu)),
     'answered a second, flooded': spreadOf(atRest.map(({ perSecond }) => perSecond)),
   }
 }
 
-function aims(ours: Measured): Aim[] {
-  const cpu = median(ours.atRest.map((atRest) => atRest.cpu))
-  return [
-    ...KINDS.map(([kind, title]) => {
-      const p99 = quantile(ours.trips[kind], 0.99)
-      return aim(`99% of the pings answered within 5 ms: ${title}`, `${formatNumber(p99)} ms`, p99 < AIM_P99)
-    }),
-    aim('at most 60 us of CPU for a ping', `${formatNumber(cpu)} us`, cpu <= AIM_CPU),
-  ]
-}
-
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const [times, seconds] = context.size === 'quick' ? [1, 1] : [2, 3]
   const [ours, theirs] = [empty(), empty()]
   const hasSerf = serfVersion() !== undefined
   for (let i = 0; i < times; i++) {
-    context.log(`pings: round ${i + 1} of ${times}`)
+    context.log(`round ${i + 1} of ${times}`)
     const member = await FolkmootProcess.start('pings')
     await measure(member, ours, seconds)
     await member.stop()
@@ -156,19 +143,18 @@ async function run(context: Context): Promise<Result> {
   }
   const both = [['Folkmoot', ours] as const, ...(hasSerf ? [['serf agent', theirs] as const] : [])]
   return {
-    name: 'pings',
     title: 'Answering pings',
-    method: `A peer pings one member on loopback 1,000 times a second: with nothing to do, while it merges a push/pull of ${formatNumber(POOL)} members for the first time, and while ${formatNumber(EVENTS)} user events a second pour in. Cost is that of the process at ${formatNumber(COST_RATE)} pings a second; the flood keeps ${FLOOD_UNDER_WAY} under way.`,
+    method: `A peer pings one member on loopback 1,000 times a second: while it is idle, while it merges a push/pull of ${formatNumber(POOL)} members for the first time, and while ${formatNumber(EVENTS)} user events a second arrive. Cost is that of the process at ${formatNumber(COST_RATE)} pings a second; the flood keeps ${FLOOD_UNDER_WAY} under way.`,
     tables: [
       {
         title: 'From a ping to its ack',
         rows: both.flatMap(([who, measured]) => latencyRows(who, measured)),
-        note: 'The pinger, the sender and the member share two cores: what waits for a processor is in these times. Answers that came while the pinger itself was held up are left out.',
+        note: 'The pinger, the sender and the member share the cores: what waits for a processor is in these times. Answers that came while the pinger itself was held up are left out.',
       },
       {
         title: 'Cost of a ping',
         rows: both.map(([who, measured]) => costRow(who, measured)),
-        note: 'user and system, all threads',
+        note: 'User and system time of all threads.',
       },
     ],
     plots: [
@@ -188,8 +174,5 @@ async function run(context: Context): Promise<Result> {
         ),
       },
     ],
-    aims: aims(ours),
   }
 }
-
-export const pingLatency: Section = { name: 'pings', run }

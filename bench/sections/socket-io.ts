@@ -6,15 +6,8 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { brokerVersion, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Result,
-  type Section,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
-import { formatCell, median, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import type { AdapterName, SocketIoBenchFunctions } from '../socket-io/program.ts'
 
 const SIZES = { '100 bytes': 100, '2 kB': 2_000, '200 kB': 200_000 }
@@ -23,7 +16,6 @@ const BURST = { bytes: 8_000_000, messages: 5_000 }
 const PACED_MESSAGES = 30
 const SAMPLE_MS = 1_000
 const RECEIVERS = 2
-const RATE_AIM = 1.5
 
 type Sample = Record<'latency' | 'rate' | 'cpu', number>
 
@@ -96,25 +88,9 @@ function rowOf(payload: string, adapter: AdapterName, samples: readonly Sample[]
   }
 }
 
-function aimsOf(payload: string, ours: readonly Sample[], theirs: readonly Sample[]): Aim[] {
-  const rate = ratios(valuesOf(ours, 'rate'), valuesOf(theirs, 'rate'))
-  const cpu = ratios(valuesOf(ours, 'cpu'), valuesOf(theirs, 'cpu'))
-  const latency = ratios(valuesOf(ours, 'latency'), valuesOf(theirs, 'latency'))
-  return [
-    aim(`${payload}: no more latency than with Redis`, formatCell(latency), latency.median <= 1),
-    aim(
-      `${payload}: at least ${RATE_AIM} times the broadcasts/s of Redis`,
-      formatCell(rate),
-      rate.median >= RATE_AIM,
-    ),
-    aim(`${payload}: less CPU than with Redis`, formatCell(cpu), cpu.median < 1),
-  ]
-}
-
-async function run({ size, log }: Context): Promise<Result> {
+export async function run({ size, log }: Context): Promise<SectionResult> {
   const version = brokerVersion('Redis')
-  const result: Result = {
-    name: 'socket-io',
+  const result: SectionResult = {
     title: 'Socket.IO adapters',
     method:
       'Three Socket.IO servers on loopback, unencrypted. One broadcasts a string to a room, and each of the ' +
@@ -122,9 +98,7 @@ async function run({ size, log }: Context): Promise<Result> {
       `@socket.io/redis-adapter uses node-redis and Redis ${version}.`,
     tables: [],
     plots: [],
-    aims: [],
   }
-  if (version === undefined) return { ...result, aims: [unmeasuredAim(result.title, 'no redis-server')] }
 
   const [rounds, durationMs] = size === 'quick' ? [1, SAMPLE_MS / 4] : [5, SAMPLE_MS]
   const [folkmoot, redis] = [new Deployment(), new Deployment()]
@@ -132,7 +106,7 @@ async function run({ size, log }: Context): Promise<Result> {
   try {
     await Promise.all([folkmoot.start('Folkmoot'), redis.start('Redis')])
     for (const [payload, bytes] of Object.entries(SIZES)) {
-      log(`socket-io: ${payload}`)
+      log(`${payload}`)
       const [ours, theirs]: Sample[][] = [[], []]
       for (let round = 0; round <= rounds; round++) {
         ours.push(await folkmoot.sample(bytes, durationMs))
@@ -141,7 +115,6 @@ async function run({ size, log }: Context): Promise<Result> {
       // The first round is the warm-up.
       for (const samples of [ours, theirs]) samples.shift()
       rows.push(rowOf(payload, 'Folkmoot', ours), rowOf(payload, 'Redis', theirs))
-      result.aims.push(...aimsOf(payload, ours, theirs))
     }
   } finally {
     await Promise.all([folkmoot.stop(), redis.stop()])
@@ -151,5 +124,3 @@ async function run({ size, log }: Context): Promise<Result> {
     'CPU counts all threads of the three servers and Redis, but not the clients.'
   return { ...result, tables: [{ title: 'Broadcasts to clients on two other servers', rows, note }] }
 }
-
-export const socketIo: Section = { name: 'socket-io', run }

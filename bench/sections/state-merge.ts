@@ -5,18 +5,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cpuOf, memoryOf, resetPeak } from '../../test/harness/processes/process-cost.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Plot,
-  type Result,
-  type Section,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
+import type { Context, Plot, SectionResult } from '../../test/harness/report/report.ts'
 import {
   formatNumber,
-  median,
   pairOfSeries,
   type Runs,
   ratios,
@@ -30,13 +21,6 @@ import { hasSerfLibrary, startSerf } from '../pools/serf-library-process.ts'
 
 const SIZES = [1_000, 10_000, 100_000]
 const QUICK_SIZES = [10_000]
-/**
- * The aims: processor time per member as a share of Serf's, by the number of members, and for
- * a state without news.
- */
-const MAX_CPU_RATIO: Record<number, number> = { 1000: 3, 10000: 1.5, 100000: 0.3 }
-const MAX_REPEAT_RATIO = 0.5
-const MAX_BYTES_PER_MEMBER = 600
 /** The pauses after the start and after the join, until the process is at rest. */
 const PAUSE = 1_000
 const PAUSE_AFTER_JOIN = 1_500
@@ -105,7 +89,7 @@ async function measured(context: Context): Promise<Map<number, Runs<Measured>>> 
   const [sizes, times] = context.size === 'quick' ? ([QUICK_SIZES, 1] as const) : ([SIZES, 3] as const)
   const all = new Map<number, Runs<Measured>>()
   for (const size of sizes) {
-    context.log(`joining: ${formatNumber(size)} members`)
+    context.log(`${formatNumber(size)} members`)
     const runs: Runs<Measured> = { ours: [], theirs: [] }
     for (let i = 0; i < times; i++) {
       runs.ours.push(await once(await FolkmootProcess.start('joining'), size))
@@ -117,15 +101,15 @@ async function measured(context: Context): Promise<Map<number, Runs<Measured>>> 
   return all
 }
 
-function rowsOf(all: Map<number, Runs<Measured>>): Result['tables'][number]['rows'] {
+function rowsOf(all: Map<number, Runs<Measured>>): SectionResult['tables'][number]['rows'] {
   return [...all].flatMap(([size, { ours, theirs }]) =>
     [['Folkmoot', ours] as const, ['Serf', theirs] as const]
       .filter(([, runs]) => runs.length > 0)
       .map(([who, runs]) => ({
         members: `${formatNumber(size)}, ${who}`,
         'join, ms': spreadOf(valuesOf(runs, 'wall')),
-        'CPU us/member': spreadOf(valuesOf(runs, 'cpu')),
-        'CPU us/member, nothing new': spreadOf(valuesOf(runs, 'again')),
+        'CPU µs/member': spreadOf(valuesOf(runs, 'cpu')),
+        'CPU µs/member, nothing new': spreadOf(valuesOf(runs, 'again')),
         'peak bytes/member': spreadOf(valuesOf(runs, 'peak')),
         'settled bytes/member': spreadOf(valuesOf(runs, 'settled')),
         ...(runs === ours && theirs.length > 0
@@ -136,32 +120,6 @@ function rowsOf(all: Map<number, Runs<Measured>>): Result['tables'][number]['row
           : {}),
       })),
   )
-}
-
-function aims(all: Map<number, Runs<Measured>>): Aim[] {
-  const shares = [...all].flatMap(([size, { ours, theirs }]) => {
-    const one = (what: string, name: 'cpu' | 'again', most: number) => {
-      const wanted = `${what}: at most ${most} times Serf’s CPU`
-      if (theirs.length === 0) return unmeasuredAim(wanted, 'there is no Serf here')
-      const share = ratios(valuesOf(ours, name), valuesOf(theirs, name)).median
-      return aim(wanted, `${formatNumber(share)} times`, share <= most)
-    }
-    return [
-      one(`joining ${formatNumber(size)} members`, 'cpu', MAX_CPU_RATIO[size]),
-      one(`a state of ${formatNumber(size)} with nothing new`, 'again', MAX_REPEAT_RATIO),
-    ]
-  })
-  const largest = all.get(100_000)
-  if (largest === undefined) return shares
-  const bytes = Math.round(median(valuesOf(largest.ours, 'settled')))
-  return [
-    ...shares,
-    aim(
-      `at most ${MAX_BYTES_PER_MEMBER} bytes a member at 100,000`,
-      `${formatNumber(bytes)} bytes`,
-      bytes <= MAX_BYTES_PER_MEMBER,
-    ),
-  ]
 }
 
 function plots(all: Map<number, Runs<Measured>>): Plot[] {
@@ -184,10 +142,9 @@ function plots(all: Map<number, Runs<Measured>>): Plot[] {
   ]
 }
 
-async function run(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const all = await measured(context)
   return {
-    name: 'joining',
     title: 'Joining a large cluster',
     method: `One member joins a made-up cluster by one push/pull, with 111 bytes for a member. It is compared with ${hasSerfLibrary ? 'Serf’s Go library' : 'a `serf agent`'}. CPU is that of the whole process until the join has resolved and all members are listed; memory is what the process grew by.`,
     tables: [
@@ -198,8 +155,5 @@ async function run(context: Context): Promise<Result> {
       },
     ],
     plots: plots(all),
-    aims: aims(all),
   }
 }
-
-export const stateMerge: Section = { name: 'joining', run }

@@ -7,8 +7,8 @@
  * all datagrams can be lost in a scenario.
  */
 
-import { showTable } from '../../test/harness/report/markdown.ts'
 import { formatNumber, quantile } from '../../test/harness/report/statistics.ts'
+import { showTable } from '../../test/harness/report/terminal.ts'
 import { campaign } from '../../test/harness/simulated/campaigns.ts'
 
 /** The share of the clusters that can have more than ten members. */

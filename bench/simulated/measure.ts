@@ -24,10 +24,10 @@
 import { writeFileSync } from 'node:fs'
 import type { Profile } from '../../src/options/defaults.ts'
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { showTable } from '../../test/harness/report/markdown.ts'
 import type { Table } from '../../test/harness/report/report.ts'
 import { quantile } from '../../test/harness/report/statistics.ts'
 import { svg } from '../../test/harness/report/svg.ts'
+import { showTable } from '../../test/harness/report/terminal.ts'
 import {
   deathsKnown,
   eventsArrived,

@@ -21,6 +21,7 @@ export type LossyTimes = Record<
 
 /** The broadcasts about the joins have ended after this time. */
 const SETTLE_MS = 15_000
+const BETWEEN_CRASHES_MS = 8_000
 
 function dropDatagrams(share: number): void {
   const add = (...words: string[]) => execFileSync('nft', ['add', ...words])
@@ -39,7 +40,12 @@ async function measure(order: LossyOrder): Promise<LossyTimes> {
     const events: number[][] = []
     for (let i = 0; i < order.events; i++) events.push(await pool.event(i))
     const deaths: number[][] = []
-    for (let i = 0; i < order.deaths; i++) deaths.push(...(await pool.deaths([1 + (i % (members - 1))])))
+    for (let i = 0; i < order.deaths; i++) {
+      const victim = 1 + (i % (members - 1))
+      deaths.push(await pool.crash(victim))
+      await pool.restart(victim)
+      await sleep(BETWEEN_CRASHES_MS)
+    }
     const medianAt = (runs: number[][], index: number) =>
       median(runs.map((times) => times.at(index) ?? Number.POSITIVE_INFINITY))
     return {

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { hasFirewall } from '../../bench/large/firewall.ts'
 import { hasSerfLibrary } from '../../bench/pools/serf-library-process.ts'
-import { large } from '../../bench/sections/large.ts'
+import * as large from '../../bench/sections/large.ts'
+import * as sweep from '../../bench/sections/sweep.ts'
 import { medianOf } from '../harness/report/statistics.ts'
 import { IS_CI } from '../helpers/scale.ts'
 
@@ -11,7 +12,7 @@ import { IS_CI } from '../helpers/scale.ts'
 process.env.FOLKMOOT_LIBRARY = import.meta.resolve('folkmoot')
 
 /** The limit suffices on a busy machine. */
-const QUICK = { size: 'quick', limitMs: 120_000, log: () => undefined } as const
+const QUICK = { size: 'quick', limitMs: 120_000, log() {} } as const
 const skip = (hasFirewall() && hasSerfLibrary) || IS_CI ? false : 'needs root, nft and the Go library of Serf'
 
 describe('large clusters', { concurrency: true, skip }, () => {
@@ -27,5 +28,10 @@ describe('large clusters', { concurrency: true, skip }, () => {
   test('a scenario that reaches its limit says so', async () => {
     const { tables } = await large.run({ ...QUICK, systems: ['Serf'], rows: ['isolated'], limitMs: 2_000 })
     assert.match(String(tables[1].rows[0]['complete, s']), /^>\d/)
+  })
+
+  test('the sweep measures a live cluster', async () => {
+    const { tables } = await sweep.run({ ...QUICK, systems: ['Folkmoot'] })
+    assert.ok(Number(medianOf(tables[0].rows[0]['crash, s'])) > 0)
   })
 })

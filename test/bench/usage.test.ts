@@ -12,6 +12,7 @@ const WRONG_FLAGS: Record<string, [flags: string, reason: RegExp][]> = {
   bench: [
     ['--quik', /--quik/],
     ['--only nothing', /no section nothing/],
+    ['--compare package.json', /package.json is not the report.json of a run/],
   ],
   stress: [
     ['--only', /--only/],

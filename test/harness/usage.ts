@@ -37,3 +37,13 @@ export function wholeNumber(flag: string, text: string, min = 1): number {
   if (/^\d+$/.test(text) && Number(text) >= min) return Number(text)
   throw new Error(`--${flag} must be a whole number of at least ${min}, not ${text}`)
 }
+
+/** Throws unless each name is a key of `known`. */
+export function checkNames(flag: string, names: readonly string[] | undefined, known: object): void {
+  const unknown = names?.find((name) => !Object.hasOwn(known, name))
+  if (unknown !== undefined)
+    throw new FlagError(`${flag} has ${Object.keys(known).join(', ')}, not ${unknown}`)
+}
+
+/** A mistake of the user, which needs no stack trace. */
+export class FlagError extends Error {}

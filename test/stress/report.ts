@@ -2,7 +2,7 @@
  * The result of a scenario: its verdicts, one line for the terminal, and a page in the format of
  * the benchmark report.
  */
-import type { Aim, Plot, Result } from '../harness/report/report.ts'
+import type { Plot, Result } from '../harness/report/report.ts'
 import type { Scenario } from './pool.ts'
 import type { MemorySample, MemorySeries, RunRecord, Trace } from './record.ts'
 import { type Verdict, verdictsOf } from './verdicts.ts'
@@ -77,6 +77,18 @@ export function lineOf({ name, seconds, verdicts }: ScenarioResult): string {
   return `${name.padEnd(10)} ${bad.length > 0 ? 'NOT MET' : 'met'}, ${seconds} s: ${parts.join('; ')}`
 }
 
+/** A heading, and a line for each rule. */
+export function rulesOf({ name, seed, verdicts }: ScenarioResult): string {
+  const lines = verdicts.map(
+    ({ aim, measured, verdict }) => `  ${wordOf(verdict).padEnd(10)}  ${aim}: ${measured}`,
+  )
+  return [`${name}, seed ${seed}`, ...lines].join('\n')
+}
+
+function wordOf(verdict: Verdict['verdict']): string {
+  return verdict === 'not met' ? 'NOT MET' : verdict
+}
+
 /** Whether a run ends with status 0. A scenario that judged nothing has shown nothing. */
 export function isMet(results: readonly ScenarioResult[]): boolean {
   return (
@@ -116,10 +128,10 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
 }
 
 export function resultOf(scenario: Scenario, { name, verdicts, memory }: ScenarioResult): Result {
-  const aims: Aim[] = verdicts.map(({ aim, measured, verdict }) => ({
-    aim: `${name}: ${aim}`,
+  const rows = verdicts.map(({ aim, measured, verdict }) => ({
+    rule: aim,
+    verdict: wordOf(verdict),
     measured,
-    verdict: verdict === 'not judged' ? 'not measured' : verdict,
   }))
   const plots = [
     plotOf(`${name}-memory`, `${scenario.title}: resident memory`, memory, ({ bytes }) => bytes),
@@ -129,9 +141,9 @@ export function resultOf(scenario: Scenario, { name, verdicts, memory }: Scenari
     name,
     title: scenario.title,
     method: scenario.about,
-    tables: [],
+    tables: [{ title: 'Rules', rows, note: '' }],
     plots: plots.filter(({ series }) => series.some(({ points }) => points.length > 2)),
-    aims,
+    aims: [],
   }
 }
 

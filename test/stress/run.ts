@@ -1,21 +1,16 @@
-/**
- * `npm run stress`: real members under faults, scenario by scenario, with one line for
- * the result of each.
- */
+/** `npm run stress`: real members under faults, scenario by scenario, and the verdict on each rule. */
 
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { loadavg } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseDuration } from '../../src/util/durations.ts'
-import { machine, serfVersion } from '../harness/report/machine.ts'
-import { page, showTable } from '../harness/report/markdown.ts'
-import type { Report } from '../harness/report/report.ts'
-import { svg } from '../harness/report/svg.ts'
+import { emptyReport, writeReport } from '../harness/report/files.ts'
+import { serfVersion } from '../harness/report/machine.ts'
+import { Progress } from '../harness/report/progress.ts'
 import { Usage, wholeNumber } from '../harness/usage.ts'
 import { networkHere, play } from './play.ts'
 import type { Scenario } from './pool.ts'
-import { isMet, lineOf, resultOf, type ScenarioResult, summaryOf } from './report.ts'
+import { isMet, resultOf, rulesOf, type ScenarioResult, summaryOf } from './report.ts'
 import { SCENARIOS, scenarioOf } from './scenarios/index.ts'
 
 const root = join(import.meta.dirname, '..', '..', '..')
@@ -25,11 +20,18 @@ const HEADING = {
     'Members of Folkmoot and Serf agents, each in a process. A scenario is met if all of its verdicts are.',
 }
 const NANOSECONDS = 1_000_000n
+/** One scenario for each kind of stress, in about five minutes. */
+const DEFAULT_SCENARIOS = ['churn', 'flood', 'partition', 'restart', 'hostile', 'messages']
+/** What a scenario takes besides its faults, to start and to recover. */
+const OVERHEAD_SECONDS = 10
 
 const usage = new Usage(`Usage: npm run stress -- [FLAGS]
 
+Without flags, it plays ${DEFAULT_SCENARIOS.join(', ')}, in about five minutes.
+
   --list            describes the scenarios, and names those that judge memory in long runs
-  --only NAME,...   plays only these scenarios. All together take about half an hour
+  --only NAME,...   plays these scenarios
+  --all             plays all scenarios, in about 40 minutes
   --for DURATION    how long the faults of each scenario last, such as 60s. Partitions have a fixed
                     length. The scenario "everything" judges memory from 40m on
   --steps N         the number of faults in "messages", and of restarts in "rolling"
@@ -43,6 +45,7 @@ The exit status is 1 if a verdict is not met.`)
 const flags = usage.flags({
   list: { type: 'boolean', default: false },
   only: { type: 'string' },
+  all: { type: 'boolean', default: false },
   for: { type: 'string' },
   steps: { type: 'string' },
   seed: { type: 'string' },
@@ -51,7 +54,8 @@ const flags = usage.flags({
   loopback: { type: 'boolean', default: false },
 })
 const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
-  chosen: flags.only?.split(',').map(scenarioOf) ?? SCENARIOS,
+  chosen:
+    flags.only?.split(',').map(scenarioOf) ?? (flags.all ? SCENARIOS : DEFAULT_SCENARIOS.map(scenarioOf)),
   duration: flags.for === undefined ? undefined : Number(parseDuration(flags.for) / NANOSECONDS),
   steps: flags.steps === undefined ? undefined : wholeNumber('steps', flags.steps, 1),
   fixedSeed: flags.seed === undefined ? undefined : wholeNumber('seed', flags.seed, 0),
@@ -59,25 +63,58 @@ const { chosen, duration, steps, fixedSeed } = usage.check(() => ({
 
 function list(): void {
   for (const { name, title, about, needsFirewall, duration } of SCENARIOS) {
-    const root = needsFirewall ? ', needs root' : ''
-    console.log(`${name.padEnd(10)}  ${title} (${duration / 1000} s${root})\n            ${about}`)
+    const facts = [
+      `${duration / 1000} s`,
+      needsFirewall && 'needs root',
+      DEFAULT_SCENARIOS.includes(name) && 'default',
+    ]
+    const lines = about.match(/\S.{0,95}(?=\s|$)/g) ?? []
+    const heading = `${name.padEnd(10)}  ${title} (${facts.filter(Boolean).join(', ')})`
+    console.log(`${[heading, ...lines].join(`\n${' '.repeat(12)}`)}\n`)
   }
 }
 
-async function playAll(scenarios: readonly Scenario[]): Promise<ScenarioResult[]> {
+/** Adds each result to `played` as it arrives. */
+async function playAll(scenarios: readonly Scenario[], played: ScenarioResult[]): Promise<void> {
   const network = flags.loopback ? 'loopback' : networkHere
-  const all: ScenarioResult[] = []
-  for (const scenario of scenarios) {
+  const playable = scenarios.filter(({ needsFirewall }) => !needsFirewall || network === 'namespaces')
+  const skipped = scenarios.filter((scenario) => !playable.includes(scenario)).map(({ name }) => name)
+  if (skipped.length > 0)
+    console.log(`Not played without root, iproute2 and nftables: ${skipped.join(', ')}.`)
+  const progress = new Progress(
+    playable.map(({ name, hasFixedDuration, duration: ownMs }) => ({
+      name,
+      seconds: OVERHEAD_SECONDS + (hasFixedDuration ? ownMs : (duration ?? ownMs)) / 1_000,
+    })),
+  )
+  for (const scenario of playable) {
+    progress.nextStep()
     const seed = fixedSeed ?? randomInt(2 ** 31)
-    const played = await play(scenario, { seed, duration, steps, network, build: resolve(flags.package) })
-    if (played === undefined) {
-      console.log(`${scenario.name.padEnd(10)} *** NOT PLAYED: no root, \`ip netns\` or \`nft\` here ***`)
-      continue
-    }
-    console.log(lineOf(played))
-    all.push(played)
+    const result = await play(scenario, { seed, duration, steps, network, build: resolve(flags.package) })
+    if (result === undefined) continue
+    played.push(result)
+    progress.log(`${isMet([result]) ? 'met' : 'NOT MET'}, after ${result.seconds} s`)
   }
-  return all
+}
+
+function repeatCommand({ name, seed }: ScenarioResult): string {
+  const options = [
+    flags.for !== undefined && `--for ${flags.for}`,
+    steps !== undefined && `--steps ${steps}`,
+    flags.loopback && '--loopback',
+    flags.package !== root && `--package ${JSON.stringify(flags.package)}`,
+  ]
+  return [`npm run stress -- --only ${name} --seed ${seed}`, ...options.filter(Boolean)].join(' ')
+}
+
+/** Runs at the exit, so that Ctrl-C also keeps the results so far. */
+function finish(played: readonly ScenarioResult[]): void {
+  if (played.length === 0) return
+  for (const result of played) console.log(`\n${rulesOf(result)}`)
+  const failed = played.filter((result) => !isMet([result]))
+  console.log(`\n${played.length - failed.length} of ${played.length} scenarios met their rules.`)
+  for (const result of failed) console.log(`To repeat: ${repeatCommand(result)}`)
+  save(played, flags.out)
 }
 
 /** Saves these results, and keeps those of other scenarios that the folder already has. */
@@ -88,31 +125,17 @@ function save(played: readonly ScenarioResult[], folder: string): void {
   const kept = before.filter(({ name }) => !played.some((one) => one.name === name))
   const order = SCENARIOS.map(({ name }) => name)
   const all = [...kept, ...played].sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
-  const report: Report = {
-    machine: machine(),
-    node: process.version,
-    serf: serfVersion() ?? 'no serf',
-    day: new Date().toISOString().slice(0, 10),
-    size: 'full',
-    results: [
-      { ...summaryOf(all), load: Math.round(loadavg()[0]) },
-      ...all.map((one) => resultOf(scenarioOf(one.name), one)),
-    ],
-  }
+  const results = [summaryOf(all), ...all.map((one) => resultOf(scenarioOf(one.name), one))]
   writeFileSync(file, `${JSON.stringify(all, null, 1)}\n`)
-  writeFileSync(join(folder, 'report.json'), `${JSON.stringify(report, null, 1)}\n`)
-  writeFileSync(join(folder, 'report.md'), page(report, HEADING))
-  for (const plot of report.results.flatMap(({ plots }) => plots))
-    writeFileSync(join(folder, `${plot.name}.svg`), svg(plot))
-  console.log(join(folder, 'report.md'))
+  console.log(`Report: ${writeReport({ ...emptyReport('full'), results }, HEADING, folder)}`)
 }
 
 if (flags.list) list()
 else {
   if (serfVersion() === undefined)
-    console.log('*** NO serf ON THIS MACHINE: members of Folkmoot take the places of Serf agents ***')
-  const played = await playAll(chosen)
-  for (const table of summaryOf(played).tables) console.log(`\n${showTable(table)}`)
-  save(played, flags.out)
+    console.log('Folkmoot takes the places of Serf agents, since serf is not installed.')
+  const played: ScenarioResult[] = []
+  process.once('exit', () => finish(played))
+  await playAll(chosen, played)
   process.exitCode = isMet(played) ? 0 : 1
 }

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { wallClock } from '../harness/processes/child-process.ts'
-import { page } from '../harness/report/markdown.ts'
+import { page } from '../harness/report/html.ts'
 import { growthOf } from '../harness/report/statistics.ts'
 import { type MemorySeries, RunRecord } from './record.ts'
-import { isMet, lineOf, resultOf, scenarioResult, summaryOf } from './report.ts'
+import { isMet, lineOf, resultOf, rulesOf, scenarioResult, summaryOf } from './report.ts'
 import { SCENARIOS } from './scenarios/index.ts'
 import {
   flatMemory,
@@ -203,10 +203,14 @@ test('fails a scenario by a single verdict', () => {
   const [one, other] = [scenarioResult('mix', 1, 10, good), scenarioResult('churn', 1, 10, bad)]
   assert.match(lineOf(one), /^mix +met, 10 s: no false failure/)
   assert.match(lineOf(other), /^churn +NOT MET, 10 s: somebody was killed \(2 times; nobody\)$/)
+  assert.match(rulesOf(other), /^ {2}NOT MET +somebody was killed: 2 times; nobody$/m)
   assert.deepEqual([isMet([one]), isMet([one, other]), isMet([])], [true, false, false])
   const results = [summaryOf([one, other]), resultOf(SCENARIOS[0], one), resultOf(SCENARIOS[1], other)]
   const report = { machine: '', node: '', serf: '', day: '2026-01-31', size: 'full', results } as const
-  assert.match(page({ ...report, results }), /churn: somebody was killed \|.*\*\*not met\*\*/)
+  assert.match(
+    page({ ...report, results }, { title: '', introduction: '' }),
+    /somebody was killed<.*>NOT MET</,
+  )
 })
 
 test('keeps only unexpected failures after a recovery', () => {

@@ -3,9 +3,9 @@
  * table and their first cell, so that a run of some sections can be compared with a whole one.
  */
 
-import { columnsOf } from './markdown.ts'
 import type { Report, Result, Table } from './report.ts'
 import { formatCell, medianOf } from './statistics.ts'
+import { columnsOf } from './terminal.ts'
 
 /** Smaller changes are left out, since machines are noisy. */
 const MIN_CHANGE_RATIO = 0.1
@@ -25,21 +25,24 @@ function comparisonOf(now: Result, before: Result, { day, size }: Report): Table
   return {
     title: `${now.title}: against the ${size} run of ${day}`,
     rows,
-    note: `ratio: now to then. ${rows.length === 0 ? 'Nothing' : 'Only what'} moved by more than ${MIN_CHANGE_RATIO * 100}%${rows.length === 0 ? '' : ' is shown'}.`,
+    note: `The ratio is this run to the earlier one. ${rows.length === 0 ? 'Nothing' : 'Only what'} changed by more than ${MIN_CHANGE_RATIO * 100}%${rows.length === 0 ? '' : ' is shown'}.`,
   }
 }
 
 function changes(now: Table, then: Table): Table['rows'] {
   const [key, ...columns] = columnsOf(now)
   return now.rows.flatMap((row) => {
-    const old = then.rows.find((other) => formatCell(other[key]) === formatCell(row[key]))
+    // Rows with the same first cell are matched in their order.
+    const alike = ({ rows }: Table) =>
+      rows.filter((other) => formatCell(other[key] ?? '') === formatCell(row[key]))
+    const old = alike(then).at(alike(now).indexOf(row))
     if (old === undefined) return []
     return columns.flatMap((column) => {
       const [a, b] = [medianOf(row[column] ?? ''), medianOf(old[column] ?? '')]
       if (a === undefined || b === undefined || b === 0) return []
       const ratio = a / b
       if (Math.abs(ratio - 1) <= MIN_CHANGE_RATIO) return []
-      return [{ [key]: formatCell(row[key]), what: column, before: b, 'this run': a, ratio }]
+      return [{ table: now.title, row: formatCell(row[key]), column, before: b, 'this run': a, ratio }]
     })
   })
 }

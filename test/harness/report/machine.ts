@@ -1,29 +1,14 @@
-/** A description of the machine that is general enough to be published, and the version of Serf. */
+/** A description of the machine without its name, and the version of Serf. */
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { arch, cpus, platform, totalmem } from 'node:os'
+import { arch, availableParallelism, cpus, release, totalmem, type } from 'node:os'
 
 const GIB = 2 ** 30
 
-/** Such as `2 cores (x86-64 server, about 2.9 GHz), 24 GiB, Linux`. */
+/** Such as `2 cores (AMD EPYC 7B13, x64), 24 GiB, Linux 6.1`. */
 export function machine(): string {
-  const all = cpus()
-  const gigahertz = Math.round((all[0]?.speed ?? 0) / 100) / 10
-  const speed = gigahertz > 0 ? `, about ${gigahertz} GHz` : ''
-  const memory = Math.round(totalmem() / GIB)
-  return `${all.length} cores (${arch()}${speed}) of a shared virtual machine, ${memory} GiB, ${platform()} ${kernel()}`
-}
-
-function kernel(): string {
-  try {
-    return (
-      readFileSync('/proc/sys/kernel/osrelease', 'utf8')
-        .match(/^\d+\.\d+/)
-        ?.at(0) ?? ''
-    )
-  } catch {
-    return ''
-  }
+  const processor = [cpus().at(0)?.model.trim(), arch()].filter(Boolean).join(', ')
+  const kernel = release().split('.').slice(0, 2).join('.')
+  return `${availableParallelism()} cores (${processor}), ${Math.round(totalmem() / GIB)} GiB, ${type()} ${kernel}`
 }
 
 /** The first line of `serf version`; undefined if Serf is not installed. */

@@ -1,7 +1,6 @@
 /**
- * The results of a benchmark section: tables, plots, and whether each aim was met. They are plain
- * data, so that a run can be saved, drawn and compared with another. Machines differ, so values
- * that are compared across them are ratios of two things measured in one run.
+ * The results of the benchmarks and stress tests. They are plain data, so that a run can be saved,
+ * drawn and compared with another.
  */
 
 /** Several measurements of one thing. */
@@ -51,21 +50,25 @@ export interface Aim {
   verdict: 'met' | 'not met' | 'not measured'
 }
 
-export interface Result {
-  name: string
+export interface SectionResult {
   title: string
   /** How it was measured, in a few sentences. */
   method: string
   tables: Table[]
   plots: Plot[]
+  /** Its rows in the table that sums up a run. The columns are `measurement` and the systems. */
+  summary?: Table['rows']
+}
+
+export interface Result extends SectionResult {
+  name: string
   aims: Aim[]
-  /** The load average of the machine at the end, which shows how busy it was with other work. */
-  load?: number
+  /** When it ran and for how long, and whether it was cut short. */
+  remark?: string
 }
 
 /** A whole run in the form in which it is saved. */
 export interface Report {
-  /** A general description. */
   machine: string
   node: string
   serf: string
@@ -98,8 +101,10 @@ export interface Context {
   /** The workloads and systems to measure, in a section that has several; undefined for all. */
   rows?: readonly string[] | undefined
   systems?: readonly string[] | undefined
-  /** Prints the progress. */
-  log(line: string): void
+  /** Prints the progress. `secondsLeft` replaces the estimate for this section. */
+  log(line: string, secondsLeft?: number): void
+  /** Hands over the results so far, which the report gets if the section does not end. */
+  keep?(result: SectionResult): void
 }
 
 export function aim(what: string, measured: string, isMet: boolean): Aim {

@@ -111,6 +111,6 @@ function decimals(size: number): number {
 export function formatCell(cell: Cell): string {
   if (typeof cell === 'string') return cell
   if (typeof cell === 'number') return formatNumber(cell)
-  if (cell.low === cell.high) return formatNumber(cell.median)
+  if (!(cell.low < cell.high)) return formatNumber(cell.median)
   return `${formatNumber(cell.median)} (${formatNumber(cell.low)} to ${formatNumber(cell.high)})`
 }

@@ -20,7 +20,9 @@ interface Scale {
 }
 
 /** The plot as a whole SVG document. */
-export function svg(plot: Plot): string {
+export function svg(whole: Plot): string {
+  // A series without points would only fill the legend.
+  const plot = { ...whole, series: whole.series.filter(({ points }) => points.length > 0) }
   const points = plot.series.flatMap((series) => series.points)
   const x = scale(
     points.map((point) => point.x),
@@ -55,7 +57,7 @@ function middleOf({ y }: Point): number {
 function scale(values: number[], axis: Axis, from: number, to: number): Scale {
   const known = values.filter((value) => Number.isFinite(value) && (axis.scale === 'linear' || value > 0))
   const most = Math.max(...known, axis.scale === 'log' ? 1e-9 : 0)
-  const ticks = axis.scale === 'log' ? decades(Math.min(...known), most) : steps(most)
+  const ticks = axis.scale === 'log' ? decades(Math.min(...known, most), most) : steps(most)
   const measure = axis.scale === 'log' ? Math.log10 : (value: number) => value
   const [first, last] = [measure(ticks[0]), measure(ticks[ticks.length - 1])]
   const position = (value: number) =>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { compare } from '../../harness/report/compare.ts'
-import { page, show } from '../../harness/report/markdown.ts'
+import { page } from '../../harness/report/html.ts'
 import type { Plot, Report } from '../../harness/report/report.ts'
 import {
   formatCell,
@@ -14,6 +14,7 @@ import {
   spreadOf,
 } from '../../harness/report/statistics.ts'
 import { svg } from '../../harness/report/svg.ts'
+import { showTable, summaryTable } from '../../harness/report/terminal.ts'
 
 const PLOT: Plot = {
   name: 'plot',
@@ -37,18 +38,18 @@ function report(cost: number): Report {
     title: 'Costs',
     rows: [
       { rate: '1,000', cost },
-      { rate: '2,000', cost: 7 },
+      { rate: '2,000', cost: { median: 7, low: 1, high: 9 } },
     ],
     note: 'a note',
   }
-  const aims = [{ aim: 'cheap', measured: `${cost} us`, verdict: 'met' }] as const
   const result = {
     name: 'one',
     title: 'One',
     method: 'by hand',
     tables: [table],
     plots: [PLOT],
-    aims: [...aims],
+    summary: [{ measurement: 'cost', Folkmoot: { median: cost, low: 1, high: 9 } }],
+    aims: [],
   }
   return { machine: '2 cores', node: 'v20', serf: 'none', day: '2026-01-31', size: 'full', results: [result] }
 }
@@ -85,21 +86,42 @@ test('draws all valid points of a plot within its frame', () => {
   assert.doesNotMatch(drawn, /NaN|undefined|Infinity/)
 })
 
-test('prints tables, plots and verdicts on the page', () => {
-  const text = page(report(5))
-  const parts = [
-    '# Folkmoot benchmarks',
-    '### Costs',
-    '| 1,000 | 5 |',
-    'a note',
-    '![More <is> more](plot.svg)',
+const HEADING = { title: 'Benchmarks', introduction: '' }
+
+test('shows the machine, methods, tables, ranges and plots on one page', () => {
+  const html = page(report(5), HEADING)
+  for (const part of ['2 cores', 'by hand', '<h3>Costs</h3>', 'a note', '7<small>1 to 9</small>', '<circle'])
+    assert.ok(html.includes(part), part)
+  assert.doesNotMatch(html, /src=|<link|<script|href="[^#]/)
+})
+
+test('keeps every name on the page as text', () => {
+  const name = '"><b>'
+  const axis = { label: name, scale: 'linear' } as const
+  const plot = { name, title: name, x: axis, y: axis, series: [{ name, points: [{ x: 1, y: 1 }] }] }
+  const rows = [{ [name]: name }]
+  const texts = { name, title: name, method: `\`${name}\``, remark: name }
+  const results = [
+    { ...texts, tables: [{ title: name, note: name, rows }], plots: [plot], summary: rows, aims: [] },
   ]
-  for (const part of [...parts, '| cheap | 5 us | met |', 'by hand']) assert.ok(text.includes(part), part)
-  assert.match(show(report(5).results[0]), /1,000 +5\n/)
+  const html = page({ machine: name, node: name, serf: name, day: name, size: 'full', results }, HEADING)
+  assert.doesNotMatch(html, /<b>/)
+})
+
+test('sums a run up with medians alone', () => {
+  assert.equal(showTable(summaryTable(report(5))), 'Summary\nmeasurement  Folkmoot\ncost                5\n')
 })
 
 test('compares two runs, and lists changes of more than a tenth', () => {
   const [table] = compare(report(6), report(5))
-  assert.deepEqual(table.rows, [{ rate: '1,000', what: 'cost', before: 5, 'this run': 6, ratio: 1.2 }])
+  assert.deepEqual(table.rows, [
+    { table: 'Costs', row: '1,000', column: 'cost', before: 5, 'this run': 6, ratio: 1.2 },
+  ])
   assert.deepEqual(compare(report(5), report(5))[0].rows, [])
+})
+
+test('compares rows that have the same first cell in their order', () => {
+  const run = report(5)
+  run.results[0].tables[0].rows[1].rate = '1,000'
+  assert.deepEqual(compare(run, run)[0].rows, [])
 })

@@ -1,7 +1,9 @@
 /**
- * Plays scenarios in a simulated cluster of one size: `node --expose-gc pool-size.js ORDER` prints
+ * Plays scenarios in a simulated cluster of one size: `node --expose-gc scenarios.js ORDER` prints
  * their outcomes. Each cluster has its own process, so that its memory and CPU time can be measured.
  */
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import { heldBytes, ownCpuMs } from '../../test/harness/processes/process-cost.ts'
 import { median } from '../../test/harness/report/statistics.ts'
 import { Meter, type Pool, restingPool } from '../../test/harness/simulated/pool.ts'
@@ -14,7 +16,6 @@ export interface ScaleOrder {
   /** Played in this order, in one cluster. */
   scenarios: readonly Scenario[]
   tries: number
-  seed: number
 }
 
 export interface Outcome {
@@ -38,6 +39,7 @@ export interface Scale {
   peakBytes: number
 }
 
+export const SEED = 7
 const TIMEOUT_MS = 600_000
 const REST_MS = 5_000
 /** Traffic is counted for at least this time, so that it includes the late sends of a broadcast. */
@@ -54,9 +56,9 @@ class Trial {
   #seen = 0
   #lastAt = 0
 
-  constructor({ members, seed, timing }: ScaleOrder) {
+  constructor({ members, timing }: ScaleOrder) {
     const options = timing === 'Serf' ? { extraGossipRounds: 0 } : {}
-    this.pool = restingPool(members, { seed, options, keep: (transition) => this.#note(transition) })
+    this.pool = restingPool(members, { seed: SEED, options, keep: (transition) => this.#note(transition) })
   }
 
   get running(): SimulatedNode[] {
@@ -214,6 +216,13 @@ function scale(order: ScaleOrder): Scale {
     cpuSeconds: ownCpuMs() / 1_000,
     peakBytes: process.resourceUsage().maxRSS * 1_024,
   }
+}
+
+export async function simulate(order: ScaleOrder): Promise<Scale> {
+  const args = ['--expose-gc', '--max-old-space-size=8192', import.meta.filename, JSON.stringify(order)]
+  const { stdout } = await promisify(execFile)(process.execPath, args)
+  // JSON has no Infinity, so null stands for what never finished.
+  return JSON.parse(stdout, (_key, value) => value ?? Number.POSITIVE_INFINITY)
 }
 
 if (process.argv[1] === import.meta.filename) console.log(JSON.stringify(scale(JSON.parse(process.argv[2]))))

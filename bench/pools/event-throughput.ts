@@ -1,6 +1,6 @@
 /**
  * One process of a cluster sends a stream of user events:
- * `node event-stream.js own|shared ORDER` prints the result.
+ * `node event-throughput.js own|shared ORDER` prints the result.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'

@@ -1,26 +1,15 @@
-/**
- * Large member counts: simulated clusters of 10 to 10,000 members, and one real member with a table
- * of up to 100,000.
- */
-import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
-import { Progress } from '../../test/harness/report/progress.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Plot,
-  type Result,
-  type Section,
-  type Table,
-} from '../../test/harness/report/report.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
 import { formatNumber } from '../../test/harness/report/statistics.ts'
 import { type TableCosts, tableCosts } from '../pools/large-table.ts'
-import type { Outcome, Scale, ScaleOrder, Scenario } from '../simulated/pool-size.ts'
+import {
+  type Outcome,
+  type Scale,
+  type ScaleOrder,
+  type Scenario,
+  SEED,
+  simulate,
+} from '../simulated/scenarios.ts'
 
-const SEED = 7
-const SCRIPT = fileURLToPath(new URL('../simulated/pool-size.js', import.meta.url))
 const FULL = { sizes: [10, 30, 100, 300, 1_000, 10_000], tables: [1_000, 10_000, 100_000] }
 const QUICK = { sizes: [10, 30, 100], tables: [1_000] }
 const TABLE_SECONDS = 15
@@ -50,13 +39,6 @@ const PLANS: readonly Plan[] = [
 
 type Row = Outcome & Pick<ScaleOrder, 'members' | 'timing'>
 type Run = Scale & ScaleOrder
-
-async function simulate(order: ScaleOrder): Promise<Run> {
-  const flags = ['--expose-gc', '--max-old-space-size=8192']
-  const { stdout } = await promisify(execFile)(process.execPath, [...flags, SCRIPT, JSON.stringify(order)])
-  // JSON has no Infinity, so null stands for what never finished.
-  return { ...order, ...JSON.parse(stdout, (_key, value) => value ?? Number.POSITIVE_INFINITY) }
-}
 
 function tables(rows: readonly Row[], runs: readonly Run[], costs: readonly TableCosts[]): Table[] {
   const scenarios = [...new Set(rows.map(({ scenario }) => scenario))]
@@ -148,56 +130,35 @@ function plots(rows: readonly Row[]): Plot[] {
   ]
 }
 
-function aims(rows: readonly Row[], runs: readonly Run[], costs: readonly TableCosts[]): Aim[] {
-  const found: Aim[] = []
-  const atMost = (what: string, value: number | undefined, limit: number) => {
-    if (value !== undefined) found.push(aim(`${what}: ${limit}`, formatNumber(value), value <= limit))
-  }
-  const rack = rows.find(({ scenario, members }) => scenario === 'rack unreachable' && members === 1_000)
-  const table = costs.find(({ members }) => members === 10_000)
-  atMost('10% of 1,000 unreachable, ms', rack?.durationMs, 30_000)
-  atMost('10% of 1,000 unreachable, datagrams a second', rack?.datagrams, 30)
-  const largest = runs.find(({ members }) => members === 10_000)
-  const others = largest?.outcomes.filter(({ scenario }) => scenario !== 'event' && scenario !== 'kill') ?? []
-  const cpuSeconds = others.reduce((rest, one) => rest - one.cpuSeconds, largest?.cpuSeconds ?? 0)
-  atMost('starting 10,000 with one event and one kill, CPU s', largest && cpuSeconds, 240)
-  atMost('owner() among 10,000, ms', table?.ownerMs, 0.2)
-  atMost('members({ ready: true }) after a join among 10,000, ms', table?.readyAfterJoinMs, 3)
-  return found
-}
-
-async function run({ size, log }: Context): Promise<Result> {
+export async function run({ size, log }: Context): Promise<SectionResult> {
   const scope = size === 'quick' ? QUICK : FULL
   const steps = scope.sizes.flatMap((members) =>
     PLANS.filter(({ maxMembers }) => members <= maxMembers).map(
       ({ scenarios, timing, seconds, isRepeated }) => ({
-        order: { members, scenarios, timing, seed: SEED, tries: isRepeated && members <= 1_000 ? 3 : 1 },
+        order: { members, scenarios, timing, tries: isRepeated && members <= 1_000 ? 3 : 1 },
         cost: 1 + (seconds * members) / 1_000,
       }),
     ),
   )
-  const progress = new Progress([...steps.map(({ cost }) => cost), TABLE_SECONDS * scope.tables.length], log)
+  let secondsLeft = steps.reduce((sum, { cost }) => sum + cost, TABLE_SECONDS * scope.tables.length)
   const runs: Run[] = []
   for (const { order, cost } of steps) {
-    const name = `${formatNumber(order.members)} members, ${order.timing}: ${order.scenarios.join(', ')}`
-    runs.push(await progress.step(name, cost, () => simulate(order)))
+    log(`${formatNumber(order.members)} members, ${order.timing}: ${order.scenarios.join(', ')}`, secondsLeft)
+    runs.push({ ...order, ...(await simulate(order)) })
+    secondsLeft -= cost
   }
   const costs: TableCosts[] = []
   for (const members of scope.tables) {
-    const name = `one real member among ${formatNumber(members)}`
-    costs.push(await progress.step(name, TABLE_SECONDS, () => tableCosts(members)))
+    log(`one real member among ${formatNumber(members)}`)
+    costs.push(await tableCosts(members))
   }
   const rows = runs.flatMap(({ outcomes, members, timing }) =>
     outcomes.map((outcome) => ({ ...outcome, members, timing })),
   )
   return {
-    name: 'sizes',
-    title: 'Large member counts',
+    title: 'Simulated clusters',
     method: `Folkmoot’s actors in virtual time with the LAN profile, delays of 0.1 to 1 ms, no loss, and seed ${SEED}. Every member has all three actors and a full table. Work takes no virtual time.`,
     tables: tables(rows, runs, costs),
     plots: plots(rows),
-    aims: aims(rows, runs, costs),
   }
 }
-
-export const poolSize: Section = { name: 'sizes', run }

@@ -1,8 +1,7 @@
 /** False positives in simulated clusters that lose a quarter of all datagrams. */
 
 import type { ClusterOptions } from '../../src/options/options.ts'
-import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
-import { formatNumber } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { isFailure, restingPool } from '../../test/harness/simulated/pool.ts'
 
 const LOSS = 0.25
@@ -21,7 +20,7 @@ function measure({ members, minutes, clusters }: typeof FULL, options: ClusterOp
   return found
 }
 
-async function run({ size }: Context): Promise<Result> {
+export async function run({ size }: Context): Promise<SectionResult> {
   const plan = size === 'quick' ? QUICK : FULL
   const withTcp = measure(plan, {})
   const withoutTcp = measure({ ...plan, clusters: Math.ceil(plan.clusters / 8) }, { tcpFallbackPings: false })
@@ -30,21 +29,10 @@ async function run({ size }: Context): Promise<Result> {
     { 'TCP pings': 'on', ...withTcp },
     { 'TCP pings': 'off', ...withoutTcp },
   ]
-  const count = withTcp['false positives']
   return {
-    name: 'accuracy',
     title,
     method: `Clusters of ${plan.members} members in virtual time, with the LAN profile. No member fails.`,
     tables: [{ title, rows, note: 'Each member that reports a suspicion or a failure counts.' }],
     plots: [],
-    aims: [
-      aim(
-        `no false positive in ${formatNumber(withTcp['member-minutes'])} member-minutes`,
-        String(count),
-        count === 0,
-      ),
-    ],
   }
 }
-
-export const accuracy: Section = { name: 'accuracy', run }

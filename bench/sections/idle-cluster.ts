@@ -4,18 +4,9 @@
  */
 import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Result,
-  type Section,
-  type Table,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
-import { formatNumber } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
+import { type Trial, trial } from '../pools/idle-cluster.ts'
 import type { MemberKind } from '../pools/pool.ts'
-import { type Trial, trial } from '../pools/trial.ts'
 
 const FULL = { count: 30, settleMs: 10_000, restMs: 30_000 }
 const QUICK = { count: 5, settleMs: 1_000, restMs: 2_000 }
@@ -25,7 +16,7 @@ function table(trials: readonly Trial[]): Table {
     title: 'Forming a cluster, and at rest',
     rows: trials.map(({ count, kind, formed, cpu, datagrams, bytes, memory }) => ({
       members: `${count}, ${kind}`,
-      'all list all, ms': formed[count - 1] ?? Number.POSITIVE_INFINITY,
+      'formed after, ms': formed[count - 1] ?? Number.POSITIVE_INFINITY,
       'CPU s a minute': cpu,
       'datagrams sent a second': datagrams / 60,
       'bytes a minute': bytes,
@@ -35,30 +26,19 @@ function table(trials: readonly Trial[]): Table {
   }
 }
 
-function idleAim([ours, theirs]: readonly Trial[]): Aim {
-  const text = 'CPU at rest not above the agent’s'
-  if (theirs === undefined) return unmeasuredAim(text, 'serf is not installed')
-  const measured = `${formatNumber(ours.cpu)} s a minute against ${formatNumber(theirs.cpu)}`
-  return aim(text, measured, ours.cpu <= theirs.cpu)
-}
-
-async function run({ size, log }: Context): Promise<Result> {
+export async function run({ size, log }: Context): Promise<SectionResult> {
   const scope = size === 'quick' ? QUICK : FULL
   const kinds: MemberKind[] = serfVersion() === undefined ? ['Folkmoot'] : ['Folkmoot', 'serf agent']
   const trials: Trial[] = []
   for (const kind of kinds) {
-    log(`pools: ${scope.count} of ${kind}`)
+    log(`${scope.count} of ${kind}`)
     trials.push(await trial({ kind, ...scope }))
   }
-  const limit = hasOwnNetwork() ? '' : ' Traffic was not counted, because namespaces need root and `ip`.'
+  const limit = hasOwnNetwork() ? '' : ' Traffic was not counted, because namespaces are not available.'
   return {
-    name: 'pools',
     title: 'Idle clusters',
     method: `All members start alone with the LAN profile, then join the first one concurrently. ${scope.settleMs / 1000} s later, CPU time and traffic are measured for ${scope.restMs / 1000} s.${limit}`,
     tables: [table(trials)],
     plots: [],
-    aims: [idleAim(trials)],
   }
 }
-
-export const processPools: Section = { name: 'pools', run }

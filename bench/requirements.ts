@@ -1,0 +1,31 @@
+/** The programs and privileges that sections can use besides Node.js. */
+import { brokerVersion } from '../test/harness/processes/brokers.ts'
+import { hasOwnNetwork } from '../test/harness/processes/own-network.ts'
+import { MISSING_COMMITS } from '../test/harness/released.ts'
+import { serfVersion } from '../test/harness/report/machine.ts'
+import { hasFirewall } from './large/firewall.ts'
+import { hasSerfLibrary } from './pools/serf-library-process.ts'
+
+/** `remedy` names Debian's packages. */
+export const REQUIREMENTS = {
+  serf: { isMet: () => serfVersion() !== undefined, remedy: 'install serf' },
+  Go: { isMet: () => hasSerfLibrary, remedy: 'install golang-go and golang-github-hashicorp-serf-dev' },
+  Redis: { isMet: () => brokerVersion('Redis') !== undefined, remedy: 'install redis-server' },
+  NATS: { isMet: () => brokerVersion('NATS') !== undefined, remedy: 'install nats-server' },
+  namespaces: {
+    isMet: hasOwnNetwork,
+    remedy: 'install iproute2 and allow user namespaces, to count traffic',
+  },
+  root: { isMet: hasFirewall, remedy: 'install nftables and run as root, to cut the network' },
+  git: {
+    isMet: () => MISSING_COMMITS.length === 0,
+    remedy: 'use a clone with the whole history, to build earlier releases',
+  },
+}
+export type Requirement = keyof typeof REQUIREMENTS
+
+/** What to do about those that are not met, or undefined if all are. */
+export function remediesFor(requirements: readonly Requirement[]): string | undefined {
+  const missing = [...new Set(requirements)].map((name) => REQUIREMENTS[name]).filter(({ isMet }) => !isMet())
+  return missing.length === 0 ? undefined : missing.map(({ remedy }) => remedy).join('; ')
+}

@@ -1,0 +1,224 @@
+/** The sections of `npm run bench`, in the order of the report. Each has a file of its name in `sections/`. */
+import type { Context, SectionResult } from '../test/harness/report/report.ts'
+import type { Requirement } from './requirements.ts'
+
+/** The part of a context that flags choose. */
+export type Settings = Omit<Context, 'log' | 'keep'>
+
+export interface Section {
+  name: string
+  /** One line for `--help`. */
+  about: string
+  /** Its rough duration on two cores, with all peers. */
+  minutes: number
+  /** Without these it measures less. */
+  uses?: readonly Requirement[]
+  /** Without these it is skipped. */
+  needs?: readonly Requirement[]
+  /** The names of earlier releases, and of the removed sections that it is closest to. */
+  aliases?: readonly string[]
+  /** The part of it that a run without `--only` measures. */
+  overview?: { minutes: number; settings: Partial<Settings> }
+  load(): Promise<{ run(context: Context): Promise<SectionResult> }>
+}
+
+export const SECTIONS: readonly Section[] = [
+  {
+    name: 'propagation',
+    about: 'events, queries and crashes among 30 processes',
+    minutes: 15,
+    uses: ['serf'],
+    aliases: ['news'],
+    overview: { minutes: 4, settings: { rows: ['event', 'query', 'tags', 'crash'], tries: 5 } },
+    load: () => import('./sections/propagation.ts'),
+  },
+  {
+    name: 'large',
+    about: '300 live members join, crash and heal a partition',
+    minutes: 9,
+    uses: ['Go', 'namespaces', 'root'],
+    aliases: ['mass-join'],
+    overview: {
+      minutes: 2.5,
+      settings: { members: [100], rows: ['join', 'burst', 'heal'], systems: ['Folkmoot', 'Serf'] },
+    },
+    load: () => import('./sections/large.ts'),
+  },
+  {
+    name: 'sweep',
+    about: '30 to 1,000 live members, and 3,000 simulated ones',
+    minutes: 13,
+    uses: ['Go', 'namespaces'],
+    aliases: ['largest'],
+    load: () => import('./sections/sweep.ts'),
+  },
+  {
+    name: 'messaging',
+    about: 'request() and publish() beside brokers, HTTP and TCP',
+    minutes: 30,
+    uses: ['Redis', 'NATS'],
+    aliases: ['subjects'],
+    overview: {
+      minutes: 1.5,
+      settings: {
+        rows: ['one', 'json', 'publish-json'],
+        systems: ['links', 'Redis', 'NATS', 'HTTP'],
+        tries: 5,
+      },
+    },
+    load: async () => (await import('./sections/messaging.ts')).messaging,
+  },
+  {
+    name: 'overload',
+    about: 'goodput at up to ten times the capacity',
+    minutes: 8,
+    uses: ['NATS'],
+    overview: { minutes: 1, settings: { rows: ['compute'], systems: ['Folkmoot', 'HTTP', 'NATS'] } },
+    load: async () => (await import('./sections/overload.ts')).overload,
+  },
+  {
+    name: 'cost',
+    about: 'the memory and start-up time of one member',
+    minutes: 3,
+    aliases: ['starts'],
+    overview: { minutes: 1, settings: { tries: 3 } },
+    load: async () => (await import('./sections/member-cost.ts')).memberCost,
+  },
+  {
+    name: 'micro',
+    about: 'single calls of the codec and the tables, by tinybench',
+    minutes: 0.5,
+    overview: { minutes: 0.5, settings: {} },
+    load: () => import('./sections/micro.ts'),
+  },
+  {
+    name: 'event-throughput',
+    about: 'user events a second among eight processes',
+    minutes: 1,
+    uses: ['namespaces'],
+    aliases: ['stream'],
+    load: () => import('./sections/event-throughput.ts'),
+  },
+  {
+    name: 'event-intake',
+    about: 'one member receives up to 200,000 events a second',
+    minutes: 2,
+    uses: ['Go'],
+    aliases: ['events'],
+    load: () => import('./sections/event-intake.ts'),
+  },
+  {
+    name: 'ping-latency',
+    about: 'the time from a ping to its ack in a busy member',
+    minutes: 2,
+    uses: ['serf'],
+    aliases: ['pings'],
+    load: () => import('./sections/ping-latency.ts'),
+  },
+  {
+    name: 'state-merge',
+    about: 'one member joins up to 100,000 others',
+    minutes: 3,
+    uses: ['Go'],
+    aliases: ['joining'],
+    load: () => import('./sections/state-merge.ts'),
+  },
+  {
+    name: 'http-latency',
+    about: 'an HTTP server with and without a member',
+    minutes: 4,
+    aliases: ['http'],
+    load: () => import('./sections/http-latency.ts'),
+  },
+  {
+    name: 'idle-cluster',
+    about: 'CPU time, traffic and memory of 30 idle processes',
+    minutes: 2,
+    uses: ['serf', 'namespaces'],
+    aliases: ['pools'],
+    load: () => import('./sections/idle-cluster.ts'),
+  },
+  {
+    name: 'shared-member',
+    about: 'eight processes that share one member',
+    minutes: 2,
+    aliases: ['shared'],
+    load: () => import('./sections/shared-member.ts'),
+  },
+  {
+    name: 'messaging-limits',
+    about: 'messaging under a kill, a flood and a wide fan-out',
+    minutes: 3,
+    needs: ['git'],
+    load: async () => (await import('./sections/messaging-limits.ts')).messagingLimits,
+  },
+  {
+    name: 'tail-latency',
+    about: 'what coincides with the slowest 1% of requests',
+    minutes: 2,
+    needs: ['Redis'],
+    aliases: ['tail'],
+    load: async () => (await import('./sections/tail.ts')).tail,
+  },
+  {
+    name: 'socket-io',
+    about: 'the Socket.IO adapter beside the Redis adapter',
+    minutes: 1,
+    needs: ['Redis'],
+    load: () => import('./sections/socket-io.ts'),
+  },
+  {
+    name: 'presence',
+    about: 'presence beside Redis, with up to a million entries',
+    minutes: 3,
+    uses: ['Redis', 'namespaces'],
+    load: () => import('./sections/presence.ts'),
+  },
+  {
+    name: 'simulated',
+    about: 'failures and restarts among up to 10,000; takes 6 GB',
+    minutes: 20,
+    aliases: ['sizes', 'traffic', 'growth'],
+    load: () => import('./sections/simulated.ts'),
+  },
+  {
+    name: 'ageing',
+    about: 'a cluster after 10,000 replaced members',
+    minutes: 20,
+    load: () => import('./sections/ageing.ts'),
+  },
+  {
+    name: 'false-failures',
+    about: 'simulated loss, slow members and partitions',
+    minutes: 10,
+    needs: ['git'],
+    load: () => import('./sections/false-failures.ts'),
+  },
+  {
+    name: 'packet-loss',
+    about: 'false failures in simulated hours at 25% loss',
+    minutes: 20,
+    aliases: ['accuracy'],
+    load: () => import('./sections/packet-loss.ts'),
+  },
+  {
+    name: 'lifeguard',
+    about: 'the experiments of the Lifeguard paper, simulated',
+    minutes: 60,
+    load: () => import('./sections/lifeguard.ts'),
+  },
+  {
+    name: 'simulator-validation',
+    about: 'the simulator beside real processes',
+    minutes: 20,
+    needs: ['serf', 'root'],
+    aliases: ['reality'],
+    load: () => import('./sections/simulator-validation.ts'),
+  },
+]
+
+export function sectionOf(name: string): Section {
+  const section = SECTIONS.find((one) => one.name === name || one.aliases?.includes(name))
+  if (section === undefined) throw new Error(`no section ${name}`)
+  return section
+}
