@@ -63,7 +63,7 @@ for (const nodes of [3, 8, 36]) {
     await assertKnownSoon()
   })
 
-  for (const ms of [7_000, 60_000]) {
+  for (const ms of IS_RELEASE ? [7_000, 60_000] : [7_000]) {
     test(`after a host was suspended for ${ms} ms, among ${nodes}`, async (t) => {
       const { receiver, changeTags, cutOff, assertKnownSoon } = await scene(t, nodes)
       receiver.pause()
@@ -77,7 +77,7 @@ for (const nodes of [3, 8, 36]) {
 
 for (const gap of [1_000, 2_000, 3_000]) {
   test(`after two short outages, ${gap} ms apart`, async (t) => {
-    const { sim, receiver, changeTags, cutOff, assertKnownSoon } = await scene(t, 3)
+    const { sim, receiver, changeTags, cutOff, assertKnownSoon } = await scene(t, 8)
     changeTags()
     await cutOff(receiver, 900)
     await sim.advance(gap)

@@ -231,3 +231,15 @@ test('pings each address once a second, and at most 32 at once', () => {
   assert.ok(lone.peers.includes('n0 alive 1'))
   lone.advance(10_000)
 })
+
+test('pings the owner of a name again if this node was too slow to see a response in time', () => {
+  const lone = withPod()
+  lone.receive(moved(6))
+  lone.dialled.length = 0
+  lone.now += 1_400
+  lone.gossip.wake(lone.now)
+  assert.deepEqual(lone.newEvents(), [])
+  assert.deepEqual(lone.answerPings(OLD, NEW), [OLD])
+  lone.answerPings(OLD, NEW)
+  assert.deepEqual(lone.notices, [`conflict about member pod: 127.0.0.2:${OLD}, 127.0.0.2:${NEW}`])
+})
