@@ -105,7 +105,7 @@ function resultOf(steps: readonly Step[]): SectionResult {
       {
         title: 'Time until every member has the result, and the cost of a member',
         rows: steps.map(({ members, system, cells }) => ({ members, system, ...cells })),
-        note: `">" marks a try that reached its limit. Idle costs are per member, and leave out most push/pulls.${overloads.join('')}`,
+        note: `">" marks a try that reached its limit. Idle costs are per member, and leave out most push/pulls. Simulated bytes have no IP headers.${overloads.join('')}`,
       },
     ],
     plots: [

@@ -12,7 +12,7 @@ export function emptyReport(size: Size): Report {
   return {
     machine: machine(),
     node: process.version,
-    serf: serfVersion() ?? 'no serf',
+    serf: `Serf ${serfVersion() ?? 'is not installed'}`,
     day,
     size,
     results: [],

@@ -20,9 +20,7 @@ interface Scale {
 }
 
 /** The plot as a whole SVG document. */
-export function svg(whole: Plot): string {
-  // A series without points would only fill the legend.
-  const plot = { ...whole, series: whole.series.filter(({ points }) => points.length > 0) }
+export function svg(plot: Plot): string {
   const points = plot.series.flatMap((series) => series.points)
   const x = scale(
     points.map((point) => point.x),
@@ -102,7 +100,9 @@ function grid(x: Scale, y: Scale, plot: Plot): string {
 function legend({ series }: Plot): string {
   let at = LEFT
   return series
-    .map(({ name }, i) => {
+    .map(({ name, points }, i) => {
+      // An empty series keeps its colour, so that the others have the same ones in every plot.
+      if (points.length === 0) return ''
       const mark = `<rect x="${at}" y="36" width="12" height="12" fill="${COLOURS[i % COLOURS.length]}"/>`
       const label = text(at + 17, 46, name, '')
       at += 36 + name.length * 7
