@@ -48,9 +48,9 @@ const MAX_PORT = 65_535
 const MAX_TXN_OPERATIONS = 64
 
 /** Checks services and fills in what they leave out. Throws InvalidArgument. */
-export function servicesOf(call: string, services: unknown): CatalogService[] {
+export function validateServices(call: string, services: unknown): CatalogService[] {
   if (!Array.isArray(services)) throw new InvalidArgument(`${call}: the services must be a list`)
-  const checked = services.map((service) => serviceOf(call, service))
+  const checked = services.map((service) => validateService(call, service))
   const ids = checked.map(({ ID }) => ID)
   const twice = ids.find((id, i) => ids.indexOf(id) !== i)
   if (twice === undefined) return checked
@@ -59,7 +59,7 @@ export function servicesOf(call: string, services: unknown): CatalogService[] {
 
 const SERVICE_KEYS = ['name', 'id', 'port', 'address', 'tags', 'meta']
 
-function serviceOf(call: string, service: unknown): CatalogService {
+function validateService(call: string, service: unknown): CatalogService {
   const name = textAt(service, 'name')
   if (name === '') throw new InvalidArgument(`${call}: each service needs a name`)
   const invalid = (property: string, bound: string) =>
@@ -99,7 +99,7 @@ export function warningsOf(services: readonly CatalogService[]): string[] {
 }
 
 /** Checks the health of a service. Throws InvalidArgument. */
-export function healthOf(status: unknown, note: unknown): ServiceHealth {
+export function validateHealth(status: unknown, note: unknown): ServiceHealth {
   const known = STATUSES.find((one): one is ServiceStatus => one === status)
   if (known === undefined)
     throw new InvalidArgument(`setHealth: the status must be one of ${STATUSES.join(', ')}`)
@@ -112,7 +112,7 @@ export function healthOf(status: unknown, note: unknown): ServiceHealth {
  * response of `/v1/catalog/node/NAME`, and `checks` that of `/v1/health/node/NAME`. No operation
  * creates a node: they fail if it is missing.
  */
-export function corrections(
+export function planCorrections(
   node: string,
   wanted: readonly CatalogService[],
   health: ReadonlyMap<string, ServiceHealth>,

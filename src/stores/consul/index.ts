@@ -124,14 +124,14 @@ function credentialsOf(token: unknown, access: ConsulAccess): Credentials {
     token ??
     (access.tokenFile === ''
       ? access.token
-      : renewing(() => fileOf('CONSUL_HTTP_TOKEN_FILE', access.tokenFile).toString()))
+      : createRereader(() => readNamedFile('CONSUL_HTTP_TOKEN_FILE', access.tokenFile).toString()))
   // Validate it now, to fail early.
   if (!isFunction(given)) authorizationOf(given)
-  const current = async () => authorizationOf(isFunction(given) ? await given() : given)
+  const obtain = async () => authorizationOf(isFunction(given) ? await given() : given)
   return {
-    current,
-    renewed: async (refused) => {
-      const renewed = await current()
+    obtain,
+    renew: async (refused) => {
+      const renewed = await obtain()
       return renewed[TOKEN_HEADER] === refused[TOKEN_HEADER] ? undefined : renewed
     },
   }
@@ -155,10 +155,10 @@ function refusedToken(): InvalidOption {
 }
 
 function certificatesOf({ caFile, certFile, keyFile }: ConsulAccess): () => SecureContextOptions {
-  return renewing(() => ({
-    ...(caFile !== '' && { ca: fileOf('CONSUL_CACERT', caFile) }),
-    ...(certFile !== '' && { cert: fileOf('CONSUL_CLIENT_CERT', certFile) }),
-    ...(keyFile !== '' && { key: fileOf('CONSUL_CLIENT_KEY', keyFile) }),
+  return createRereader(() => ({
+    ...(caFile !== '' && { ca: readNamedFile('CONSUL_CACERT', caFile) }),
+    ...(certFile !== '' && { cert: readNamedFile('CONSUL_CLIENT_CERT', certFile) }),
+    ...(keyFile !== '' && { key: readNamedFile('CONSUL_CLIENT_KEY', keyFile) }),
   }))
 }
 
@@ -166,7 +166,7 @@ function certificatesOf({ caFile, certFile, keyFile }: ConsulAccess): () => Secu
  * Reads files now, and again at each call. While one is being replaced, it may be missing or empty,
  * and what was read before is used.
  */
-function renewing<Content>(read: () => Content): () => Content {
+function createRereader<Content>(read: () => Content): () => Content {
   let last = read()
   return () => {
     try {
@@ -178,7 +178,7 @@ function renewing<Content>(read: () => Content): () => Content {
   }
 }
 
-function fileOf(variable: string, path: string): Buffer {
+function readNamedFile(variable: string, path: string): Buffer {
   try {
     return readFileSync(path)
   } catch (error) {

@@ -18,7 +18,7 @@ import { messageOf } from '../../util/error-text.ts'
 import { serverMessageOf } from '../lead/answers.ts'
 import type { Clock } from '../lead/lock.ts'
 import { type AskStore, integerAt, listAt, type StoreAnswer, textAt } from '../lead/requests.ts'
-import { type CatalogService, corrections, type ServiceHealth } from './catalog.ts'
+import { type CatalogService, planCorrections, type ServiceHealth } from './catalog.ts'
 import { isOfTransaction } from './consul-lock.ts'
 
 export type RegistrationState = 'waiting' | 'registered' | 'unreachable' | 'refused'
@@ -95,12 +95,12 @@ export class Registration {
   }
 
   /** Resolves when the catalog is as wanted now. */
-  settled(): Promise<void> {
+  whenReconciled(): Promise<void> {
     if (this.#isOver) return Promise.reject(new ClusterLeft('consul'))
     const settled = new Promise<void>((resolve, reject) => {
       this.#waiting.push({ resolve, reject })
     })
-    this.compare()
+    this.reconcileSoon()
     return settled
   }
 
@@ -108,22 +108,22 @@ export class Registration {
     this.#services = services
     const ids = new Set(services.map(({ ID }) => ID))
     for (const id of this.#health.keys()) if (!ids.has(id)) this.#health.delete(id)
-    return this.settled()
+    return this.whenReconciled()
   }
 
   setHealth(id: string, health: ServiceHealth): Promise<void> {
     this.#health.set(id, health)
-    return this.settled()
+    return this.whenReconciled()
   }
 
   /** This member takes no more work: its services are critical until it has left. */
   drain(): void {
     this.#areDraining = true
-    this.compare()
+    this.reconcileSoon()
   }
 
   /** Compares soon. */
-  compare(): void {
+  reconcileSoon(): void {
     this.#sleepAbort.abort()
   }
 
@@ -145,7 +145,7 @@ export class Registration {
       // Changes that come while the servers are asked are for the next time.
       this.#sleepAbort = new AbortController()
       const waiting = this.#waiting.splice(0)
-      this.#state = await this.#compared(waiting)
+      this.#state = await this.#reconcile(waiting)
       repeats = this.#state === before ? repeats + 1 : 0
       const pause = backoffDelay(repeats, ...BACKOFF_MS[this.#state])
       before = this.#state
@@ -154,9 +154,9 @@ export class Registration {
     this.#fail(new ClusterLeft('consul'))
   }
 
-  async #compared(waiting: readonly Waiter[]): Promise<RegistrationState> {
+  async #reconcile(waiting: readonly Waiter[]): Promise<RegistrationState> {
     try {
-      const isRegistered = await this.#corrected()
+      const isRegistered = await this.#correctCatalog()
       if (isRegistered) for (const { resolve } of waiting) resolve()
       else this.#waiting.unshift(...waiting)
       if (isRegistered) this.#logged = ''
@@ -174,7 +174,7 @@ export class Registration {
   }
 
   /** Brings the catalog to the wanted state. False if the node is not in it, or held for failed. */
-  async #corrected(): Promise<boolean> {
+  async #correctCatalog(): Promise<boolean> {
     const { node } = this.#options
     const path = encodeURIComponent(node)
     const [found, checks] = await Promise.all([
@@ -185,13 +185,13 @@ export class Registration {
       (check) => textAt(check, 'CheckID') === 'serfHealth' && textAt(check, 'Status') === 'passing',
     )
     if (!isPassing || textAt(found, 'Node', 'Address') !== this.#options.address()) {
-      await this.#findReason()
+      await this.#explainAbsence()
       return false
     }
     this.#missingSince = Number.POSITIVE_INFINITY
     this.#unlistedSince = Number.POSITIVE_INFINITY
     this.#unshownSince = Number.POSITIVE_INFINITY
-    for (const operations of corrections(node, this.#services, this.#wantedHealth(), found, checks))
+    for (const operations of planCorrections(node, this.#services, this.#wantedHealth(), found, checks))
       if (!(await this.#transact(operations))) return false
     return true
   }
@@ -202,7 +202,7 @@ export class Registration {
   }
 
   /** Throws NotListed if the node is missing for longer than it should, with the likely reason. */
-  async #findReason(): Promise<void> {
+  async #explainAbsence(): Promise<void> {
     const { node, clock, address, isJoined } = this.#options
     const members = listAt(await this.#get('/v1/agent/members'))
     const own = members.find((member) => textAt(member, 'Name') === node)

@@ -13,13 +13,13 @@ import { defer, warn } from '../../system/event-loop.ts'
 import { sleep } from '../../system/timers.ts'
 import { formatAddress } from '../../wire/address.ts'
 import { BACKGROUND_CLOCK, CLOCK } from '../lead/clock.ts'
-import { endingOf } from '../lead/cluster-ending.ts'
+import { watchEnding } from '../lead/cluster-ending.ts'
 import type { LeadOptions } from '../lead/lead.ts'
 import { type Leading, Leads } from '../lead/leading.ts'
 import type { Term } from '../lead/term.ts'
 import type { EtcdClient } from './etcd-client.ts'
 import { EtcdLock } from './etcd-lock.ts'
-import { addressesOf, Meeting } from './meeting.ts'
+import { Meeting, readAddresses } from './meeting.ts'
 
 const TTL_MS = { min: 2_000, max: 3_600_000, usual: 10_000 }
 const MAX_NAME_CHARS = 128
@@ -55,10 +55,10 @@ export class Etcd implements Leading, AsyncDisposable {
    * Returns a seed function for the members registered under this name, for `join()` or `seeds`.
    */
   seeds(clusterName: string): (call?: { signal: AbortSignal }) => Promise<readonly string[]> {
-    const name = checkedName('seeds', clusterName)
+    const name = validateName('seeds', clusterName)
     const { ask } = this.#client
     return async function etcdSeeds(call): Promise<readonly string[]> {
-      return addressesOf(ask, name, call?.signal)
+      return readAddresses(ask, name, call?.signal)
     }
   }
 
@@ -106,10 +106,10 @@ export class Etcd implements Leading, AsyncDisposable {
   ): Promise<void> {
     assertKnownOptions('meet', options, ['signal'])
     const { name } = cluster.localMember()
-    const ending = AbortSignal.any([endingOf(cluster, 'etcd'), this.#over.signal])
+    const ending = AbortSignal.any([watchEnding(cluster, 'etcd'), this.#over.signal])
     const meeting = new Meeting({
       ask: this.#client.ask,
-      clusterName: checkedName('meet', clusterName),
+      clusterName: validateName('meet', clusterName),
       ending,
       random: Math.random,
       logger: this.#logger,
@@ -140,7 +140,7 @@ function addressOf({ address, port }: Member): string {
   return formatAddress(address, port)
 }
 
-function checkedName(call: string, name: unknown): string {
+function validateName(call: string, name: unknown): string {
   if (typeof name === 'string' && /^[^/]+$/.test(name) && name.length <= MAX_NAME_CHARS) return name
   throw new InvalidArgument(
     `${call}: the name of the cluster must be a string of 1 to ${MAX_NAME_CHARS} characters without a slash`,

@@ -25,7 +25,7 @@ export class EtcdCredentials implements Credentials {
     this.#user = user
   }
 
-  current(): Promise<Authorization> {
+  obtain(): Promise<Authorization> {
     this.#token ??= this.#authenticate(this.#user()).catch((error) => {
       this.#token = undefined
       throw error
@@ -33,10 +33,10 @@ export class EtcdCredentials implements Credentials {
     return this.#token
   }
 
-  async renewed(refused: Authorization): Promise<Authorization> {
+  async renew(refused: Authorization): Promise<Authorization> {
     // Another request may have renewed it already.
-    if ((await this.current()) === refused) this.#token = undefined
-    return this.current()
+    if ((await this.obtain()) === refused) this.#token = undefined
+    return this.obtain()
   }
 
   async #authenticate({ name, password }: EtcdUser): Promise<Authorization> {

@@ -43,16 +43,16 @@ const DEFAULT_URL = 'http://127.0.0.1:2379'
 export function etcd(options: EtcdOptions = {}): Etcd {
   assertKnownOptions('etcd', options, ['url', 'user', 'tls', 'logger'])
   const { url = DEFAULT_URL } = options
-  const user = typeof options.user === 'object' ? checkedUser(options.user) : options.user
+  const user = typeof options.user === 'object' ? validateUser(options.user) : options.user
   const logger = storeLogger(options.logger)
   const currentUser =
-    user === undefined ? undefined : () => checkedUser(typeof user === 'function' ? user() : user)
+    user === undefined ? undefined : () => validateUser(typeof user === 'function' ? user() : user)
   if (typeof user !== 'function') currentUser?.()
   const urls = typeof url === 'string' ? [url] : url
   return new Etcd(new EtcdClient({ urls, user: currentUser, tls: options.tls, logger }), logger)
 }
 
-function checkedUser(user: EtcdUser): EtcdUser {
+function validateUser(user: EtcdUser): EtcdUser {
   if (typeof user?.name === 'string' && typeof user.password === 'string')
     return { name: user.name, password: user.password }
   throw new InvalidOption('user', '(not shown)', 'a name and a password')

@@ -82,7 +82,7 @@ export class Meeting {
     const { random } = this.#options
     const backoff = new Backoff(MIN_RETRY_MS, MAX_RETRY_MS)
     try {
-      while (!(await this.#met(signal))) await clock.sleep(backoff.next(random()), signal)
+      while (!(await this.#tryMeet(signal))) await clock.sleep(backoff.next(random()), signal)
     } catch (error) {
       await this.#withdraw()
       throw signal.aborted ? signal.reason : error
@@ -100,13 +100,13 @@ export class Meeting {
         await this.#renew()
         if (this.#lease === '' || round % RENEWALS_PER_POLL !== 0) continue
         const known = member.alive()
-        const unknownAddresses = (await this.#others()).filter((address) => !known.has(address))
-        if (unknownAddresses.length > 0) await member.join(this.#some(unknownAddresses), ending)
+        const unknownAddresses = (await this.#readOthers()).filter((address) => !known.has(address))
+        if (unknownAddresses.length > 0) await member.join(this.#sample(unknownAddresses), ending)
         logged = ''
       } catch (error) {
         // etcd or the unknown members may be unreachable for a while. That does not affect the
         // cluster.
-        const message = isPassing(error) || ending.aborted ? logged : messageOf(error)
+        const message = isTransient(error) || ending.aborted ? logged : messageOf(error)
         if (message !== logged) warn(undefined, message, logger)
         logged = message
       }
@@ -115,19 +115,19 @@ export class Meeting {
   }
 
   /** False if etcd or the other members do not respond. */
-  async #met(signal: AbortSignal): Promise<boolean> {
+  async #tryMeet(signal: AbortSignal): Promise<boolean> {
     const { member, clusterName } = this.#options
     const cluster = `meet: the cluster ${JSON.stringify(clusterName)}`
     try {
       await this.#renew()
-      const others = await this.#others()
+      const others = await this.#readOthers()
       if (others.length > 0 && member.alive().size <= 1)
-        await this.#outages.watch(cluster, member.join(this.#some(others), signal))
+        await this.#outages.watch(cluster, member.join(this.#sample(others), signal))
       return true
     } catch (error) {
-      if (!isPassing(error)) throw error
+      if (!isTransient(error)) throw error
       if (!(error instanceof StoreUnavailable))
-        this.#outages.failed(`${cluster} cannot be joined yet: ${messageOf(error)}`)
+        this.#outages.recordFailure(`${cluster} cannot be joined yet: ${messageOf(error)}`)
       return false
     }
   }
@@ -136,7 +136,7 @@ export class Meeting {
    * A sample of the addresses. When many members start concurrently, it is enough to connect them
    * all.
    */
-  #some(addresses: readonly string[]): string[] {
+  #sample(addresses: readonly string[]): string[] {
     const { random } = this.#options
     const mixed = addresses.map((address) => ({ address, order: random() }))
     return mixed
@@ -181,10 +181,10 @@ export class Meeting {
     if (lease !== '') await this.#call('lease/revoke', { ID: lease }).catch(() => undefined)
   }
 
-  async #others(): Promise<string[]> {
+  async #readOthers(): Promise<string[]> {
     const { ask, clusterName, member } = this.#options
     const own = member.address()
-    return (await addressesOf(ask, clusterName)).filter((address) => address !== own)
+    return (await readAddresses(ask, clusterName)).filter((address) => address !== own)
   }
 
   #call(
@@ -197,7 +197,7 @@ export class Meeting {
 }
 
 /** The addresses of a cluster's members that etcd has. */
-export async function addressesOf(
+export async function readAddresses(
   ask: AskStore,
   clusterName: string,
   signal?: AbortSignal,
@@ -217,7 +217,7 @@ export async function addressesOf(
 }
 
 /** Whether an error is transient: etcd or the other members do not respond. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (error instanceof JoinRefused) return !PERMANENT_REFUSALS.includes(error.reason)
   return error instanceof StoreUnavailable || error instanceof JoinFailed || error instanceof JoinUnconfirmed
 }

@@ -73,19 +73,19 @@ export function classify({ rows }: AnswerRules, { status, body }: StoreAnswer): 
 
 /**
  * Returns the response if the request succeeded or its condition was not met. Throws StoreRefused
- * and Unauthenticated, and other errors for transient failures. `shown` sanitizes a string for
+ * and Unauthenticated, and other errors for transient failures. `sanitize` sanitizes a string for
  * error messages.
  */
-export function judged(
+export function validateResponse(
   rules: AnswerRules,
   request: StoreRequest,
   answer: StoreAnswer,
-  shown: (text: string) => string = (text) => text,
+  sanitize: (text: string) => string = (text) => text,
 ): StoreAnswer {
   const { method = 'POST', path, isAnswer = () => true } = request
   const { status } = answer
   const meaning = classify(rules, answer)
-  const detail = shown(serverMessageOf(answer.body))
+  const detail = sanitize(serverMessageOf(answer.body))
   if (meaning === 'later') throw new Error(`${status}: ${detail}`)
   if (meaning === 'refused' || meaning === 'unauthenticated') {
     const refusal = new StoreRefused(rules.store, `${method} ${path.replace(/\?.*/, '')}`, status, detail)

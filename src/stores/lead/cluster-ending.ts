@@ -9,7 +9,7 @@ import { linkedController } from '../../util/abort-signals.ts'
  * Aborts with ClusterLeft when the member begins to drain or to leave, or is shut down.
  * `call` begins the message. It also aborts after `earlier`.
  */
-export function endingOf(cluster: Cluster, call: string, earlier?: AbortSignal): AbortSignal {
+export function watchEnding(cluster: Cluster, call: string, earlier?: AbortSignal): AbortSignal {
   const ending = new AbortController()
   const { controller: found, unlink } = linkedController(earlier)
   const { name } = cluster.localMember()
@@ -31,12 +31,12 @@ export function endingOf(cluster: Cluster, call: string, earlier?: AbortSignal):
 const leadEndings = new WeakMap<Cluster, AbortSignal>()
 
 /** A term belongs to a process, whose end the member does not show if it is shared or its tags are full. */
-export function leadEndingOf(cluster: Cluster): AbortSignal {
+export function watchLeadEnding(cluster: Cluster): AbortSignal {
   if (typeof cluster?.waitFor !== 'function' || typeof cluster.localMember !== 'function')
     throw new InvalidArgument('lead: cluster must be a Cluster')
   const known = leadEndings.get(cluster)
   if (known !== undefined && !known.aborted) return known
-  const ending = endingOf(cluster, 'lead', cluster[INTERNALS]?.ending)
+  const ending = watchEnding(cluster, 'lead', cluster[INTERNALS]?.ending)
   leadEndings.set(cluster, ending)
   return ending
 }

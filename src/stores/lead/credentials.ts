@@ -7,24 +7,24 @@ import { Unauthenticated } from './answers.ts'
 import type { AskStore, Authorization } from './requests.ts'
 
 export interface Credentials {
-  current(): Promise<Authorization>
+  obtain(): Promise<Authorization>
   /** Replacements for credentials that were rejected. Undefined if there are none. */
-  renewed(refused: Authorization): Promise<Authorization | undefined>
+  renew(refused: Authorization): Promise<Authorization | undefined>
 }
 
 export const NO_CREDENTIALS: Credentials = {
-  current: async () => ({}),
-  renewed: async () => undefined,
+  obtain: async () => ({}),
+  renew: async () => undefined,
 }
 
 export function withCredentials(store: string, ask: AskStore, credentials: Credentials): AskStore {
   return async (request) => {
-    const authorization = await credentials.current()
+    const authorization = await credentials.obtain()
     try {
       return await ask({ ...request, authorization })
     } catch (error) {
       if (!(error instanceof Unauthenticated)) throw error
-      const renewed = await credentials.renewed(authorization)
+      const renewed = await credentials.renew(authorization)
       if (renewed === undefined) throw error.refusal
       return ask({ ...request, authorization: renewed }).catch((second: unknown) => {
         if (!(second instanceof Unauthenticated)) throw second

@@ -15,7 +15,7 @@ import type { Logger } from '../../options/options.ts'
 import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
 import { copyOf } from '../../util/copy.ts'
 import { messageOf } from '../../util/error-text.ts'
-import { type AnswerRules, judged, Unauthenticated } from './answers.ts'
+import { type AnswerRules, Unauthenticated, validateResponse } from './answers.ts'
 import { RequestSlots } from './request-slots.ts'
 import type { AskStore, StoreAnswer, StoreRequest } from './requests.ts'
 import { Outages } from './store-log.ts'
@@ -100,7 +100,7 @@ export class HttpClient {
     this.#options = options
     this.#outages = new Outages(options.logger)
     this.#slots = new RequestSlots(options.maxRequestsInFlight ?? Number.POSITIVE_INFINITY)
-    this.#endpoints = urls.map((url) => endpointOf(url, example))
+    this.#endpoints = urls.map((url) => parseEndpoint(url, example))
     this.#agents = {
       plain: new Agent({ keepAlive: true, maxFreeSockets }),
       secure: new RenewingAgent(typeof tls === 'function' ? tls : () => tls, {
@@ -138,7 +138,7 @@ export class HttpClient {
         })
         const server = `${store}: ${endpoint.shown}`
         const answer = await (request.waits === true ? asked : this.#outages.watch(server, asked))
-        if (answer !== NO_CHANGE) this.#outages.succeeded(`${server} is reachable again`)
+        if (answer !== NO_CHANGE) this.#outages.recordSuccess(`${server} is reachable again`)
         return answer
       } catch (error) {
         request.signal?.throwIfAborted()
@@ -150,7 +150,7 @@ export class HttpClient {
       }
     }
     const unavailable = new StoreUnavailable(store, outcomes)
-    this.#outages.failed(unavailable.message)
+    this.#outages.recordFailure(unavailable.message)
     throw unavailable
   }
 
@@ -186,7 +186,9 @@ export class HttpClient {
     })
     if (answer === NO_CHANGE) return answer
     const hidden = [...Object.values(authorization), request.secret ?? '', endpoint.credentials]
-    return judged(this.#options.rules, request, answer, (words) => shortened(withoutSecrets(words, hidden)))
+    return validateResponse(this.#options.rules, request, answer, (words) =>
+      shorten(hideSecrets(words, hidden)),
+    )
   }
 }
 
@@ -200,15 +202,15 @@ async function read(response: IncomingMessage, until: StoreRequest['until']): Pr
     if (until === undefined) continue
     const lines = text.split('\n')
     text = lines.pop() ?? ''
-    const found = lines.map(parsed).find((value) => until(value))
+    const found = lines.map(parseJson).find((value) => until(value))
     if (found === undefined) continue
     response.destroy()
     return { status, body: found, index }
   }
-  return { status, body: parsed(text), index }
+  return { status, body: parseJson(text), index }
 }
 
-function parsed(text: string): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
@@ -216,7 +218,7 @@ function parsed(text: string): unknown {
   }
 }
 
-function endpointOf(url: string, example: string): Endpoint {
+function parseEndpoint(url: string, example: string): Endpoint {
   const bound = `an address of a server, such as ${example}`
   // The address may have a password in it.
   if (typeof url !== 'string' || !URL.canParse(url)) throw new InvalidOption('url', '(not shown)', bound)
@@ -231,7 +233,7 @@ function endpointOf(url: string, example: string): Endpoint {
       prefix: '',
     }
   if (!isSecure && protocol !== 'http:') throw new InvalidOption('url', '(not shown)', bound)
-  const pair = `${decoded(username)}:${decoded(password)}`
+  const pair = `${decodeUrlPart(username)}:${decodeUrlPart(password)}`
   return {
     shown: `${protocol}//${hostname}:${port || (isSecure ? 443 : 80)}`,
     isSecure,
@@ -241,7 +243,7 @@ function endpointOf(url: string, example: string): Endpoint {
   }
 }
 
-function decoded(text: string): string {
+function decodeUrlPart(text: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
@@ -251,13 +253,13 @@ function decoded(text: string): string {
 }
 
 /** Messages are lines of a log. */
-function shortened(text: string): string {
+function shorten(text: string): string {
   const line = text.replace(/\s+/g, ' ')
   return line.length > MAX_QUOTED_CHARS ? `${line.slice(0, MAX_QUOTED_CHARS)}…` : line
 }
 
 /** A proxy may echo the request headers in its response. */
-function withoutSecrets(text: string, secrets: readonly string[]): string {
+function hideSecrets(text: string, secrets: readonly string[]): string {
   return secrets
     .filter((secret) => secret !== '')
     .reduce((left, secret) => left.replaceAll(secret, '…'), text)

@@ -11,8 +11,8 @@ import type { Logger } from '../../options/options.ts'
 import { warn } from '../../system/event-loop.ts'
 import { onAbort } from '../../util/abort-signals.ts'
 import { messageOf } from '../../util/error-text.ts'
-import { leadEndingOf } from './cluster-ending.ts'
-import { type EndTerm, type LeadOptions, lead, type TtlBounds, ttlOf, type Work } from './lead.ts'
+import { watchLeadEnding } from './cluster-ending.ts'
+import { type EndTerm, type LeadOptions, lead, type TtlBounds, validateTtl, type Work } from './lead.ts'
 import type { Clock, Lock } from './lock.ts'
 import type { Term } from './term.ts'
 
@@ -73,21 +73,21 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
     assertKnownOptions('lead', options, ['ttl', 'signal', 'cluster'])
     assertSignal('lead', options.signal)
     const { lockOf, termOf, clock, random, logger } = this.#options
-    const ttl = ttlOf(options.ttl, this.#options.ttl)
-    const leaving = options.cluster === undefined ? undefined : leadEndingOf(options.cluster)
+    const ttl = validateTtl(options.ttl, this.#options.ttl)
+    const leaving = options.cluster === undefined ? undefined : watchLeadEnding(options.cluster)
     const endings = [options.signal, leaving, this.#ending.signal]
     const signal = AbortSignal.any(endings.filter((ending) => ending !== undefined))
-    const interrupted = (error: unknown) =>
+    const onInterrupted = (error: unknown) =>
       logger?.warn(
         `lead: the work of ${JSON.stringify(name)} failed as its term ended, and will run again: ${messageOf(error)}`,
       )
-    const unstable = ({ message }: Error) =>
+    const onUnstable = ({ message }: Error) =>
       warn(undefined, `lead: terms keep ending early: ${message}`, logger)
     const lock = lockOf(name, ttl)
     const members = [options.cluster, ...this.#members]
     const addJob = () => members.forEach((member) => void member?.[INTERNALS]?.addJob?.(job))
     let isWorking = false
-    const ended = lead({ lock, clock, signal, random, interrupted, unstable }, async (term, end) => {
+    const ended = lead({ lock, clock, signal, random, onInterrupted, onUnstable }, async (term, end) => {
       const outer = callingJobs.getStore()?.filter((other) => other.isCaller()) ?? []
       isWorking = true
       try {
@@ -110,7 +110,7 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
 
   /** Ends all calls when this member drains, leaves or shuts down, and makes it wait for them. */
   endWith(cluster: Cluster): void {
-    const ending = leadEndingOf(cluster)
+    const ending = watchLeadEnding(cluster)
     this.#members.add(cluster)
     for (const job of this.#running) cluster[INTERNALS]?.addJob?.(job)
     onAbort(ending, () => {

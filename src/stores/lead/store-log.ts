@@ -42,7 +42,7 @@ export class Outages {
   }
 
   /** Successes in between do not count, since a store can serve reads and fail every write. */
-  failed(message: string): void {
+  recordFailure(message: string): void {
     const now = performance.now()
     if (now - this.#lastFailureAt > MAX_FAILURE_GAP_MS) this.#firstFailureAt = now
     this.#lastFailureAt = now
@@ -50,7 +50,7 @@ export class Outages {
       this.#report('failure', message)
   }
 
-  succeeded(message: string): void {
+  recordSuccess(message: string): void {
     if (this.#isReported) this.#logger?.info(message)
     this.#isReported = false
   }

@@ -46,11 +46,11 @@ export class ActiveTerm {
   readonly #clock: Clock
   readonly #ttl: number
   readonly #over = new AbortController()
-  readonly #told = new AbortController()
+  readonly #stopRequest = new AbortController()
   #holding: Holding
   #endsAt: number
   /** Renewals stop at this time if the work was told to stop and does not. */
-  #lastAt = Number.POSITIVE_INFINITY
+  #renewsUntil = Number.POSITIVE_INFINITY
   #writing: Promise<void> = Promise.resolve()
   #queuedWrites = 0
   #queuedChars = 0
@@ -63,14 +63,14 @@ export class ActiveTerm {
     this.#holding = holding
     this.#endsAt = renewedAt + TERM_TTL_FRACTION * lock.ttl
     this.#renew(renewedAt).catch(() => undefined)
-    this.#watch().catch(() => undefined)
+    this.#expireWhenDue().catch(() => undefined)
   }
 
   /** The term as the work gets it. Its functions also work on their own, without the object. */
-  get shown(): Term {
+  get publicTerm(): Term {
     return {
       token: this.#holding.token,
-      signal: this.#told.signal,
+      signal: this.#stopRequest.signal,
       check: () => this.#check(),
       write: (changes) => this.#queue(changes),
     }
@@ -123,9 +123,9 @@ export class ActiveTerm {
   }
 
   /** Tells the work to end. The term lasts until it has, and at most for another time to live. */
-  wind(reason: unknown): void {
-    this.#lastAt = this.#clock.now() + this.#ttl
-    this.#told.abort(reason)
+  requestStop(reason: unknown): void {
+    this.#renewsUntil = this.#clock.now() + this.#ttl
+    this.#stopRequest.abort(reason)
   }
 
   /** The term is over, for the given reason. */
@@ -133,7 +133,7 @@ export class ActiveTerm {
     if (this.isOver) return
     const over = new TermOver(this.#lock.name, reason)
     this.#over.abort(over)
-    this.#told.abort(over)
+    this.#stopRequest.abort(over)
   }
 
   async #write(changes: Changes): Promise<void> {
@@ -157,7 +157,7 @@ export class ActiveTerm {
     for (;;) {
       await this.#clock.sleep(Math.max(0, pause), signal)
       const sentAt = this.#clock.now()
-      if (sentAt >= this.#lastAt) return
+      if (sentAt >= this.#renewsUntil) return
       try {
         if ((await this.#lock.renew(this.#holding.session)) === 'ended')
           return this.end('the store has ended the session')
@@ -172,7 +172,7 @@ export class ActiveTerm {
   }
 
   /** Ends the term when its time is up, even while a renewal is in flight. */
-  async #watch(): Promise<void> {
+  async #expireWhenDue(): Promise<void> {
     for (;;) {
       const left = this.#endsAt - this.#clock.now()
       if (left <= 0) return this.#expire()

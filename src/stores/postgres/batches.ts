@@ -91,21 +91,21 @@ export class Batches<Item extends BatchItem, Result> {
 
   async #run(items: readonly Item[], signal: AbortSignal): Promise<Outcome<Result>[]> {
     this.#inFlight += 1
-    const outcomes = await this.#outcomesOf(items, signal)
+    const outcomes = await this.#sendOrSplit(items, signal)
     this.#inFlight -= 1
     if (this.#open !== undefined) this.#startWithin(this.#windowMs)
     return outcomes
   }
 
   /** Splits the batch if one item can have caused a refusal, such as a name outside the database's encoding. */
-  async #outcomesOf(items: readonly Item[], signal: AbortSignal): Promise<Outcome<Result>[]> {
+  async #sendOrSplit(items: readonly Item[], signal: AbortSignal): Promise<Outcome<Result>[]> {
     try {
       return (await this.#send(items, signal)).map((result) => ({ result }))
     } catch (error) {
       if (!isValueRefusal(error) || items.length === 1) return items.map(() => ({ error }))
       const middle = items.length >> 1
       const halves = [items.slice(0, middle), items.slice(middle)]
-      return (await Promise.all(halves.map((half) => this.#outcomesOf(half, signal)))).flat()
+      return (await Promise.all(halves.map((half) => this.#sendOrSplit(half, signal)))).flat()
     }
   }
 }

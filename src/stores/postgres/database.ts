@@ -61,7 +61,7 @@ export class Database {
     try {
       const running = this.#run(statement).catch((error) => this.#createAndRun(statement, error))
       const rows = await this.#outages.watch(`${STORE} or its pool`, running)
-      this.#outages.succeeded(`${STORE} is available again`)
+      this.#outages.recordSuccess(`${STORE} is available again`)
       return rows
     } catch (error) {
       statement.signal?.throwIfAborted()
@@ -79,7 +79,7 @@ export class Database {
         throw refusal
       }
       const unavailable = new StoreUnavailable(STORE, [{ url: 'the pool', error: detail }])
-      this.#outages.failed(unavailable.message)
+      this.#outages.recordFailure(unavailable.message)
       throw unavailable
     }
   }
@@ -94,11 +94,13 @@ export class Database {
   }
 
   async #run({ text, values, timeout, signal }: Statement): Promise<readonly unknown[]> {
-    const client = await within(timeout, signal, 'no connection', (late) => this.#connections.take(late))
+    const client = await runWithTimeout(timeout, signal, 'no connection', (late) =>
+      this.#connections.take(late),
+    )
     const query = (sql: string, parameters?: unknown[]) =>
-      within(timeout, signal, 'no response', (late) => responseOf(client, sql, parameters, late))
+      runWithTimeout(timeout, signal, 'no response', (late) => runQuery(client, sql, parameters, late))
     try {
-      const results = await query(beginning(timeout))
+      const results = await query(beginStatement(timeout))
       if (listAt(results, 1, 'rows').length === 0)
         throw new Error('a connection was returned to the pool with an open transaction')
       const result = await query(text, values)
@@ -118,7 +120,7 @@ export class Database {
  * timeout too, or a paused process would keep the row locked, and abandoned statements would use up
  * the connections. A lease that is not flushed to disk could be granted twice after a crash.
  */
-function beginning(timeout: number): string {
+function beginStatement(timeout: number): string {
   return `BEGIN ISOLATION LEVEL READ COMMITTED;
     SELECT 1 WHERE transaction_timestamp() = statement_timestamp();
     SET LOCAL statement_timeout = ${timeout};
@@ -126,7 +128,7 @@ function beginning(timeout: number): string {
     SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'`
 }
 
-function responseOf(
+function runQuery(
   client: PooledClient,
   text: string,
   values: unknown[] | undefined,
@@ -140,7 +142,7 @@ function responseOf(
 }
 
 /** Calls `start` with a signal that aborts after the timeout, or with `signal`. */
-async function within<Value>(
+async function runWithTimeout<Value>(
   timeout: number,
   signal: AbortSignal | undefined,
   missing: string,

@@ -26,7 +26,7 @@ const guarded = new WeakSet<object>()
  * `pg` emits `error` when a connection breaks, which ends the process unless something listens.
  * Queries still reject.
  */
-export function survivesErrors(emitter: Pick<PostgresClient, 'on'>): void {
+export function ignoreErrorEvents(emitter: Pick<PostgresClient, 'on'>): void {
   if (guarded.has(emitter)) return
   guarded.add(emitter)
   emitter.on?.('error', () => undefined)
@@ -50,7 +50,7 @@ export class Connections {
 
   constructor(pool: PostgresPool) {
     this.#pool = pool
-    survivesErrors(pool)
+    ignoreErrorEvents(pool)
   }
 
   get isEnded(): boolean {
@@ -78,7 +78,7 @@ export class Connections {
     const outcome = (async () => this.#pool.connect())()
     const client = await outcome.catch(() => undefined)
     this.#requested -= 1
-    if (client !== undefined) survivesErrors(client)
+    if (client !== undefined) ignoreErrorEvents(client)
     const [next] = this.#waiting
     if (next === undefined) return client?.release()
     this.#waiting.delete(next)

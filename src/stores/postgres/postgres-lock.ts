@@ -10,7 +10,7 @@ import { CLOCK } from '../lead/clock.ts'
 import type { Changes, Holding, Lock } from '../lead/lock.ts'
 import { textAt, valueAt } from '../lead/requests.ts'
 import type { Lease, LeaseTable } from './lease-table.ts'
-import { type PostgresClient, survivesErrors } from './pool.ts'
+import { ignoreErrorEvents, type PostgresClient } from './pool.ts'
 
 const POLL_MS = 500
 const MAX_TIMEOUT_MS = 10_000
@@ -67,7 +67,7 @@ export class PostgresLock implements Lock {
    */
   async fence(client: PostgresClient, token: bigint): Promise<boolean> {
     if (typeof client?.query !== 'function' || 'totalCount' in client) throw notInTransaction()
-    survivesErrors(client)
+    ignoreErrorEvents(client)
     const table = this.#table.name
     try {
       // The SELECT takes this lock anyway, but only LOCK fails outside of a transaction.

@@ -20,7 +20,7 @@ import { LockWatch } from '../../../src/stores/consul/lock-watch.ts'
 import { ETCD } from '../../../src/stores/etcd/answers.ts'
 import { EtcdLock } from '../../../src/stores/etcd/etcd-lock.ts'
 import { EtcdCredentials } from '../../../src/stores/etcd/etcd-user.ts'
-import { judged, Unauthenticated } from '../../../src/stores/lead/answers.ts'
+import { Unauthenticated, validateResponse } from '../../../src/stores/lead/answers.ts'
 import { withCredentials } from '../../../src/stores/lead/credentials.ts'
 import { lead } from '../../../src/stores/lead/lead.ts'
 import type { Clock, Lock } from '../../../src/stores/lead/lock.ts'
@@ -309,7 +309,7 @@ class LeadRun {
       const fail = (error: string) => reject(new StoreUnavailable(this.#store, [{ url: '', error }]))
       const settle = (answer: StoreAnswer) => {
         try {
-          resolve(judged(this.#store === 'etcd' ? ETCD : CONSUL, request, answer))
+          resolve(validateResponse(this.#store === 'etcd' ? ETCD : CONSUL, request, answer))
         } catch (error) {
           if (error instanceof StoreRefused || error instanceof Unauthenticated) reject(error)
           else fail(String(error))

@@ -1,9 +1,14 @@
 /** The operations that bring Consul's catalog to what a node wants. */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { corrections, healthOf, servicesOf, warningsOf } from '../../../../src/stores/consul/catalog.ts'
+import {
+  planCorrections,
+  validateHealth,
+  validateServices,
+  warningsOf,
+} from '../../../../src/stores/consul/catalog.ts'
 
-const wanted = servicesOf('consul', [{ name: 'shop', port: 80, tags: ['v2'], meta: { a: '1' } }])
+const wanted = validateServices('consul', [{ name: 'shop', port: 80, tags: ['v2'], meta: { a: '1' } }])
 const [shop] = wanted
 /** The same service as Consul shows it, with further fields. */
 const shown = {
@@ -16,14 +21,14 @@ const none = new Map()
 
 describe('corrections of the catalog', () => {
   test('are none where all is as wanted', () => {
-    assert.deepEqual(corrections('web-1', wanted, none, { Services: { shop: shown } }, []), [])
+    assert.deepEqual(planCorrections('web-1', wanted, none, { Services: { shop: shown } }, []), [])
   })
 
   test('write what is missing or different', () => {
     const expected = [[{ Service: { Verb: 'set', Node: 'web-1', Service: shop } }]]
-    assert.deepEqual(corrections('web-1', wanted, none, { Services: {} }, []), expected)
+    assert.deepEqual(planCorrections('web-1', wanted, none, { Services: {} }, []), expected)
     const changed = { Services: { shop: { ...shown, Port: 81 } } }
-    assert.deepEqual(corrections('web-1', wanted, none, changed, []), expected)
+    assert.deepEqual(planCorrections('web-1', wanted, none, changed, []), expected)
   })
 
   test('take out services of a former process, and leave those of others alone', () => {
@@ -32,16 +37,16 @@ describe('corrections of the catalog', () => {
       old: { ID: 'old', Service: 'shop', Meta: { 'external-source': 'folkmoot' } },
       theirs: { ID: 'theirs', Service: 'db', Meta: {} },
     }
-    assert.deepEqual(corrections('web-1', wanted, none, { Services }, []), [
+    assert.deepEqual(planCorrections('web-1', wanted, none, { Services }, []), [
       [{ Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'old', Service: 'shop' } } }],
     ])
   })
 
   test('delete a renamed service in a transaction of its own, and restore its check with it', () => {
-    const health = new Map([['shop', healthOf('critical', '')]])
+    const health = new Map([['shop', validateHealth('critical', '')]])
     const found = { Services: { shop: { ...shown, Service: 'store' } } }
     const checks = [{ CheckID: 'service:shop', Status: 'critical', Output: '' }]
-    const [first, second] = corrections('web-1', wanted, health, found, checks)
+    const [first, second] = planCorrections('web-1', wanted, health, found, checks)
     assert.deepEqual(first, [
       { Service: { Verb: 'delete', Node: 'web-1', Service: { ID: 'shop', Service: 'store' } } },
     ])
@@ -50,19 +55,19 @@ describe('corrections of the catalog', () => {
 
   test('fill transactions of up to 64 operations, and never part a service from its check', () => {
     const names = Array.from({ length: 40 }, (_, n) => `shop-${n}`)
-    const many = servicesOf(
+    const many = validateServices(
       'consul',
       names.map((name) => ({ name })),
     )
-    const health = new Map(names.slice(1).map((name) => [name, healthOf('critical', '')]))
-    const sizes = corrections('web-1', many, health, { Services: {} }, []).map(({ length }) => length)
+    const health = new Map(names.slice(1).map((name) => [name, validateHealth('critical', '')]))
+    const sizes = planCorrections('web-1', many, health, { Services: {} }, []).map(({ length }) => length)
     assert.deepEqual(sizes, [63, 16])
   })
 
   test('keep a check only while a service has a health of its own', () => {
     const found = { Services: { shop: shown } }
-    const health = new Map([['shop', healthOf('warning', 'slow')]])
-    const [[set]] = corrections('web-1', wanted, health, found, [])
+    const health = new Map([['shop', validateHealth('warning', 'slow')]])
+    const [[set]] = planCorrections('web-1', wanted, health, found, [])
     const Check = {
       Node: 'web-1',
       CheckID: 'service:shop',
@@ -74,8 +79,8 @@ describe('corrections of the catalog', () => {
       ServiceName: 'shop',
     }
     assert.deepEqual(set, { Check: { Verb: 'set', Check } })
-    assert.deepEqual(corrections('web-1', wanted, health, found, [Check]), [])
-    assert.deepEqual(corrections('web-1', wanted, none, found, [Check]).flat(), [
+    assert.deepEqual(planCorrections('web-1', wanted, health, found, [Check]), [])
+    assert.deepEqual(planCorrections('web-1', wanted, none, found, [Check]).flat(), [
       {
         Check: {
           Verb: 'delete',
@@ -94,13 +99,14 @@ test('services are checked, and the error names what is wrong', () => {
     [[{ name: 'shop', prot: 80 }], /prot of the service shop must be omitted/],
     [[{ name: 'shop' }, { name: 'shop' }], /two services have the id "shop"/],
   ]
-  for (const [services, message] of wrong) assert.throws(() => servicesOf('consul', services), { message })
+  for (const [services, message] of wrong)
+    assert.throws(() => validateServices('consul', services), { message })
 })
 
 test('warns of services that DNS does not find', () => {
   const names = ['shop', 'shop-2', 'shop.v1', 'shop_2', 'x'.repeat(64)]
   const warnings = warningsOf(
-    servicesOf(
+    validateServices(
       'consul',
       names.map((name) => ({ name })),
     ),

@@ -1,12 +1,12 @@
 /** Events of `consul event`: their form on the wire, and for which nodes they are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { servicesOf } from '../../../../src/stores/consul/catalog.ts'
+import { validateServices } from '../../../../src/stores/consul/catalog.ts'
 import { consulEventIn } from '../../../../src/stores/consul/consul-events.ts'
 import { msgpack } from '../../../../src/typed/msgpack.ts'
 import { Patterns } from '../../../../src/wire/filters/tag-filters.ts'
 
-const services = servicesOf('consul', [{ name: 'shop', tags: ['v2', 'eu'] }])
+const services = validateServices('consul', [{ name: 'shop', tags: ['v2', 'eu'] }])
 
 const encoded = (event: object) => Uint8Array.from(Buffer.from(msgpack.encode(event)))
 

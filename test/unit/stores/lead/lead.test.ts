@@ -107,8 +107,8 @@ describe('lead()', () => {
     }
     const [pauses, reasons]: [number[], string[]] = [[], []]
     let endedAt = 0
-    const unstable = ({ message }: Error) => reasons.push(message)
-    await lead({ ...candidacy(lock), clock: virtual, random: () => 1, unstable }, ({ token }, end) => {
+    const onUnstable = ({ message }: Error) => reasons.push(message)
+    await lead({ ...candidacy(lock), clock: virtual, random: () => 1, onUnstable }, ({ token }, end) => {
       pauses.push(now - endedAt)
       if (token === 8n) now += ttl
       endedAt = now

@@ -47,7 +47,7 @@ test('a term counts from when its renewal was sent, however late the response is
     await clock.sleep(receivedAt.push(clock.now()) === 1 ? TTL_MS / 2 : Number.POSITIVE_INFINITY)
     return 'renewed' as const
   }
-  const { signal, check } = startTerm(clock, { renew }).shown
+  const { signal, check } = startTerm(clock, { renew }).publicTerm
   await clock.advanceTo(TTL_MS)
   assert.equal(signal.aborted, false, 'the renewal has extended the term')
 
@@ -65,7 +65,7 @@ function recordingTerm(): { write: Term['write']; written: Changes[] } {
     written.push(changes)
     return holding
   }
-  return { write: startTerm(new ManualClock(), { write }).shown.write, written }
+  return { write: startTerm(new ManualClock(), { write }).publicTerm.write, written }
 }
 
 test('writes with one reused object store the values of each call', async () => {
@@ -79,7 +79,7 @@ test('writes with one reused object store the values of each call', async () => 
 
 test('a write after an invalid one still waits for the earlier ones', async () => {
   const write = mock.fn(() => new Promise<never>(() => undefined))
-  const term = startTerm(new ManualClock(), { write }).shown
+  const term = startTerm(new ManualClock(), { write }).publicTerm
   void term.write({ row: '1' })
   await assert.rejects(term.write({}), InvalidArgument)
   void term.write({ row: '2' })
@@ -88,7 +88,7 @@ test('a write after an invalid one still waits for the earlier ones', async () =
 })
 
 test('at most 65,536 writes wait', async () => {
-  const { write } = startTerm(new ManualClock(), {}).shown
+  const { write } = startTerm(new ManualClock(), {}).publicTerm
   for (let n = 0; n < 65_536; n++) void write({ row: '' })
   await assert.rejects(write({ row: '' }), { message: /65536 writes are already waiting/ })
 })
