@@ -1,6 +1,6 @@
 /**
- * The services of a node in Consul's catalog: what is wanted, what is there, and the operations
- * that make them equal.
+ * The services of a node in Consul's catalog: their validation, and the transactions that bring
+ * the catalog to the desired state.
  */
 import { InvalidArgument } from '../../errors/errors.ts'
 import { texts } from '../../options/checks.ts'
@@ -27,7 +27,7 @@ export interface ServiceHealth {
   readonly note: string
 }
 
-/** A service as Consul has it. */
+/** A service in the format of Consul's catalog. */
 export interface CatalogService {
   readonly ID: string
   readonly Service: string
@@ -37,17 +37,17 @@ export interface CatalogService {
   readonly Meta: Readonly<Record<string, string>>
 }
 
-/** One step of a transaction of Consul. */
+/** One operation of a Consul transaction. */
 export type Operation = { Service: object } | { Check: object }
 
-/** The mark of services that this package has written. Others on the node are left alone. */
+/** Identifies the services that this package has registered. Only these are ever removed as stale. */
 const SOURCE_META = { 'external-source': 'folkmoot' }
 const STATUSES: readonly string[] = ['passing', 'warning', 'critical']
 const MAX_PORT = 65_535
 /** Operations in one transaction of Consul. */
 const MAX_TXN_OPERATIONS = 64
 
-/** Checks services and fills in what they leave out. Throws InvalidArgument. */
+/** Validates services and fills in their defaults. Throws InvalidArgument. */
 export function validateServices(call: string, services: unknown): CatalogService[] {
   if (!Array.isArray(services)) throw new InvalidArgument(`${call}: the services must be a list`)
   const checked = services.map((service) => validateService(call, service))
@@ -85,10 +85,10 @@ function validateService(call: string, service: unknown): CatalogService {
   }
 }
 
-/** A part of a name in DNS, which has at most 63 letters, digits and hyphens. */
+/** A DNS label, which has at most 63 letters, digits and hyphens. */
 const DNS_LABEL = /^[a-z\d-]{1,63}$/i
 
-/** What operators should know about services that Consul takes. Its own agent warns of the same. */
+/** Warnings about names that Consul accepts but cannot serve over DNS. Consul's agent warns too. */
 export function warningsOf(services: readonly CatalogService[]): string[] {
   return services
     .filter(({ Service }) => !DNS_LABEL.test(Service))

@@ -16,7 +16,7 @@ export interface ConsulEvent {
 }
 
 export const EVENT_PREFIX = 'consul:event:'
-/** `consul exec` asks for commands to run. That is for agents. */
+/** The event of `consul exec`, which asks agents to run a command. Members ignore it. */
 const REMOTE_EXEC = '_rexec'
 
 /**

@@ -68,7 +68,7 @@ export class ConsulLock implements Lock {
   readonly #writesKey: string
   readonly #holder: string
 
-  /** Throws InvalidArgument for a name that Consul cannot have. */
+  /** Throws InvalidArgument for a name that is not a valid key in Consul. */
   constructor(ask: AskStore, options: ConsulLockOptions) {
     if (!isPath(options.name))
       throw new InvalidArgument(
@@ -152,7 +152,7 @@ export class ConsulLock implements Lock {
   }
 
   async close(session: string): Promise<void> {
-    // Ending the session alone would hold the lock back for the lock delay.
+    // Without the unlock, the next leader would have to wait for the lock delay.
     await this.#transact([{ Verb: 'unlock', Key: this.#key, Value: this.#holder, Session: session }])
     await this.#put(`/v1/session/destroy/${session}`, undefined, ({ body }) => body === true)
   }
@@ -191,7 +191,7 @@ export class ConsulLock implements Lock {
  */
 function isPath(name: string): boolean {
   const parts = name.replace(/\/$/, '').split('/')
-  // Half a character has no code in UTF-8.
+  // A lone surrogate cannot be encoded in UTF-8.
   return parts.every((part) => !['', '.', '..'].includes(part)) && !/\p{Surrogate}/u.test(name)
 }
 

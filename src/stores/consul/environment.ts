@@ -19,14 +19,14 @@ const DEFAULT_ADDRESS = '127.0.0.1:8500'
 /** Strings that Go parses as true. */
 const TRUE_VALUES = ['1', 't', 'T', 'TRUE', 'true', 'True']
 
-/** `given`: the option `url`, which replaces the address of the environment. */
+/** `given` is the option `url`, which takes precedence over CONSUL_HTTP_ADDR. */
 export function consulAccess(
   env: Readonly<Record<string, string | undefined>>,
   given: readonly string[] | undefined,
 ): ConsulAccess {
   const { CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL = '' } = env
   const isSecure = TRUE_VALUES.includes(CONSUL_HTTP_SSL)
-  // With the variable, Consul's tools use TLS also for an address that begins with http://.
+  // With CONSUL_HTTP_SSL, Consul's tools use TLS also for an address that begins with http://.
   const fromEnvironment = (CONSUL_HTTP_ADDR || DEFAULT_ADDRESS).replace(
     /^http:/i,
     isSecure ? 'https:' : 'http:',

@@ -30,7 +30,7 @@ export interface RegistrationOptions {
   readonly node: string
   /** The address that this member advertises now. */
   address(): string
-  /** True if a Consul server is alive in the list of this member. */
+  /** Whether this member lists a Consul server as alive. */
   isJoined(): boolean
   readonly services: readonly CatalogService[]
 }
@@ -42,13 +42,13 @@ interface Waiter {
 
 const REQUEST_TIMEOUT_MS = 10_000
 const MINUTE_MS = 60_000
-/** Pauses while the node is not in the catalog yet. It takes half a second after a join. */
+/** The backoff while the node is not in the catalog, which takes half a second after a join. */
 const MIN_POLL_MS = 100
 const MAX_POLL_MS = 5_000
 /** The backoff while no server responds. */
 const MIN_RETRY_MS = 1_000
 const MAX_RETRY_MS = 30_000
-/** After this time in the pool of the servers, the node should be in the catalog. */
+/** A node that the servers list in their gossip pool should be in the catalog after this time. */
 const CATALOG_TIMEOUT_MS = 10_000
 /**
  * By then the servers should list this member in their pool. They release the name of a dead node
@@ -70,11 +70,11 @@ export class Registration {
   #sleepAbort = new AbortController()
   #isOver = false
   /**
-   * The time since which Consul's servers have this member in their pool, and not in the catalog.
+   * Since when the servers list this member in their gossip pool, but not in the catalog.
    */
   #unlistedSince = Number.POSITIVE_INFINITY
   /**
-   * The time since which the servers are in the list of this member, and do not show it in theirs.
+   * Since when this member lists a server, while the servers do not list this member.
    */
   #unshownSince = Number.POSITIVE_INFINITY
   #missingSince = Number.POSITIVE_INFINITY
@@ -94,7 +94,7 @@ export class Registration {
     return this.#services
   }
 
-  /** Resolves when the catalog is as wanted now. */
+  /** Resolves when the catalog has the services and health that are set at the time of the call. */
   whenReconciled(): Promise<void> {
     if (this.#isOver) return Promise.reject(new ClusterLeft('consul'))
     const settled = new Promise<void>((resolve, reject) => {
@@ -116,13 +116,13 @@ export class Registration {
     return this.whenReconciled()
   }
 
-  /** This member takes no more work: its services are critical until it has left. */
+  /** Makes all services critical until the member has left. */
   drain(): void {
     this.#areDraining = true
     this.reconcileSoon()
   }
 
-  /** Compares soon. */
+  /** Ends the pause before the next reconciliation. */
   reconcileSoon(): void {
     this.#sleepAbort.abort()
   }
@@ -142,7 +142,7 @@ export class Registration {
     let repeats = -1
     let before = this.#state
     while (!this.#isOver) {
-      // Changes that come while the servers are asked are for the next time.
+      // A change during this round aborts the pause after it, and so causes another round.
       this.#sleepAbort = new AbortController()
       const waiting = this.#waiting.splice(0)
       this.#state = await this.#reconcile(waiting)
@@ -173,7 +173,7 @@ export class Registration {
     }
   }
 
-  /** Brings the catalog to the wanted state. False if the node is not in it, or held for failed. */
+  /** Brings the catalog to the wanted state. False if the node is missing or critical. */
   async #correctCatalog(): Promise<boolean> {
     const { node } = this.#options
     const path = encodeURIComponent(node)

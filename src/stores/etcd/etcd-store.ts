@@ -1,6 +1,5 @@
 /**
- * A process that uses etcd: members that find each other by it, and work that only one
- * process does.
+ * The object that `etcd()` returns: discovery of members, and leader election.
  */
 import { hostname } from 'node:os'
 import type { Cluster } from '../../cluster/cluster.ts'

@@ -48,7 +48,7 @@ export class EtcdCredentials implements Credentials {
         timeout: REQUEST_TIMEOUT_MS,
         isAnswer: ({ status, body }) => status !== 200 || textAt(body, 'token') !== '',
       })
-      // Without users etcd has no tokens either.
+      // etcd issues no token if authentication is disabled.
       return status === 200 ? { authorization: textAt(body, 'token') } : {}
     } catch (error) {
       if (!(error instanceof StoreRefused)) throw error

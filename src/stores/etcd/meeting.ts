@@ -30,7 +30,7 @@ import {
 import { Outages } from '../lead/store-log.ts'
 import { isOfEtcd, isOfLease } from './answers.ts'
 
-/** The member that looks for others. */
+/** What a meeting needs of the local member. */
 export interface MeetingMember {
   readonly name: string
   /** Its current address, as `ip:port`. */
@@ -52,7 +52,7 @@ export interface MeetingOptions {
 
 /** Members of one cluster that keep their address in etcd. */
 const MAX_REGISTERED_MEMBERS = 8
-/** The time that the address of a dead member stays, in seconds. */
+/** How long the address of a dead member remains in etcd. */
 const LEASE_SECONDS = 30
 const RENEW_INTERVAL_MS = 10_000
 const RENEWALS_PER_POLL = 3
@@ -65,11 +65,11 @@ const PERMANENT_REFUSALS: readonly Refusal[] = ['key', 'version', 'rule', 'name'
 
 export class Meeting {
   readonly #options: MeetingOptions
-  /** Of the registered members. The client reports those of etcd. */
+  /** Reports that the registered members do not respond. The HTTP client reports outages of etcd. */
   readonly #outages: Outages
   /** The lease of this member's address; empty without one. */
   #lease = ''
-  /** The address that etcd has. */
+  /** This member's address as it is stored in etcd; empty if there is none. */
   #written = ''
 
   constructor(options: MeetingOptions) {
@@ -196,7 +196,7 @@ export class Meeting {
   }
 }
 
-/** The addresses of a cluster's members that etcd has. */
+/** Reads the registered addresses of a cluster's members. */
 export async function readAddresses(
   ask: AskStore,
   clusterName: string,

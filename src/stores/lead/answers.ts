@@ -18,11 +18,11 @@ export type ResponseKind =
    * transaction failed.
    */
   | 'unmet'
-  /** The same request will never be taken. */
+  /** The store will never accept this request. */
   | 'refused'
-  /** The store does not know the token any more. With a new one the request may be taken. */
+  /** The token is no longer valid. The request can succeed with a new one. */
   | 'unauthenticated'
-  /** Another server, or a later time, may do. */
+  /** The request can succeed at another server, or later. */
   | 'later'
   /** The response is not from the store, which may be back later. */
   | 'foreign'
@@ -52,7 +52,7 @@ const HTTP: readonly AnswerRow[] = [
   ['5xx', ANY_TEXT, 'later'],
 ]
 
-/** The token is unknown or old. Whoever has another one can ask again, see `withCredentials`. */
+/** The token is unknown or has expired. `withCredentials` repeats the request with a new one. */
 export class Unauthenticated extends Error {
   readonly refusal: StoreRefused
 
@@ -73,8 +73,8 @@ export function classify({ rows }: AnswerRules, { status, body }: StoreAnswer): 
 
 /**
  * Returns the response if the request succeeded or its condition was not met. Throws StoreRefused
- * and Unauthenticated, and other errors for transient failures. `sanitize` sanitizes a string for
- * error messages.
+ * and Unauthenticated, and other errors for transient failures. `sanitize` prepares the server's text
+ * for an error message.
  */
 export function validateResponse(
   rules: AnswerRules,

@@ -3,12 +3,12 @@ import { uptime } from 'node:os'
 import { performance, sleep } from '../../system/timers.ts'
 import type { Clock } from './lock.ts'
 
-/** Some systems tell their uptime in whole seconds. */
+/** Some systems report their uptime in whole seconds. */
 const UPTIME_TOLERANCE_MS = 1_500
 
 /**
- * Milliseconds that the machine has slept. The clock of the process stands still then, and the
- * uptime of the machine does not.
+ * Milliseconds for which the machine was suspended. `performance.now()` stops during that time, but
+ * the machine's uptime continues, and so does the lease in the store.
  */
 let slept = 0
 const first = uptime() * 1_000 - performance.now()
@@ -20,7 +20,7 @@ function now(): number {
   return running + slept
 }
 
-/** Its timers keep the process. */
+/** The timers of this clock keep the process alive. */
 export const CLOCK: Clock = {
   now,
   sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),

@@ -1,4 +1,4 @@
-/** Tells when a member leaves, so that others can take over its work before it is gone. */
+/** Detects that a member leaves, so that others can take over its work before it is gone. */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { INTERNALS } from '../../cluster/internals.ts'
 import { ClusterLeft, InvalidArgument } from '../../errors/errors.ts'
@@ -7,7 +7,7 @@ import { linkedController } from '../../util/abort-signals.ts'
 
 /**
  * Aborts with ClusterLeft when the member begins to drain or to leave, or is shut down.
- * `call` begins the message. It also aborts after `earlier`.
+ * `call` is the name in that error's message. The signal also aborts when `earlier` does.
  */
 export function watchEnding(cluster: Cluster, call: string, earlier?: AbortSignal): AbortSignal {
   const ending = new AbortController()
@@ -30,7 +30,7 @@ export function watchEnding(cluster: Cluster, call: string, earlier?: AbortSigna
 /** A member allows a limited number of waits, so all its `lead()` calls share one signal. */
 const leadEndings = new WeakMap<Cluster, AbortSignal>()
 
-/** A term belongs to a process, whose end the member does not show if it is shared or its tags are full. */
+/** Also follows the process's own drain, which the tags of a shared member, or full tags, do not show. */
 export function watchLeadEnding(cluster: Cluster): AbortSignal {
   if (typeof cluster?.waitFor !== 'function' || typeof cluster.localMember !== 'function')
     throw new InvalidArgument('lead: cluster must be a Cluster')

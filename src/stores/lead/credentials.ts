@@ -1,6 +1,6 @@
 /**
- * Requests with a token that changes. One that the store does not know any more is replaced, and
- * the request is sent again.
+ * Adds a token to each request. If the store rejects the token as invalid, the request is repeated
+ * once with a new one.
  */
 import { StoreUnavailable } from '../../errors/stores.ts'
 import { Unauthenticated } from './answers.ts'
@@ -28,7 +28,7 @@ export function withCredentials(store: string, ask: AskStore, credentials: Crede
       if (renewed === undefined) throw error.refusal
       return ask({ ...request, authorization: renewed }).catch((second: unknown) => {
         if (!(second instanceof Unauthenticated)) throw second
-        // Users have changed again meanwhile, or the new token is not known everywhere yet.
+        // The store's users have changed again, or the new token has not reached all servers yet.
         throw new StoreUnavailable(store, [{ url: request.path, error: second.message }])
       })
     }

@@ -31,7 +31,7 @@ export interface HttpClientOptions {
   readonly rules: AnswerRules
   /** Addresses of servers, such as `http://10.0.0.10:8500` or `unix:///run/consul.sock`. */
   readonly urls: readonly string[]
-  /** An address as it should be, for messages. */
+  /** A valid address, for error messages. */
   readonly example: string
   readonly tls?: Certificates | undefined
   /** The name in the server's certificate, where it is not that of the URL. */
@@ -43,14 +43,14 @@ export interface HttpClientOptions {
   readonly maxIdleConnections?: number
 }
 
-/** The address of a server, taken apart. */
+/** The parsed address of a server. */
 interface Endpoint {
-  /** Without user and password. */
+  /** The address for messages, without user and password. */
   readonly shown: string
   readonly isSecure: boolean
   readonly target: { host: string; port: string } | { socketPath: string }
   readonly credentials: string
-  /** Path in front of that of each request, for a proxy. */
+  /** The path of the URL, which precedes each request's path, as a proxy may require. */
   readonly prefix: string
 }
 
@@ -247,12 +247,12 @@ function decodeUrlPart(text: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
-    // A percent sign that begins no code.
+    // The text has a percent sign that is not part of an escape sequence.
     return text
   }
 }
 
-/** Messages are lines of a log. */
+/** Makes a server's text fit into one log line. */
 function shorten(text: string): string {
   const line = text.replace(/\s+/g, ' ')
   return line.length > MAX_QUOTED_CHARS ? `${line.slice(0, MAX_QUOTED_CHARS)}…` : line

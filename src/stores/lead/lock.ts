@@ -6,10 +6,10 @@
 /** Keys with their new values. `null` deletes a key. */
 export type Changes = Readonly<Record<string, string | null>>
 
-/** The lock as the store has it while a session holds it. */
+/** The state of a lock in the store, while a session holds it. */
 export interface Holding {
   readonly session: string
-  /** Higher than that of every holder before. */
+  /** The fencing token, which is higher than that of every earlier holder. */
   readonly token: bigint
   /**
    * Changes with each write of the holder. The next write must name it, so that no delayed write
@@ -32,13 +32,13 @@ export interface Lock {
   /** Starts a session. The store ends it when it is not renewed. */
   open(): Promise<string>
   renew(session: string): Promise<'renewed' | 'ended'>
-  /** `later`: no session has the lock, but the store still holds it back. */
+  /** Returns `later` if the lock is free, but the store's lock delay has not passed. */
   take(session: string): Promise<Holding | 'held' | 'later'>
-  /** Writes if the holding is as it was. `over`: the session has lost the lock. */
+  /** Writes only if the lock still matches `holding`. Returns `over` if the session has lost it. */
   write(holding: Holding, changes: Changes): Promise<Holding | 'over'>
   /** Releases the lock if the session holds it, and ends the session. */
   close(session: string): Promise<void>
-  /** Resolves when no session has the lock, or after some time. */
+  /** Resolves when the lock appears to be free. Another candidate can still take it first. */
   whenFree(signal: AbortSignal): Promise<void>
 }
 

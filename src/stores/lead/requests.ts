@@ -9,7 +9,7 @@ export interface StoreRequest {
   /** The response timeout in milliseconds. */
   readonly timeout: number
   readonly signal?: AbortSignal
-  /** The headers that show who asks. */
+  /** The headers that authenticate the request. */
   readonly authorization?: Authorization
   /**
    * A string in the body that no message may show. A proxy may echo the request in its response.
@@ -34,7 +34,7 @@ export type Authorization = Readonly<Record<string, string>>
 export interface StoreAnswer {
   /** The HTTP status. */
   readonly status: number
-  /** The value that the JSON stands for; the text where it is none. */
+  /** The parsed JSON, or the text if it is not JSON. */
   readonly body: unknown
   /** The header `X-Consul-Index`, 0 without one. */
   readonly index: number

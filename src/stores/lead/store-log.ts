@@ -4,13 +4,13 @@ import { warn } from '../../system/event-loop.ts'
 import { clearTimeout, performance, setTimeout } from '../../system/timers.ts'
 import { SafeLogger } from '../../util/safe-logger.ts'
 
-/** Servers and the application's errors choose parts of the lines. */
+/** Log lines quote servers and the application's errors, so this logger escapes them. */
 export function storeLogger(logger: Logger | undefined): Logger | undefined {
   return logger && new SafeLogger(logger, () => performance.now())
 }
 
 const REPORT_INTERVAL_MS = 60_000
-/** The timeout of a request can be much longer. */
+/** A request without a response is reported after this time, since its timeout can be much longer. */
 const MAX_SILENCE_SECONDS = 3
 /** Without a logger, failures cause a warning only once they have recurred for this long. */
 const MIN_OUTAGE_MS = 2_000
@@ -41,7 +41,7 @@ export class Outages {
     return request.finally(() => clearTimeout(timer))
   }
 
-  /** Successes in between do not count, since a store can serve reads and fail every write. */
+  /** A success between failures does not end an outage: a store can serve reads and fail all writes. */
   recordFailure(message: string): void {
     const now = performance.now()
     if (now - this.#lastFailureAt > MAX_FAILURE_GAP_MS) this.#firstFailureAt = now

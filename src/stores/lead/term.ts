@@ -33,9 +33,9 @@ export interface Term {
 /** The fraction of the TTL after which a term ends by itself. */
 const TERM_TTL_FRACTION = 0.9
 const RENEWALS_PER_TTL = 3
-/** Pause before a request is repeated, as a share of the time to live. */
+/** The delay before a failed request is repeated, as a fraction of the TTL. */
 const RETRY_TTL_FRACTION = 1 / 20
-/** Keys of one write. Consul takes 64 operations in one transaction, and the lock needs some. */
+/** Consul allows 64 operations in one transaction, and the check of the lock needs some of them. */
 const MAX_KEYS_PER_WRITE = 60
 /** Writes that wait for earlier ones, and their keys and values. A further write rejects. */
 const MAX_QUEUED_WRITES = 65_536
@@ -55,7 +55,7 @@ export class ActiveTerm {
   #queuedWrites = 0
   #queuedChars = 0
 
-  /** `renewedAt`: when the session was asked for, or its last renewal. */
+  /** `renewedAt` is when the request that created or last renewed the session was sent. */
   constructor(lock: Lock, clock: Clock, holding: Holding, renewedAt: number) {
     this.#lock = lock
     this.#clock = clock
@@ -66,7 +66,7 @@ export class ActiveTerm {
     this.#expireWhenDue().catch(() => undefined)
   }
 
-  /** The term as the work gets it. Its functions also work on their own, without the object. */
+  /** The object that the work receives. Its functions can be destructured. */
   get publicTerm(): Term {
     return {
       token: this.#holding.token,
@@ -122,13 +122,13 @@ export class ActiveTerm {
     return this.#writing
   }
 
-  /** Tells the work to end. The term lasts until it has, and at most for another time to live. */
+  /** Aborts the work's signal. The session is renewed until the work returns, for at most one TTL. */
   requestStop(reason: unknown): void {
     this.#renewsUntil = this.#clock.now() + this.#ttl
     this.#stopRequest.abort(reason)
   }
 
-  /** The term is over, for the given reason. */
+  /** Ends the term, and aborts the work's signal with TermOver. */
   end(reason: string): void {
     if (this.isOver) return
     const over = new TermOver(this.#lock.name, reason)

@@ -33,7 +33,7 @@ const POOLER_STATE = '08P01'
 const PERMANENT_IN_POOLER = /authentication failed|no such (database|user)/
 /** Mistakes that `pg` finds itself have no SQLSTATE. */
 const PERMANENT_IN_CLIENT = /client password must be|does not support SSL|ERR_INVALID_URL/
-/** The stop before a wraparound of transaction IDs is in the class of limits, but ends with a VACUUM. */
+/** PostgreSQL refuses writes before transaction IDs wrap around. That is class 54, but a VACUUM ends it. */
 const WRAPAROUND = /^54000 .*(wraparound|GetNew(Transaction|MultiXact)Id)/s
 /** SQLSTATE classes that a single value can cause: data, constraint, limit. */
 const VALUE_STATE = /^(22|23|54)/

@@ -23,9 +23,9 @@ export interface Lease {
   readonly timeout: number
 }
 
-/** The calls of one turn, and timers that are due together, fall into this time. */
+/** A batch collects calls for this time, which covers one turn and timers that are due together. */
 const BATCH_WINDOW_MS = 5
-/** Each term has its own schedule, so renewals are spread out. */
+/** Renewals need a longer window, because each term has its own schedule. */
 const RENEWAL_WINDOW_MS = 50
 
 /** `place` is the position of a lease in its batch, from 1. */
@@ -134,8 +134,9 @@ export class LeaseTable {
   }
 
   /**
-   * A row is locked during a write of its term, and only its own statement waits for that. First it
-   * joins another batch, since a renewal that overlaps with the releases locks all rows.
+   * A batch skips locked rows. Such a row is first retried in the next batch, because an overlapping
+   * batch can have locked all rows. If it is still locked, as during a write, it gets a statement of
+   * its own, which waits for the lock.
    */
   async #updateOne(batches: Batches<Lease, Updated>, update: Update, lease: Lease): Promise<boolean> {
     let outcome = await batches.add(lease)

@@ -20,7 +20,7 @@ export class PostgresLock implements Lock {
   readonly name: string
   readonly ttl: number
   readonly #table: LeaseTable
-  /** The lock had expired and could not be taken, as during a fenced transaction. */
+  /** The last attempt failed although the lock looked free, as during a fenced transaction. */
   #wasWithheld = false
 
   constructor(table: LeaseTable, name: string, ttl: number) {

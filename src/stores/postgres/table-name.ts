@@ -12,8 +12,8 @@ const TABLES =
   'pg_catalog.pg_class AS class JOIN pg_catalog.pg_namespace AS space ON space.oid = relnamespace'
 
 /**
- * The other schemas that have such a table, for the values `namesakeValues` as `$4` and `$5`. It is
- * part of every poll and renewal, since the other table can be created at any time.
+ * Selects the other schemas that have a table of this name. It takes `namesakeValues` as `$4` and `$5`,
+ * and is part of every poll and renewal, since such a table can be created at any time.
  */
 export const NAMESAKES = `(
   SELECT nspname::text AS namesake FROM ${TABLES}
