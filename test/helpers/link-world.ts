@@ -89,7 +89,7 @@ export class LinkWorld {
   bytesPerMs = Number.POSITIVE_INFINITY
   chunkBytes = 65_536
   /** With a finite number, links move to a direct connection. */
-  busyReads = (): number => Number.POSITIVE_INFINITY
+  busyMessages = (): number => Number.POSITIVE_INFINITY
   /** The open direct ports. */
   readonly listeners = new Map<number, (end: End) => void>()
   lastPort = 10_000
@@ -344,7 +344,7 @@ export class LinkProcess {
       processId: this.id,
       isShared: host.options.share !== undefined,
       hasDirectPort: host.options.directPort !== false,
-      busyReads: () => world.busyReads(),
+      busyMessages: () => world.busyMessages(),
       joinedAt: () => 0,
       memoryLimitBytes: host.options.messagingMemoryLimit,
       now: () => this.#time + this.busyMs,

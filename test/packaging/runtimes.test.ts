@@ -84,6 +84,13 @@ async function runBesideMembers(
   assert.ok(payload.equals((await request('echo')).payload))
   if (canDial) assert.ok(payload.equals((await request('ask-back')).payload))
   else await assert.rejects(request('ask-back'), { reason: 'threw', message: /unreachable/ })
+  // The seed offers TLS for the direct connections, and a runtime without pre-shared keys keeps Noise.
+  const hasMoved = async () => {
+    assert.ok(payload.equals((await request('ask-back')).payload))
+    return String(seed.links().map(({ path }) => path)) === 'direct,direct'
+  }
+  if (canDial) await eventually('both links are direct', hasMoved)
+  if (canDial) await hasMoved()
   await victim.shutdown()
   const [status] = await ended
   assert.deepEqual([status, output], [0, 'joined guest seed victim\nfailed victim\n'])

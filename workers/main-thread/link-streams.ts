@@ -1,9 +1,10 @@
 /** The sockets of the links that the main thread dials or accepts, or the streams of a custom transport. */
-import { isIP, type OnReadOpts } from 'node:net'
+import { isIP, type OnReadOpts, type Socket } from 'node:net'
 import type { LinkStreams } from '../../src/links/context.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
+import { defer } from '../../src/system/event-loop.ts'
 import { parseIp } from '../../src/wire/address.ts'
 import { isLoopback, Networks } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'
@@ -13,9 +14,10 @@ import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
 import { listenDirectly, readInto } from './direct-listener.ts'
 import { free } from './free.ts'
+import { startTls } from './psk-tls.ts'
 
-/** Below about 30 reads a second, a second socket would save too little. */
-export const BUSY_LINK_READS = 64
+/** Below about 30 messages a second, a second socket would save too little. */
+export const BUSY_LINK_MESSAGES = 64
 const READ_BUFFER_BYTES = 256 * 1024
 
 export async function linkStreams(
@@ -44,6 +46,7 @@ export async function linkStreams(
     },
   })
   let lastAccepted = 0
+  let lastDestroyed: Promise<void> | undefined
   return {
     listen: () =>
       listenDirectly(settings, (socket) => {
@@ -62,9 +65,32 @@ export async function linkStreams(
     },
     write: (stream, bytes) => connections.write(stream, bytes),
     writev: (stream, pieces) => connections.writev(stream, pieces),
-    destroy: (stream) => connections.destroy(stream),
-    close: () => connections.close(),
+    startTls: (stream, terms) => {
+      const socket = connections.socketOf(stream)
+      if (socket === undefined) return
+      startTls(socket, terms, (secured) => {
+        if (connections.socketOf(stream) !== socket) return
+        connections.adopt(stream, secured)
+        terms.onSecure()
+      })
+    },
+    destroy: (stream) => {
+      if (!hasTlsBacklog(connections.socketOf(stream))) return connections.destroy(stream)
+      lastDestroyed = new Promise<void>(defer).then(() => connections.destroy(stream))
+    },
+    close: async () => {
+      if (lastDestroyed !== undefined) await lastDestroyed
+      await connections.close()
+    },
   }
+}
+
+/**
+ * TLS passes only the first write of a turn to the kernel at once, and the others at the end of the turn.
+ * The last frames of a link, such as its goodbye, would be lost if its socket closed before that.
+ */
+function hasTlsBacklog(socket: Socket | undefined): boolean {
+  return socket !== undefined && 'encrypted' in socket && socket.writableLength > 0
 }
 
 function dialOnly(streams: Streams): LinkStreams {

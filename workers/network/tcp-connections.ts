@@ -83,7 +83,11 @@ export class TcpConnections implements Streams {
     for (const stream of [...this.#sockets.keys()]) this.destroy(stream)
   }
 
-  /** Adds an open socket under this number. */
+  socketOf(stream: number): Socket | undefined {
+    return this.#sockets.get(stream)
+  }
+
+  /** Adds an open socket under this number. A socket that had it before no longer reports its end. */
   adopt(stream: number, socket: Socket): void {
     this.#sockets.set(stream, socket)
     let error = ''

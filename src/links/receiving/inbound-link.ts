@@ -26,8 +26,10 @@ import type { TopicAnnouncer } from './topic-announcer.ts'
 
 /** The time for the caller to read the last responses of an expired link: 30 s. */
 const LAST_RESPONSES_TICKS = 60
-/** Reads are counted for 2 s. */
+/** The load of a relayed link is counted for 2 s. */
 const BUSY_TICKS = 4
+/** Relaying so many bytes, in either direction, counts as one more message. */
+const BYTES_PER_MESSAGE = 16 * 1024
 /** Another process may hold a fixed port for a few seconds. */
 const MAX_LISTEN_ATTEMPTS = 8
 
@@ -76,10 +78,14 @@ export class InboundLink extends Link implements Caller {
   readonly #inbox: Inbox
   readonly #events: InboundEvents
   readonly #throttles = new Throttles()
-  readonly #busyReads: number
-  #reads = 0
-  #readTicks = 0
+  readonly #busyMessages: number
+  /** The messages and requests of this period of `BUSY_TICKS`, and the bytes before it. */
+  #messages = 0
+  #bytesBefore = 0
+  #loadTicks = 0
   #offersLeft = MAX_LISTEN_ATTEMPTS
+  /** A port that is taken is tried once in each period. */
+  #hasTriedOffer = false
   #owesKeepAlive = false
   /** The value of `sent` after the last response. */
   #responsesThrough = 0
@@ -103,7 +109,7 @@ export class InboundLink extends Link implements Caller {
     this.#serial = serial
     this.#inbox = inbox
     this.#events = events
-    this.#busyReads = context.environment.busyReads()
+    this.#busyMessages = context.environment.busyMessages()
     this.sendHello(topics)
   }
 
@@ -224,8 +230,13 @@ export class InboundLink extends Link implements Caller {
 
   override read(chunk: Uint8Array): void {
     this.relayedBytes += chunk.length
+    const before = this.#messages
     super.read(chunk)
-    if (this.state === 'open' && ++this.#reads === this.#busyReads) void this.#offerDirectConnection()
+    if (this.state !== 'open' || this.#hasTriedOffer) return
+    // A read costs as much as a message, also if it brings only control frames.
+    this.#messages = Math.max(this.#messages, before + 1)
+    const bytes = this.receivedBytes + this.sentBytes - this.#bytesBefore
+    if (this.#messages + bytes / BYTES_PER_MESSAGE >= this.#busyMessages) void this.#offerDirectConnection()
   }
 
   override consume(chunk: Uint8Array): void {
@@ -237,7 +248,7 @@ export class InboundLink extends Link implements Caller {
 
   override tick(): void {
     super.tick()
-    if (++this.#readTicks % BUSY_TICKS === 0) this.#reads = 0
+    if (++this.#loadTicks % BUSY_TICKS === 0) this.#resetLoad()
     this.deadlines.tick()
     this.responses.tick(this.rttMs)
     this.showProgress()
@@ -273,6 +284,7 @@ export class InboundLink extends Link implements Caller {
       case FRAME.request:
       case FRAME.gap:
         if (!this.#claimOrigin()) return
+        this.#messages += 1
         if (frame.type === FRAME.message) this.origin.owesGoodbye = this.#mayBringMessages = true
         else if (frame.type === FRAME.gap && frame.topic === '') {
           this.#events.onAccounted(this)
@@ -340,10 +352,17 @@ export class InboundLink extends Link implements Caller {
     return !this.isClosed
   }
 
+  #resetLoad(): void {
+    this.#messages = 0
+    this.#hasTriedOffer = false
+    this.#bytesBefore = this.receivedBytes + this.sentBytes
+  }
+
   async #offerDirectConnection(): Promise<void> {
     const left = this.#offersLeft
     if (left === 0 || this.isClosed || !this.context.environment.hasDirectPort || !this.supports('direct'))
       return
+    this.#hasTriedOffer = true
     this.#offersLeft = 0
     if (!(await this.#events.onBusy(this))) this.#offersLeft = left - 1
   }

@@ -22,7 +22,7 @@ export async function runSharedLinks(seed: number): Promise<LinkReport> {
   const applications = new Map<LinkProcess, Application>()
   const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]
   const pause = () => world.run(random.below(pick([3, 30, 300, 1_500])))
-  world.busyReads = () => 2 ** random.below(8)
+  world.busyMessages = () => 2 ** random.below(8)
   const hasKeys = random.below(2) === 0
   let key = 1
   let isSending = true

@@ -10,7 +10,7 @@ const pathsOf = ({ links }: LinkProcess) => links.describe().map(({ path }) => p
 /** `stream()` publishes a numbered message each millisecond. */
 async function scene(options: ClusterOptions = {}, ofReceiver: ClusterOptions = {}) {
   const world = new LinkWorld()
-  world.busyReads = () => 8
+  world.busyMessages = () => 8
   const [a, b] = [world.add('a', options), world.add('b', { ...options, ...ofReceiver })]
   b.record('news')
   b.subscribe('echo', ({ payload }) => payload)

@@ -6,7 +6,7 @@ import type { LinkEnvironment } from '../../../src/links/context.ts'
 import { FEATURE, OWN_FEATURES, readHello } from '../../../src/links/frames/hello.ts'
 import { encodeFrame, FRAME } from '../../../src/links/frames/protocol.ts'
 import { numbers } from './scene.ts'
-import { hello, linked, type Remote, remoteAt, Script } from './scripted.ts'
+import { hello, inParts, linked, type Remote, remoteAt, Script } from './scripted.ts'
 
 const DIRECT = hello({ features: OWN_FEATURES | FEATURE.direct })
 const TOKEN = Buffer.alloc(32, 5)
@@ -14,7 +14,7 @@ const hashOf = (token: Uint8Array) => createHash('sha256').update(token).digest(
 
 /** `a` has offered a port to `b`. */
 async function offered(environment?: Partial<LinkEnvironment>) {
-  const script = new Script({ busyReads: () => 3, ...environment })
+  const script = new Script({ busyMessages: () => 3, ...environment })
   const { world } = script
   const link = await script.dial('b', 7, [DIRECT])
   script.a.record('t')
@@ -48,7 +48,7 @@ async function offering() {
 }
 
 test('makes one offer, for enough reads within 2 s', async () => {
-  const { run, dial } = new Script({ busyReads: () => 3 })
+  const { run, dial } = new Script({ busyMessages: () => 3 })
   const link = await dial('b', 7, [DIRECT])
   for (const [ms, offers] of [
     [2_000, 0],
@@ -64,6 +64,21 @@ test('makes one offer, for enough reads within 2 s', async () => {
   }
 })
 
+for (const [load, frames] of [
+  ['messages', (count: number) => numbers(count).map(() => 'message t =1')],
+  ['bytes', (count: number) => inParts('message t', count * 16 * 1024)],
+] as const)
+  for (const [count, offers] of [
+    [60, 0],
+    [64, 1],
+  ])
+    test(`makes ${offers} offers for one read that has ${count} of 64 units of ${load}`, async () => {
+      const { dial } = new Script({ busyMessages: () => 64 })
+      const link = await dial('b', 7, [DIRECT])
+      await link.send(...frames(count))
+      assert.equal(link.count('offer'), offers)
+    })
+
 test('tries eight times to open a port that is taken', async () => {
   let attempts = 0
   const streams = {
@@ -73,7 +88,7 @@ test('tries eight times to open a port that is taken', async () => {
     async close() {},
     listen: () => Promise.reject(new Error(`attempt ${++attempts}`)),
   }
-  const { run, dial } = new Script({ busyReads: () => 1, streams: async () => streams })
+  const { run, dial } = new Script({ busyMessages: () => 1, streams: async () => streams })
   const link = await dial('b', 7, [DIRECT])
   for (let i = 0; i < 10; i++) {
     await run(2_000)

@@ -10,7 +10,7 @@ import { numbers, resultOf } from './scene.ts'
 /** Both members have a direct link to the other. `writes` lists the bytes from then on. */
 async function scene() {
   const world = new LinkWorld()
-  world.busyReads = () => 8
+  world.busyMessages = () => 8
   world.measuresWork = true
   const [a, b] = [world.add('a'), world.add('b')]
   for (const one of [a, b]) one.subscribe('echo', async (message) => message.text())

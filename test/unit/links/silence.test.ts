@@ -28,7 +28,7 @@ for (const [name, options] of Object.entries({ 'without keys': {}, 'with keys': 
   for (const path of ['relayed', 'direct']) {
     test(`keeps a ${path} link through an idle timeout of 20 s, ${name}`, async () => {
       const world = withIdleTimeout(new LinkWorld())
-      if (path === 'direct') world.busyReads = () => 5
+      if (path === 'direct') world.busyMessages = () => 5
       const [a, b] = [world.add('a', options), world.add('b', options)]
       b.subscribe('work', ({ payload }) => world.sleep(payload.length * 1_000).then(() => 'done'))
       for (let i = 0; i < 20; i++) await world.outcome(a.request('b', 'work'))
@@ -48,7 +48,7 @@ test('writes no keep-alive to a receiver of 0.5, which would take it for a viola
     return feature !== 'keepAlive' && supports.call(this, feature)
   })
   const world = new LinkWorld()
-  world.busyReads = () => 5
+  world.busyMessages = () => 5
   const [a, b] = [world.add('a'), world.add('b')]
   b.subscribe('work', () => undefined)
   for (let i = 0; i < 20; i++) await world.outcome(a.request('b', 'work'))

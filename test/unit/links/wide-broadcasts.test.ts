@@ -8,7 +8,7 @@ import { numbers } from './scene.ts'
 async function scene(subscribers: number, bystanders = 0, path: 'relayed' | 'direct' = 'relayed') {
   const world = new LinkWorld()
   world.delay = 0
-  if (path === 'direct') world.busyReads = () => 1
+  if (path === 'direct') world.busyMessages = () => 1
   const publisher = world.add('publisher')
   const receivers = numbers(subscribers + bystanders)
     .map((name) => world.add(name))
