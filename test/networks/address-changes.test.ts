@@ -61,6 +61,20 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     ])
   })
 
+  test('notices a new address between two probes, and before its next list of interfaces', async (t) => {
+    const [office, desk] = pair(t)
+    office.configure('addr add 10.9.0.2/24 dev eth0')
+    desk.configure('addr add 10.9.0.3/24 dev eth0')
+    const options = { threads: 'none', probeInterval: 600_000, pushPullInterval: 600_000 } as const
+    const first = await MemberProcess.start(t, { nodeName: 'office', namespace: office.namespace, ...options })
+    const laptop = await MemberProcess.start(t, { nodeName: 'laptop', namespace: desk.namespace, ...options })
+    await laptop.join(['10.9.0.2'])
+    await listsExactly(first, 'laptop 10.9.0.3 alive', 'office 10.9.0.2 alive')
+    desk.configure('addr flush dev eth0; addr add 10.9.0.77/24 dev eth0')
+    const hasMoved = () => first.events.some(({ address }) => address === '10.9.0.77')
+    await eventually('the peer lists the new address', hasMoved, { within: 30_000 })
+  })
+
   test('takes the first address that appears after the start', async (t) => {
     const [one, two] = [new NetworkNamespace(t), new NetworkNamespace(t)]
     const early = await MemberProcess.start(t, {

@@ -16,6 +16,8 @@ import { clearTimeout, setTimeout } from '../../src/system/timers.ts'
 import { nodeOptions } from './node-options.ts'
 
 const IDLE_TIMEOUT_MS = 10_000
+/** What Node.js 20 gives a whole application on x64. Later versions reserve 512 MiB of address space. */
+const MAX_CODE_MIB = 128
 
 interface PiscinaModule {
   Piscina: typeof Piscina
@@ -48,6 +50,7 @@ export function startHandlerThreads(
   const Pool = loadPiscina()
   const pool = new Pool({
     ...nodeOptions(true),
+    resourceLimits: { codeRangeSizeMb: MAX_CODE_MIB },
     minThreads: 0,
     maxThreads: threads,
     idleTimeout: IDLE_TIMEOUT_MS,

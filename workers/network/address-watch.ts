@@ -1,8 +1,8 @@
 /**
- * Checks every second whether this host still has the advertised address, and finds another one if
- * not. Gossip decides what happens next.
+ * Checks whether this host still has the advertised address, and finds another one if not. Gossip
+ * decides what happens next.
  *
- *     the address is present          nothing; every fifth check looks for a better one
+ *     the address is present          nothing; a check looks for a better one at most every 5 s
  *     the address is provisional      the proper one, as soon as it appears
  *     gone, its interface has another that one, immediately: DHCP, or a laptop that has moved
  *     gone, only other interfaces do  one of those, after a delay: the interface may be restarting
@@ -12,6 +12,10 @@
  *
  * If `bind` names an interface or a host name, the sockets are bound to its address. If that
  * address is gone, they are rebound first.
+ *
+ * A check lists all interfaces, which takes milliseconds on a host with many containers. So it runs
+ * every second only while the member waits for an address. At rest the watch looks up the route to its
+ * own address, and checks when that changes, when a probe is lost, and once a minute.
  */
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
@@ -19,7 +23,7 @@ import type { AddressChange } from '../../src/mail/mail.ts'
 import { isAddressFixed, isUnspecified } from '../../src/options/addresses.ts'
 import { assertSelfAllowed } from '../../src/options/admission.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { clearInterval, date, setInterval } from '../../src/system/timers.ts'
+import { clearTimeout, date, setTimeout } from '../../src/system/timers.ts'
 import { isLoopback, scopeOf } from '../../src/wire/networks.ts'
 import { addressFor, interfaceOf, type Machine, unzoned } from './address-choice.ts'
 import {
@@ -31,12 +35,15 @@ import {
   otherFamily,
   thisMachine,
 } from './addresses.ts'
+import { sourceFor } from './routes.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** Every this many checks, look for a better address. */
-const CHECKS_PER_RESELECTION = 5
-/** The time that an interface may take to restart. */
-const INTERFACE_RESTART_MS = 4_000
+/** Peers learn of a new address about a second after the watch, and should within 5 s. */
+const POLL_INTERVAL_MS = 2_500
+const MAX_REST_MS = 60_000
+const RESELECTION_INTERVAL_MS = 5_000
+/** The time that an interface may take to restart, after a check has missed its address. */
+const INTERFACE_RESTART_MS = 3_000
 
 export type WatchSettings = Pick<
   Settings,
@@ -53,6 +60,8 @@ export interface WatchedMachine {
    * is down for a moment.
    */
   canBind(ip: string): Promise<boolean>
+  /** The source address of packets to `ip`, which changes when this host loses or gets `ip`. */
+  sourceFor(ip: string): string | undefined
   /** The wall clock in milliseconds, which keeps running while the host sleeps. */
   now(): number
 }
@@ -72,7 +81,11 @@ export class AddressWatch {
   #seenAt = 0
   /** Whether the address is used only until the proper one is there. */
   #isProvisional = false
-  #checks = 0
+  #missedAt: number | undefined
+  #checkedAt = 0
+  #reselectedAt = 0
+  /** The route's source at the last check, if that has found nothing to wait for. */
+  #sourceAtRest: string | undefined
   #checking: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -88,6 +101,7 @@ export class AddressWatch {
     this.#machine = machine ?? {
       configuration: () => thisMachine(settings.dnsServers, settings.bindIp),
       canBind,
+      sourceFor,
       now: date,
     }
   }
@@ -98,14 +112,15 @@ export class AddressWatch {
     if (this.#isFixed && !isUnspecified(bindIp) && bindName === undefined) return
     this.setCurrent(ip)
     this.#boundIps = boundIps(bindIp)
-    this.#timer = setInterval(() => void this.check(), CHECK_INTERVAL_MS).unref()
+    this.#planPoll()
   }
 
   /** Peers know this address now. */
   setCurrent(ip: string): void {
     this.#current = ip
     this.#interfaceName = undefined
-    this.#seenAt = this.#machine.now()
+    this.#missedAt = this.#sourceAtRest = undefined
+    this.#seenAt = this.#reselectedAt = this.#machine.now()
     // The address of a name may not have been known at the start.
     this.#isProvisional = !this.#isAutomatic || isLoopback(ip)
   }
@@ -133,6 +148,19 @@ export class AddressWatch {
     return ip
   }
 
+  /** Checks, unless the watch is at rest and has no sign of a change. Never rejects. */
+  async poll(): Promise<void> {
+    const now = this.#machine.now()
+    const isAtRest = this.#sourceAtRest !== undefined && Math.abs(now - this.#checkedAt) < MAX_REST_MS
+    if (!isAtRest || this.#machine.sourceFor(this.#watchedIp) !== this.#sourceAtRest) return this.check()
+    this.#seenAt = now
+  }
+
+  /** A probe was lost. That is the only sign of a cable that was pulled, which changes no route. */
+  onLoss(): void {
+    if (Math.abs(this.#machine.now() - this.#checkedAt) >= CHECK_INTERVAL_MS) void this.check()
+  }
+
   /** Checks once, unless a check is in progress. Never rejects. */
   check(): Promise<void> {
     if (!this.isOn) return Promise.resolve()
@@ -141,22 +169,48 @@ export class AddressWatch {
       .catch(() => undefined)
       .finally(() => {
         this.#checking = undefined
+        if (this.#timer !== undefined) this.#planPoll()
       })
     return this.#checking
   }
 
   /** Stops, and resolves when no check is in progress. */
   async close(): Promise<void> {
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
+    this.#timer = undefined
     this.#current = ''
     await this.#checking
   }
 
+  #planPoll(): void {
+    clearTimeout(this.#timer)
+    const onTimer = () => {
+      this.#planPoll()
+      void this.poll()
+    }
+    const delayMs = this.#sourceAtRest === undefined ? CHECK_INTERVAL_MS : POLL_INTERVAL_MS
+    this.#timer = setTimeout(onTimer, delayMs).unref()
+  }
+
   async #check(): Promise<void> {
+    const ip = this.#watchedIp
+    // The route is read first, so that a change during the check shows at the next poll.
+    const source = this.#machine.sourceFor(ip)
     const machine = this.#machine.configuration()
     const now = this.#machine.now()
-    if (this.#settings.bindName !== undefined)
-      return this.#checkBinding(this.#settings.bindName, machine, now)
+    const { bindName } = this.#settings
+    this.#checkedAt = now
+    this.#sourceAtRest = undefined
+    if (bindName === undefined) await this.#checkAdvertised(machine, now)
+    else await this.#checkBinding(bindName, machine, now)
+    // The address of a NAT is never listed. A local one is not while its interface is down.
+    const isExpected = source === ip || bindName !== undefined || this.#interfaceName !== undefined
+    const isMissing = isExpected && interfaceOf(ip, machine.interfaces) === undefined
+    const isAwaited = this.#isProvisional && (bindName !== undefined || !this.#isFixed)
+    if (!isMissing && !isAwaited && ip === this.#watchedIp) this.#sourceAtRest = source
+  }
+
+  async #checkAdvertised(machine: Machine, now: number): Promise<void> {
     const current = this.#current
     const bound = boundIps(this.#bindIp, machine.interfaces)
     const isOther = this.#boundIps !== undefined && this.#boundIps.join() !== bound.join()
@@ -168,11 +222,14 @@ export class AddressWatch {
       this.#interfaceName = name
       this.#seenAt = now
     }
-    this.#checks += 1
+    // A host that has slept may have lost the address long before this check.
+    const missedAt = Math.min(this.#missedAt ?? now, this.#seenAt + POLL_INTERVAL_MS)
+    this.#missedAt = name === undefined ? missedAt : undefined
     const isGone =
       name === undefined && this.#interfaceName !== undefined && !(await this.#machine.canBind(current))
-    const isTimeForBetter = this.#checks % CHECKS_PER_RESELECTION === 0 && this.#isAutomatic
+    const isTimeForBetter = Math.abs(now - this.#reselectedAt) >= RESELECTION_INTERVAL_MS && this.#isAutomatic
     if (!isGone && !this.#isProvisional && !isTimeForBetter) return
+    this.#reselectedAt = now
     const found = await addressToAdvertise(this.#settings, machine, current, this.#peer)
     if (this.#current !== current) return
     if (found.ip === current) this.#isProvisional = found.isProvisional === true
@@ -180,7 +237,7 @@ export class AddressWatch {
     const goneFor = Math.max(0, now - this.#seenAt)
     const isElsewhere =
       interfaceOf(found.ip, machine.interfaces) !== this.#interfaceName || scopeOf(found.ip) === 'link'
-    if (isGone && isElsewhere && goneFor < INTERFACE_RESTART_MS) return
+    if (isGone && isElsewhere && now - missedAt < INTERFACE_RESTART_MS) return
     assertSelfAllowed(this.#settings.cidrsAllowed, found.ip)
     const otherIp = await otherFamily(this.#settings, found.ip, machine)
     await this.#report({
@@ -199,9 +256,11 @@ export class AddressWatch {
     const { advertiseIp, dnsServers, cidrsAllowed } = this.#settings
     const bound = unzoned(this.#bindIp)
     const isLocal = isLoopback(bound)
+    this.#isProvisional = false
     if (isLocal || interfaceOf(bound, machine.interfaces) !== undefined) this.#seenAt = now
     if (!isLocal && (this.#seenAt === now || (await this.#machine.canBind(bound)))) return
     const { ip: bindIp, isProvisional } = await addressToBind({ bindIp: bindName, dnsServers }, machine)
+    this.#isProvisional = isProvisional === true || bindIp !== this.#bindIp
     if (isProvisional || bindIp === this.#bindIp) return
     const { ip } = await addressToAdvertise({ advertiseIp, bindIp, cidrsAllowed }, machine, this.#current)
     assertSelfAllowed(cidrsAllowed, ip)
@@ -209,6 +268,11 @@ export class AddressWatch {
     const boundTo = boundIps(bindIp, machine.interfaces)
     await this.#report({ ip, goneFor: Math.max(0, now - this.#seenAt), boundIps: boundTo, bindIp })
     this.#bindIp = bindIp
+  }
+
+  /** The address whose loss the watch must notice. */
+  get #watchedIp(): string {
+    return this.#settings.bindName === undefined ? this.#current : unzoned(this.#bindIp)
   }
 
   get #isFixed(): boolean {

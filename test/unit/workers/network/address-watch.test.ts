@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { AddressChange } from '../../../../src/mail/mail.ts'
 import { AddressWatch, type WatchSettings } from '../../../../workers/network/address-watch.ts'
+import type { Interfaces } from '../../../../workers/network/interfaces.ts'
 
 class MadeUpMachine {
   readonly reported: AddressChange[] = []
@@ -13,6 +15,8 @@ class MadeUpMachine {
   /** Addresses that can be bound although their interface is down. */
   bindable: string[] = []
   names: Record<string, string> = {}
+  /** How often the interfaces were listed. */
+  listings = 0
   #now = 0
   #current = ''
 
@@ -23,21 +27,24 @@ class MadeUpMachine {
       if (change.ip === this.#current) this.besides.push(...change.boundIps)
       else this.reported.push(change)
     }
+    const routed = () => Object.values(this.addresses).find((address) => !address.startsWith('127.'))
     this.watch = new AddressWatch(all, report, {
-      configuration: () => ({
-        interfaces: Object.fromEntries(
-          Object.entries(this.addresses).map(([name, address]) => [
-            name,
-            [{ address, family: 'IPv4', internal: name === 'lo', netmask: '', mac: '', cidr: null }],
-          ]),
-        ),
-        routed: () => Object.values(this.addresses).find((address) => !address.startsWith('127.')),
-        resolve: async (name) => [this.names[name]],
-      }),
+      configuration: () => ({ interfaces: this.#list(), routed, resolve: async (name) => [this.names[name]] }),
+      sourceFor: (ip) => ([...Object.values(this.addresses), ...this.bindable].includes(ip) ? ip : routed()),
       canBind: async (ip) => this.bindable.includes(ip),
       now: () => this.#now,
     })
     this.advertise(current)
+  }
+
+  #list(): Interfaces {
+    this.listings += 1
+    return Object.fromEntries(
+      Object.entries(this.addresses).map(([name, address]) => [
+        name,
+        [{ address, family: 'IPv4', internal: name === 'lo', netmask: '', mac: '', cidr: null }],
+      ]),
+    )
   }
 
   advertise(ip: string): void {
@@ -45,12 +52,13 @@ class MadeUpMachine {
     this.watch.setCurrent(ip)
   }
 
-  /** Checks once a second for this number of seconds. Returns the changes that were reported. */
-  async check(seconds: number): Promise<string[]> {
+  /** Polls or checks once a second for this number of seconds. Returns the changes that were reported. */
+  async check(seconds: number, how: 'poll' | 'check' | 'onLoss' = 'poll'): Promise<string[]> {
     this.reported.length = 0
     for (let i = 0; i < seconds; i++) {
       this.#now += 1_000
-      await this.watch.check()
+      await this.watch[how]()
+      await nextTurn()
     }
     return [
       ...new Set(
@@ -86,7 +94,7 @@ test('keeps the address without a cable, if it can still be bound', async () => 
   await machine.check(1)
   machine.bindable = ['10.0.0.3']
   machine.addresses = { eth1: '10.5.0.3' }
-  assert.deepEqual(await machine.check(30), ['10.5.0.3 better'])
+  assert.deepEqual(await machine.check(30, 'onLoss'), ['10.5.0.3 better'])
 })
 
 test('replaces loopback by the first real address, but not the other way', async () => {
@@ -106,7 +114,7 @@ test('reports a better address, if cidrsAllowed permits it', async () => {
   machine.addresses = { eth0: '192.168.0.3', eth1: '10.5.0.3' }
   assert.deepEqual(await machine.check(10), [])
   machine.addresses = { eth0: '10.0.0.3', eth1: '10.5.0.3' }
-  assert.deepEqual(await machine.check(10), ['10.0.0.3 better'])
+  assert.deepEqual(await machine.check(60), ['10.0.0.3 better'])
 })
 
 test('accepts an advertised host name with an address of another machine', async () => {
@@ -148,10 +156,52 @@ test('reports addresses that come and go beside its own, also if the options fix
     await machine.check(2)
     assert.deepEqual(machine.besides, [])
     machine.addresses = { eth0: '10.0.0.3', vip: '10.0.0.100' }
-    assert.deepEqual(await machine.check(3), [])
+    assert.deepEqual(await machine.check(60), [])
     assert.deepEqual(machine.besides.splice(0), ['10.0.0.3', '10.0.0.100'])
     machine.addresses = { eth0: '10.0.0.3' }
-    await machine.check(3)
+    await machine.check(1, 'check')
     assert.deepEqual(machine.besides, ['10.0.0.3'])
   }
+})
+
+const FORMS: Record<string, [current: string, settings: Partial<WatchSettings>]> = {
+  'the default options': ['10.0.0.3', {}],
+  'an advertised address': ['10.0.0.3', { advertiseIp: '10.0.0.3' }],
+  'the advertised address of a NAT': ['51.15.20.7', { advertiseIp: '51.15.20.7' }],
+  'an advertised interface': ['10.0.0.3', { advertiseIp: 'eth0' }],
+  'an advertised host name': ['51.15.20.7', { advertiseIp: 'me.example.org' }],
+  'a bound interface': ['10.0.0.3', { bindIp: '10.0.0.3', bindName: 'eth0' }],
+  'a bound interface behind a NAT': [
+    '51.15.20.7',
+    { bindIp: '10.0.0.3', bindName: 'eth0', advertiseIp: '51.15.20.7' },
+  ],
+  'the bound name localhost': ['127.0.0.1', { bindIp: '127.0.0.1', bindName: 'localhost' }],
+}
+
+for (const [name, [current, settings]] of Object.entries(FORMS))
+  test(`lists the interfaces once a minute with ${name}`, async () => {
+    const machine = new MadeUpMachine({ lo: '127.0.0.1', eth0: '10.0.0.3' }, current, settings)
+    machine.names = { 'me.example.org': '51.15.20.7', localhost: '127.0.0.1' }
+    await machine.check(180)
+    assert.equal(machine.listings, 3)
+  })
+
+test('checks every second from the loss of a probe until a cable is back', async () => {
+  for (const settings of [{}, { advertiseIp: '10.0.0.3' }]) {
+    const machine = new MadeUpMachine({ eth0: '10.0.0.3' }, '10.0.0.3', settings)
+    await machine.check(2)
+    machine.bindable = ['10.0.0.3']
+    machine.addresses = {}
+    await machine.check(1, 'onLoss')
+    machine.addresses = { eth0: '10.0.0.3' }
+    await machine.check(1)
+    assert.deepEqual(machine.besides, ['10.0.0.3'])
+  }
+})
+
+test('lists the interfaces at most once a second for lost probes', async () => {
+  const machine = new MadeUpMachine({ eth0: '10.0.0.3' }, '10.0.0.3')
+  await machine.check(1, 'onLoss')
+  machine.watch.onLoss()
+  assert.equal(machine.listings, 1)
 })
