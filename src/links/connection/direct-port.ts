@@ -65,6 +65,7 @@ export class DirectPort {
     const token = this.#context.environment.randomKey()
     const key = hashOf(token).toString('hex')
     this.#offers.set(key, { link, token, ticks: 0 })
+    this.#context.keepTicking()
     this.#listener ??= this.#context
       .inContext(async () => (await this.#load()).listen?.())
       .catch(() => undefined)

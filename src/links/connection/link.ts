@@ -69,6 +69,7 @@ export abstract class Link implements FrameSink, Writer {
     this.context = context
     this.window = new SendWindow(context.environment.now)
     this.#reader = new FrameReader(this, context.memory)
+    context.keepTicking()
   }
 
   /** Handles a frame other than `credit` and `sync`. */
@@ -112,6 +113,11 @@ export abstract class Link implements FrameSink, Writer {
     return this.window.confirmed >= this.#dataThrough
   }
 
+  /** Whether it has no timeout that outlasts the ticks after its last work. */
+  get canRest(): boolean {
+    return !this.#reader.isInLargePayload
+  }
+
   get rttMs(): number {
     return this.window.rttMs
   }
@@ -148,6 +154,7 @@ export abstract class Link implements FrameSink, Writer {
 
   /** The first connection has ended. */
   onEnd(reason: string): void {
+    this.context.keepTicking()
     if (this.#direct === undefined) this.close(reason)
     else this.#direct.onFirstEnd(reason)
   }
@@ -174,6 +181,7 @@ export abstract class Link implements FrameSink, Writer {
     const session = this.#sessionFor(this.#direct?.isReading)
     if (session === undefined) this.#reader.read(chunk)
     else this.#readRecords(session, chunk)
+    if (this.#hasPartialFrame) this.context.keepTicking()
     if (this.#reader.cost >= WINDOW_BYTES / 4) this.sendCredit()
   }
 
@@ -182,6 +190,11 @@ export abstract class Link implements FrameSink, Writer {
     this.#promptCredits = PROMPT_CREDITS_PER_TICK
     this.#reader.tick()
     this.#direct?.tick()
+  }
+
+  /** So many ticks were left out during a rest. */
+  skipTicks(count: number): void {
+    this.silentTicks += count
   }
 
   /** A response is held only until it is complete, so it may use any part of the budget. */
@@ -205,6 +218,7 @@ export abstract class Link implements FrameSink, Writer {
     }
     if (frame.type === FRAME.message) this.#promptCredits ||= 1
     if (frame.type === FRAME.sync) return this.sendCredit()
+    if (frame.type !== FRAME.credit) this.context.keepTicking()
     if (frame.type === FRAME.moved) return this.#onMoved()
     if (frame.type !== FRAME.credit) return this.handle(frame)
     const { window } = this
@@ -260,6 +274,12 @@ export abstract class Link implements FrameSink, Writer {
 
   /** Asks for a reply to the frames that are queued now. Until it comes, the link counts as not delivered. */
   ping(): void {
+    this.context.keepTicking()
+    this.requestReply()
+  }
+
+  /** A `ping()` that does not count as work. */
+  protected requestReply(): void {
     this.#dataThrough = this.window.sent + 1
     this.sync()
   }
@@ -288,6 +308,7 @@ export abstract class Link implements FrameSink, Writer {
   close(reason: string): void {
     if (this.isClosed) return
     this.isClosed = true
+    this.context.keepTicking()
     this.#reader.stop()
     this.#control.clear()
     this.#countControl(-this.#controlBytes)
@@ -308,6 +329,8 @@ export abstract class Link implements FrameSink, Writer {
     const controlCost = batch.cost
     if (!batch.isFull) this.fill(batch)
     this.window.onSent(batch.cost)
+    // A keep-alive is a single empty frame.
+    if (batch.cost > FRAME_COST_BYTES || batch.cost > controlCost) this.context.keepTicking()
     if (batch.cost > controlCost) this.#dataThrough = this.window.sent
     const isWorthCredit = this.#promptCredits > 0 || this.#reader.cost >= BULK_CREDIT_BYTES
     if (this.#reader.cost > 0 && ((batch.cost > 0 && isWorthCredit) || this.#isCreditDue)) {

@@ -70,6 +70,10 @@ export class FrameReader {
     this.#memory = memory
   }
 
+  get isInLargePayload(): boolean {
+    return this.#large !== undefined
+  }
+
   read(chunk: Uint8Array): void {
     const bytes = this.#carry === undefined ? asBuffer(chunk) : Buffer.concat([this.#carry, chunk])
     this.#carry = this.#view = undefined

@@ -104,6 +104,8 @@ export const MAX_IDLE_LANES = 16
 
 /** Slow timeouts count ticks, so that they do not expire while this process is blocked itself. */
 export const TICK_INTERVAL_MS = 500
+/** Proxies close a connection that carries no data, from about 20 s on. TCP keep-alives do not count there. */
+export const KEEP_ALIVE_TICKS = 20
 /** A queue that has not moved for this many ticks, 1 to 1.5 s, is stalled. */
 export const STALL_TICKS = 3
 /** The main thread of the peer takes part in a handshake, and may be busy. */

@@ -31,6 +31,10 @@ export class AbandonCheck {
     return this.#ticksLeft <= 0
   }
 
+  get isWaiting(): boolean {
+    return Number.isFinite(this.#ticksLeft)
+  }
+
   onBytes(): void {
     this.#ticksLeft = Number.POSITIVE_INFINITY
   }

@@ -86,7 +86,8 @@ export class InboundLink extends Link implements Caller {
   #offersLeft = MAX_LISTEN_ATTEMPTS
   /** A port that is taken is tried once in each period. */
   #hasTriedOffer = false
-  #owesKeepAlive = false
+  /** Since the last tick. The first is answered at once, and all others by the next tick. */
+  #keepAlives = 0
   /** The value of `sent` after the last response. */
   #responsesThrough = 0
   /** It has brought messages, or was still opening at the start of a drain. */
@@ -125,6 +126,11 @@ export class InboundLink extends Link implements Caller {
   /** Whether the sender has read the `hello`, and so could have said goodbye. */
   get wasHeard(): boolean {
     return this.window.confirmed > 0
+  }
+
+  override get canRest(): boolean {
+    if (this.state !== 'open' || this.isExpired || this.hasSenderLeft) return false
+    return super.canRest && this.responses.bytes === 0 && !this.abandonCheck.isWaiting
   }
 
   /** Whether closing it now could lose a message or a response. */
@@ -252,8 +258,8 @@ export class InboundLink extends Link implements Caller {
     this.deadlines.tick()
     this.responses.tick(this.rttMs)
     this.showProgress()
-    if (this.#owesKeepAlive) this.sendKeepAlive()
-    this.#owesKeepAlive = false
+    if (this.#keepAlives > 1) this.sendKeepAlive()
+    this.#keepAlives = 0
     if (this.hasReceivedFrame) this.abandonCheck.tick(this.silentTicks, this.hasSenderLeft)
     if (this.abandonCheck.isAbandoned) return this.close('the sender has abandoned the link')
     if (!this.isExpired || this.requests.size > 0) return
@@ -265,7 +271,7 @@ export class InboundLink extends Link implements Caller {
 
   /** The reply also tells gossip that the bytes were read. */
   protected override onKeepAlive(): void {
-    this.#owesKeepAlive = true
+    if (++this.#keepAlives === 1) this.sendKeepAlive()
   }
 
   protected onAuthenticated(): void {

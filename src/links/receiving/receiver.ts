@@ -56,6 +56,10 @@ export class Receiver implements InboundEvents {
     return this.#origins.size > 0
   }
 
+  get canRest(): boolean {
+    return this.inbox.isIdle && [...this.links].every((link) => link.canRest)
+  }
+
   get hasSubscriptions(): boolean {
     return this.#subscriptions.size > 0
   }
@@ -293,7 +297,6 @@ export class Receiver implements InboundEvents {
     this.#doubts.onAccepted(origin)
     this.#handshakes.add(link)
     this.#checkSender(link)
-    this.#context.keepTicking()
     return link
   }
 

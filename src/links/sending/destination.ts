@@ -4,7 +4,7 @@ import { SOLE_PROCESS } from '../../wire/messages/link-opener.ts'
 import type { Dialer } from '../connection/dialer.ts'
 import type { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
-import { supportsLinks } from '../frames/protocol.ts'
+import { KEEP_ALIVE_TICKS, supportsLinks } from '../frames/protocol.ts'
 import type { GapMark } from './absences.ts'
 import { Peer, type PeerGroup, type Publication } from './peer.ts'
 import { Processes } from './processes.ts'
@@ -216,6 +216,18 @@ export class Destination implements PeerGroup {
       isOpen && link?.isDelivered && !ledger.hasUnsent && ledger.skipped.isEmpty
     const { listed } = this.#processes
     this.#hasFreshMessage = listed.length === 0 || !listed.every(hasReplied)
+  }
+
+  /** The ticks until its next keep-alive, or until it has been idle for long enough. */
+  get restTicks(): number {
+    const idleTicksLeft = (this.hasFailed ? FAILED_TICKS : IDLE_TICKS) + 1 - this.#idleTicks
+    const keepAlives = this.peers.map(({ link }) => link?.ticksToKeepAlive ?? KEEP_ALIVE_TICKS)
+    return Math.min(idleTicksLeft > 0 ? idleTicksLeft : KEEP_ALIVE_TICKS, ...keepAlives)
+  }
+
+  skipTicks(count: number): void {
+    this.#idleTicks += count
+    for (const { link } of this.peers) link?.skipTicks(count)
   }
 
   #disconnect(reason: string): void {

@@ -17,6 +17,7 @@ import {
   FRAME_COST_BYTES,
   type Frame,
   HEADER_BYTES,
+  KEEP_ALIVE_TICKS,
   LAST_LINK,
   MAX_ERROR_LENGTH,
   MAX_PEER_TOPICS,
@@ -32,8 +33,6 @@ import { type Carrier, Request, removeRequests } from './request.ts'
 const MAX_SESSION_BYTES = 2 ** 36
 /** So few topics are always requested, which spares a later `publish()` from sending to a non-subscriber. */
 const MAX_EAGER_TOPICS = 256
-/** Proxies close a connection that carries no data, from about 20 s on. TCP keep-alives do not count there. */
-const KEEP_ALIVE_TICKS = 20
 /** So many requests are worth a write of their own, unless the peer still has plenty of work. */
 const PIPELINED = { minRequests: 16, shareOfInFlight: 1 / 4 } as const
 /** JSON escapes a character in at most six bytes. */
@@ -162,7 +161,26 @@ export class OutboundLink extends Link implements Carrier {
   override tick(): void {
     super.tick()
     if (++this.ticks % KEEP_ALIVE_TICKS === 0) this.sendKeepAlive()
-    if (this.hasReceivedFrame && this.silentTicks % KEEP_ALIVE_TICKS === 0) this.ping()
+    if (this.hasReceivedFrame && this.silentTicks % KEEP_ALIVE_TICKS === 0) this.requestReply()
+  }
+
+  override get canRest(): boolean {
+    return super.canRest && this.isDelivered
+  }
+
+  get ticksToKeepAlive(): number {
+    return KEEP_ALIVE_TICKS - Math.max(this.ticks % KEEP_ALIVE_TICKS, this.silentTicks % KEEP_ALIVE_TICKS)
+  }
+
+  override skipTicks(count: number): void {
+    super.skipTicks(count)
+    this.ticks += count
+  }
+
+  /** Makes the next tick write the keep-alives of both connections. */
+  expediteKeepAlive(): void {
+    this.ticks += KEEP_ALIVE_TICKS - 1 - (this.ticks % KEEP_ALIVE_TICKS)
+    this.silentTicks = KEEP_ALIVE_TICKS - 1
   }
 
   onSkipped({ type, number }: Frame): void {

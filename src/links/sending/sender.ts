@@ -11,7 +11,7 @@ import { Outgoing } from '../connection/outbox.ts'
 import type { LinkContext, NewTopic } from '../context.ts'
 import { allocatorFor } from '../frames/frame-memory.ts'
 import { encodeHeaders } from '../frames/headers.ts'
-import { checkTopic, encodeChecked, FRAME, supportsLinks } from '../frames/protocol.ts'
+import { checkTopic, encodeChecked, FRAME, KEEP_ALIVE_TICKS, supportsLinks } from '../frames/protocol.ts'
 import type { MessageHeaders, Reply, RequestOptions, RequestTarget } from '../types.ts'
 import { Absences } from './absences.ts'
 import { type Audience, EVERYONE } from './audience.ts'
@@ -80,6 +80,12 @@ export class Sender {
     return this.#destinations.size > 0
   }
 
+  get canRest(): boolean {
+    const canRest = ({ ledger, link, state }: Peer) =>
+      !ledger.hasUnsent && (link === undefined || (state === 'open' && link.canRest))
+    return this.requests.size === 0 && this.peers.every(canRest)
+  }
+
   /**
    * `to`: the live members that get the message if they subscribe. Or the name of one member, which gets
    * it without waiting for its subscription to propagate.
@@ -108,6 +114,7 @@ export class Sender {
     this.#published ??= counters.counter('links.messages.published')
     this.#published.count += 1
     this.hasPublished = true
+    if (this.isActive) this.#context.keepTicking()
     for (const destination of isBroadcast ? this.#routeTo(to) : [this.destination(to)]) {
       if (!destination.isLocal || (this.#isSubscribed(topic) && !this.remoteTopics.has(topic)))
         destination.publish(message, publication)
@@ -241,6 +248,17 @@ export class Sender {
       this.#destinations.delete(name)
       this.#routes = new WeakMap()
     }
+  }
+
+  /** How many ticks a rest may last. */
+  get restTicks(): number {
+    let ticks = KEEP_ALIVE_TICKS
+    for (const { restTicks } of this.#destinations.values()) ticks = Math.min(ticks, restTicks)
+    return ticks
+  }
+
+  skipTicks(count: number): void {
+    for (const destination of this.#destinations.values()) destination.skipTicks(count)
   }
 
   abortRequests(error: Error): void {

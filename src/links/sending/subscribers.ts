@@ -61,6 +61,11 @@ export class SubscriberLists {
     this.#sources = sources
   }
 
+  /** Whether it needs ticks: a listener can be added at any time, also after the idle links have closed. */
+  get isActive(): boolean {
+    return this.#watches.size > 0
+  }
+
   list(topic: string, query: MemberQuery): Promise<Subscribers> {
     return new Promise((resolve, reject) => {
       checkTopic('subscribers', topic)
@@ -87,11 +92,15 @@ export class SubscriberLists {
 
   tick(): void {
     if (this.#watches.size === 0) return
-    // A listener can be added at any time, also after the idle links have closed.
-    this.#context.keepTicking()
     const hasListener = this.#context.environment.hasSubscribersListener()
-    if (hasListener && (++this.#ticks % REFRESH_TICKS === 0 || !this.#hadListener)) this.onChange()
+    const isDue = hasListener && ++this.#ticks >= REFRESH_TICKS
+    if (isDue) this.#ticks = 0
+    if (isDue || (hasListener && !this.#hadListener)) this.onChange()
     this.#hadListener = hasListener
+  }
+
+  skipTicks(count: number): void {
+    this.#ticks += count
   }
 
   close(error: Error): void {

@@ -44,6 +44,7 @@ export function surroundings(changes: Partial<LinkEnvironment> = {}) {
     inContext: (run, ...args) => run(...args),
     writes: new WriteSchedule(environment.defer, (run, ...args) => run(...args)),
     wakeAt: () => undefined,
+    keepTicking: () => undefined,
     topicsChanged: () => undefined,
     beforeResponse: () => undefined,
     releasePublishers: () => false,
