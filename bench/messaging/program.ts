@@ -119,6 +119,15 @@ const functions = {
     await client.connect?.(all)
   },
 
+  /** Sends `count` requests to each other process, one after another. */
+  async prepare(count: number): Promise<void> {
+    const others = Array.from({ length: processes }, (_, i) => i).filter((i) => i !== own)
+    const callRepeatedly = async (to: number) => {
+      for (let id = 0; id < count; id++) await timeRequest(to, id, [])
+    }
+    await Promise.all(others.map(callRepeatedly))
+  },
+
   request,
   requestAtRate,
 

@@ -24,7 +24,7 @@ export interface Sample {
 export type Samples = Map<SystemName, Sample[]>
 
 /** Runs the workload a number of times without a pause. */
-async function sample(workload: Workload, system: System, times = 1): Promise<Sample> {
+export async function sample(workload: Workload, system: System, times = 1): Promise<Sample> {
   const cpuBefore = system.cpuMicroseconds()
   const startedAt = performance.now()
   const works: Work[] = []

@@ -21,13 +21,19 @@ export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Clie
   // By default each command has its own timer.
   const publisher = createClient({ socket, commandOptions: { timeout: 0 } })
   const subscriber = publisher.duplicate()
-  await Promise.all([publisher.connect(), subscriber.connect()])
+  await subscriber.connect()
+  // The first message opens its connection, as it opens a link. The client queues commands meanwhile.
+  let connecting: Promise<unknown> | undefined
+  const publish = (channel: string, payload: Outgoing) => {
+    connecting ??= publisher.connect()
+    return publisher.publish(channel, payload)
+  }
   const subscribe = (channel: string, listener: (bytes: Buffer) => void) =>
     subscriber.subscribe(channel, listener, true)
   const pending = new PendingRequests()
   await subscribe(`request.${index}`, (frame) =>
     whenReady(onRequest(new Bytes(frame.subarray(HEADER_BYTES))), (response) =>
-      publisher.publish(`inbox.${frame[0]}`, frameOf(index, frame.readUInt32BE(1), response)),
+      publish(`inbox.${frame[0]}`, frameOf(index, frame.readUInt32BE(1), response)),
     ),
   )
   await subscribe(`inbox.${index}`, (frame) =>
@@ -36,7 +42,7 @@ export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Clie
   if (index > 0) await subscribe('message', (bytes) => onMessage(new Bytes(bytes)))
   return {
     request: (to, payload) =>
-      pending.add((id) => publisher.publish(`request.${to}`, frameOf(index, id, payload))),
-    publish: (payload) => void publisher.publish('message', payload),
+      pending.add((id) => publish(`request.${to}`, frameOf(index, id, payload))),
+    publish: (payload) => void publish('message', payload),
   }
 }

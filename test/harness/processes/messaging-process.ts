@@ -28,6 +28,10 @@ export class MessagingProcess {
     this.call = (name, ...args) => this.#calls.call(name, ...args)
   }
 
+  get pid(): number {
+    return this.#child.pid ?? 0
+  }
+
   /** Starts the member, and returns its address as `ip:port`. */
   async start(options: ClusterOptions, ...seeds: string[]): Promise<string> {
     await this.#calls.ready
