@@ -61,9 +61,13 @@ export class SubscriberLists {
     this.#sources = sources
   }
 
-  /** Whether it needs ticks: a listener can be added at any time, also after the idle links have closed. */
   get isActive(): boolean {
     return this.#watches.size > 0
+  }
+
+  /** Only a tick notices a new listener, which needs the links again that have closed as idle. */
+  get canRest(): boolean {
+    return !this.isActive || this.#hadListener
   }
 
   list(topic: string, query: MemberQuery): Promise<Subscribers> {

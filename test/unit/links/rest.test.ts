@@ -54,8 +54,9 @@ for (const path of ['relayed', 'direct']) {
   })
 }
 
-test('wakes once in 10 s for a list of subscribers without links', async (t) => {
+test('wakes once in 10 s for a listener of subscribers without links', async (t) => {
   const world = new LinkWorld()
+  world.environment = { hasSubscribersListener: () => true }
   const a = world.add('a')
   await world.outcome(a.links.subscribers.list('news', { key: '', members: () => [] }))
   await world.run(MINUTE_MS)
