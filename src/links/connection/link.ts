@@ -16,6 +16,7 @@ import {
   FRAME,
   FRAME_COST_BYTES,
   type Frame,
+  KEEP_ALIVE_TICKS,
   WINDOW_BYTES,
 } from '../frames/protocol.ts'
 import type { Writer } from '../write-schedule.ts'
@@ -113,9 +114,9 @@ export abstract class Link implements FrameSink, Writer {
     return this.window.confirmed >= this.#dataThrough
   }
 
-  /** Whether it has no timeout that outlasts the ticks after its last work. */
-  get canRest(): boolean {
-    return !this.#reader.isInLargePayload
+  /** The ticks until it needs one, long after its last work. 0 if it needs each. */
+  get restTicks(): number {
+    return this.#reader.isInLargePayload ? 0 : KEEP_ALIVE_TICKS
   }
 
   get rttMs(): number {

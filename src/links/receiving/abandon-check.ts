@@ -31,8 +31,9 @@ export class AbandonCheck {
     return this.#ticksLeft <= 0
   }
 
-  get isWaiting(): boolean {
-    return Number.isFinite(this.#ticksLeft)
+  /** The ticks until it has work. 0 while it waits for a response. */
+  restTicks(silentTicks: number): number {
+    return Number.isFinite(this.#ticksLeft) ? 0 : TICKS.silent + 1 - silentTicks
   }
 
   onBytes(): void {

@@ -128,9 +128,9 @@ export class InboundLink extends Link implements Caller {
     return this.window.confirmed > 0
   }
 
-  override get canRest(): boolean {
-    if (this.state !== 'open' || this.isExpired || this.hasSenderLeft) return false
-    return super.canRest && this.responses.bytes === 0 && !this.abandonCheck.isWaiting
+  override get restTicks(): number {
+    if (this.state !== 'open' || this.isExpired || this.hasSenderLeft || this.responses.bytes > 0) return 0
+    return Math.min(super.restTicks, this.abandonCheck.restTicks(this.silentTicks))
   }
 
   /** Whether closing it now could lose a message or a response. */

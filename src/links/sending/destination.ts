@@ -218,11 +218,15 @@ export class Destination implements PeerGroup {
     this.#hasFreshMessage = listed.length === 0 || !listed.every(hasReplied)
   }
 
-  /** The ticks until its next keep-alive, or until it has been idle for long enough. */
+  /** The ticks until its next keep-alive, or until it has been idle for long enough. 0 if it has work. */
   get restTicks(): number {
     const idleTicksLeft = (this.hasFailed ? FAILED_TICKS : IDLE_TICKS) + 1 - this.#idleTicks
-    const keepAlives = this.peers.map(({ link }) => link?.ticksToKeepAlive ?? KEEP_ALIVE_TICKS)
-    return Math.min(idleTicksLeft > 0 ? idleTicksLeft : KEEP_ALIVE_TICKS, ...keepAlives)
+    let ticks = idleTicksLeft > 0 ? idleTicksLeft : KEEP_ALIVE_TICKS
+    for (const { ledger, link, state } of this.peers) {
+      if (ledger.hasUnsent || (link !== undefined && state !== 'open')) return 0
+      ticks = Math.min(ticks, link?.restTicks ?? ticks)
+    }
+    return ticks
   }
 
   skipTicks(count: number): void {

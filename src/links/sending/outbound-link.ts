@@ -164,12 +164,9 @@ export class OutboundLink extends Link implements Carrier {
     if (this.hasReceivedFrame && this.silentTicks % KEEP_ALIVE_TICKS === 0) this.requestReply()
   }
 
-  override get canRest(): boolean {
-    return super.canRest && this.isDelivered
-  }
-
-  get ticksToKeepAlive(): number {
-    return KEEP_ALIVE_TICKS - Math.max(this.ticks % KEEP_ALIVE_TICKS, this.silentTicks % KEEP_ALIVE_TICKS)
+  override get restTicks(): number {
+    const sinceKeepAlive = Math.max(this.ticks % KEEP_ALIVE_TICKS, this.silentTicks % KEEP_ALIVE_TICKS)
+    return this.isDelivered ? Math.min(super.restTicks, KEEP_ALIVE_TICKS - sinceKeepAlive) : 0
   }
 
   override skipTicks(count: number): void {

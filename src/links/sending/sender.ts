@@ -80,12 +80,6 @@ export class Sender {
     return this.#destinations.size > 0
   }
 
-  get canRest(): boolean {
-    const canRest = ({ ledger, link, state }: Peer) =>
-      !ledger.hasUnsent && (link === undefined || (state === 'open' && link.canRest))
-    return this.requests.size === 0 && this.peers.every(canRest)
-  }
-
   /**
    * `to`: the live members that get the message if they subscribe. Or the name of one member, which gets
    * it without waiting for its subscription to propagate.
@@ -252,7 +246,7 @@ export class Sender {
 
   /** How many ticks a rest may last. */
   get restTicks(): number {
-    let ticks = KEEP_ALIVE_TICKS
+    let ticks = this.requests.size === 0 ? KEEP_ALIVE_TICKS : 0
     for (const { restTicks } of this.#destinations.values()) ticks = Math.min(ticks, restTicks)
     return ticks
   }
