@@ -146,6 +146,21 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/shared-member.ts'),
   },
   {
+    name: 'idle',
+    about: 'the CPU time of an idle member, beside a Serf agent',
+    minutes: 3,
+    uses: ['serf'],
+    needs: ['namespaces'],
+    load: async () => (await import('./sections/idle.ts')).idle,
+  },
+  {
+    name: 'first-requests',
+    about: 'the first 15 s of a service, prepared and unprepared',
+    minutes: 4,
+    uses: ['Redis'],
+    load: async () => (await import('./sections/first-requests.ts')).firstRequests,
+  },
+  {
     name: 'messaging-limits',
     about: 'messaging under a kill, a flood and a wide fan-out',
     minutes: 3,

@@ -74,7 +74,9 @@ async function measure({ groups, containers, settleMs, restMs }: HostOrder): Pro
   const seeds: string[] = []
   const pids: number[][] = []
   for (const [i, group] of groups.entries())
-    pids.push(await (group.program === 'Serf' ? startAgents(group.count) : startMembers(group, `g${i}`, seeds)))
+    pids.push(
+      await (group.program === 'Serf' ? startAgents(group.count) : startMembers(group, `g${i}`, seeds)),
+    )
   await sleep(settleMs)
   const before = pids.map((group) => group.map((pid) => cpuOf(pid)))
   await sleep(restMs)

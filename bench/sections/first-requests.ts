@@ -1,6 +1,12 @@
 /** The first seconds of new services, with and without a step that prepares their connections. */
 import { brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
-import { aim, type Context, type Result, type Section, unmeasuredAim } from '../../test/harness/report/report.ts'
+import {
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../../test/harness/report/report.ts'
 import { formatCell, ratios, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import { CLIENTS, type SystemName } from '../messaging/clients/all.ts'
 import { type Sample, START_MS, sample } from '../messaging/samples.ts'
@@ -64,7 +70,8 @@ async function run({ size, tries, withRelease, rows: starts, systems, log }: Con
     log(`first-requests: round ${round} of ${rounds}`)
     for (const row of rows) row.samples.push(await firstSample(row, durationMs))
   }
-  const inMs = (samples: Sample[], key: keyof Sample) => spreadOf(valuesOf(samples, key).map((value) => value / 1_000))
+  const inMs = (samples: Sample[], key: keyof Sample) =>
+    spreadOf(valuesOf(samples, key).map((value) => value / 1_000))
   const title = `The first ${durationMs / 1_000} s of a service`
   const cells = rows.map(({ start, system, samples }) => ({
     system: `${system}, ${start}`,
@@ -76,7 +83,13 @@ async function run({ size, tries, withRelease, rows: starts, systems, log }: Con
     name: 'first-requests',
     title,
     method: `${WORKLOAD.title}. Each of ${rounds} rounds has new processes. A prepared one has sent ${STARTS.prepared} requests to each other one, one after another. An unprepared one has joined or subscribed, and its first request opens the connection that carries it.`,
-    tables: [{ title, rows: cells }],
+    tables: [
+      {
+        title,
+        rows: cells,
+        note: 'CPU is the time of all processes, including the broker, for one request.',
+      },
+    ],
     plots: [],
     aims: aimsOf(rows),
   }

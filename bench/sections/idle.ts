@@ -2,7 +2,13 @@
 import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { PREVIOUS_RELEASE } from '../../test/harness/released.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
-import { aim, type Context, type Result, type Section, unmeasuredAim } from '../../test/harness/report/report.ts'
+import {
+  aim,
+  type Context,
+  type Result,
+  type Section,
+  unmeasuredAim,
+} from '../../test/harness/report/report.ts'
 import { formatNumber, median, spreadOf } from '../../test/harness/report/statistics.ts'
 import { type Group, idleHost } from '../pools/idle-host.ts'
 import { checkNames } from './messaging.ts'
@@ -47,7 +53,9 @@ function aimOf({ name, cpu }: Host): Result['aims'][number] {
 async function run({ size, rows, withRelease = false }: Context): Promise<Result> {
   checkNames('--rows', rows, CONTAINERS)
   const { members, settleMs, restMs } = size === 'quick' ? QUICK : FULL
-  const chosen = Object.entries(CONTAINERS).filter(([name]) => hasOwnNetwork() && (rows?.includes(name) ?? true))
+  const chosen = Object.entries(CONTAINERS).filter(
+    ([name]) => hasOwnNetwork() && (rows?.includes(name) ?? true),
+  )
   const hosts = await Promise.all(
     chosen.map(async ([name, containers]): Promise<Host> => {
       const groups = groupsOf(name, members, withRelease)
@@ -62,6 +70,7 @@ async function run({ size, rows, withRelease = false }: Context): Promise<Result
     tables: hosts.map(({ name, cpu }) => ({
       title: name === 'plain' ? 'A plain host' : `Beside ${CONTAINERS.containers} containers`,
       rows: [...cpu].map(([member, values]) => ({ member, 'CPU, µs a second': spreadOf(values) })),
+      note: 'The time of all threads: the median of the members of a row, and their range.',
     })),
     plots: [],
     aims: hasOwnNetwork() ? hosts.map(aimOf) : [unmeasuredAim('idle', 'needs `unshare` and `ip`')],

@@ -1,6 +1,7 @@
 /** `request()` and `publish()` beside NATS, Redis, HTTP, and bare TCP and TLS as the limits. */
 
 import { type BrokerName, brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
+import { PREVIOUS_RELEASE } from '../../test/harness/released.ts'
 import {
   type Aim,
   aim,
@@ -125,7 +126,7 @@ async function run({ size, tries, withRelease, rows, systems, log }: Context): P
   return {
     name: 'messaging',
     title: 'Requests and published messages',
-    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is ${process.env.BASELINE ?? '0.5.0'}. Each system warms up for a fixed time: 30 s at a fixed rate, and otherwise about 3 s. Then they take turns for ${rounds} rounds.`,
+    method: `Node.js processes with about 440 bytes of JSON or 100 bytes of binary payload, unless stated. The peers are nats-server ${version('NATS')} with one inbox, redis-server ${version('Redis')} with node-redis, and \`node:http\` with undici's \`dispatch()\` and pipelining. \`release\` is ${process.env.BASELINE ?? PREVIOUS_RELEASE}. Each system warms up for a fixed time: 30 s at a fixed rate, and otherwise about 3 s. Then they take turns for ${rounds} rounds.`,
     tables,
     plots: [],
     aims,

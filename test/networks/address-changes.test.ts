@@ -66,7 +66,11 @@ describe('an address that changes', { concurrency: 2, skip: withoutNamespaces ||
     office.configure('addr add 10.9.0.2/24 dev eth0')
     desk.configure('addr add 10.9.0.3/24 dev eth0')
     const options = { threads: 'none', probeInterval: 600_000, pushPullInterval: 600_000 } as const
-    const first = await MemberProcess.start(t, { nodeName: 'office', namespace: office.namespace, ...options })
+    const first = await MemberProcess.start(t, {
+      nodeName: 'office',
+      namespace: office.namespace,
+      ...options,
+    })
     const laptop = await MemberProcess.start(t, { nodeName: 'laptop', namespace: desk.namespace, ...options })
     await laptop.join(['10.9.0.2'])
     await listsExactly(first, 'laptop 10.9.0.3 alive', 'office 10.9.0.2 alive')

@@ -14,7 +14,9 @@ async function run(file: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(file, args, { env })).stdout
 }
 
-test('starts its threads and those of two handlers in 768 MiB more than Node.js alone', { skip }, async () => {
+test('starts its threads and those of two handlers in 768 MiB more than Node.js alone', {
+  skip,
+}, async () => {
   const status = await run(process.execPath, '-p', "fs.readFileSync('/proc/self/status', 'utf8')")
   const limitKib = Number(/VmSize:\s+(\d+)/.exec(status)?.[1]) + ROOM_KIB
   const script = `ulimit -c 0 && ulimit -v ${limitKib} && exec "$@"`

@@ -23,9 +23,8 @@ export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Clie
   const subscriber = publisher.duplicate()
   await subscriber.connect()
   // The first message opens its connection, as it opens a link. The client queues commands meanwhile.
-  let connecting: Promise<unknown> | undefined
   const publish = (channel: string, payload: Outgoing) => {
-    connecting ??= publisher.connect()
+    if (!publisher.isOpen) void publisher.connect()
     return publisher.publish(channel, payload)
   }
   const subscribe = (channel: string, listener: (bytes: Buffer) => void) =>
@@ -41,8 +40,7 @@ export async function redis(setup: Setup, protocol: 'TCP' | 'TLS'): Promise<Clie
   )
   if (index > 0) await subscribe('message', (bytes) => onMessage(new Bytes(bytes)))
   return {
-    request: (to, payload) =>
-      pending.add((id) => publish(`request.${to}`, frameOf(index, id, payload))),
+    request: (to, payload) => pending.add((id) => publish(`request.${to}`, frameOf(index, id, payload))),
     publish: (payload) => void publish('message', payload),
   }
 }

@@ -29,7 +29,11 @@ class MadeUpMachine {
     }
     const routed = () => Object.values(this.addresses).find((address) => !address.startsWith('127.'))
     this.watch = new AddressWatch(all, report, {
-      configuration: () => ({ interfaces: this.#list(), routed, resolve: async (name) => [this.names[name]] }),
+      configuration: () => ({
+        interfaces: this.#list(),
+        routed,
+        resolve: async (name) => [this.names[name]],
+      }),
       sourceFor: (ip) => ([...Object.values(this.addresses), ...this.bindable].includes(ip) ? ip : routed()),
       canBind: async (ip) => this.bindable.includes(ip),
       now: () => this.#now,
