@@ -14,6 +14,7 @@ import { forged, fuzz, hostile } from './malformed-packets.ts'
 import { flap, halves, lossy, partition } from './network-faults.ts'
 import { container, overload } from './overload.ts'
 import { commands } from './random-commands.ts'
+import { regressions } from './regressions.ts'
 import { restart } from './restart.ts'
 import { service } from './service.ts'
 import { mix } from './short-mix.ts'
@@ -48,6 +49,7 @@ export const SCENARIOS: readonly Scenario[] = [
   rolling,
   overload,
   container,
+  regressions,
   chat,
   simulated,
   everything,
