@@ -12,7 +12,7 @@
 import { addMessage } from '../mail/message-batches.ts'
 import { ByteBuffer } from '../util/byte-buffer.ts'
 import { packetsOf } from './broadcast/broadcasts.ts'
-import { ExtraRounds } from './broadcast/extra-rounds.ts'
+import { ExtraRounds, type Shares } from './broadcast/extra-rounds.ts'
 import { Receivers } from './broadcast/receivers.ts'
 import type { GossipContext } from './context.ts'
 import type { GossipEnvironment } from './environment.ts'
@@ -26,9 +26,17 @@ export class GossipTicker {
   readonly #announcer: Announcer
   readonly #receivers = new Receivers()
   readonly #extraRounds: ExtraRounds
+  readonly #onGaps: () => void
   #tickAt: number
 
-  constructor(context: GossipContext, environment: GossipEnvironment, announcer: Announcer) {
+  /** `onGaps` is called when arrivals have expired after few sends. */
+  constructor(
+    context: GossipContext,
+    environment: GossipEnvironment,
+    announcer: Announcer,
+    onGaps: () => void,
+  ) {
+    this.#onGaps = onGaps
     this.#context = context
     this.#environment = environment
     this.#announcer = announcer
@@ -40,7 +48,14 @@ export class GossipTicker {
   /** The next round; `Infinity` while there is nothing to send. */
   get wakeAt(): number {
     if (this.#context.broadcasts.isEmpty) return Number.POSITIVE_INFINITY
-    return Math.min(this.#tickAt, this.#extraRounds.nextAt(this.#context.broadcasts.youngShares()))
+    return Math.min(this.#tickAt, this.#extraRoundAt(this.#context.broadcasts.youngShares()))
+  }
+
+  /** Under stress, the news of other members waits for the ticks. */
+  #extraRoundAt(shares: Shares): number {
+    const { lateness, broadcasts } = this.#context
+    const isStressed = lateness.slackMs > 0 || broadcasts.churn.hasManySuspects
+    return isStressed && shares.own === 0 ? Number.POSITIVE_INFINITY : this.#extraRounds.nextAt(shares)
   }
 
   /** Call this at the start of every turn: ticks with nothing to send are skipped. */
@@ -60,6 +75,8 @@ export class GossipTicker {
     const startedAt = this.#environment.stopwatch()
     this.#planNext()
     this.#sendPackets()
+    const { broadcasts, lateness } = this.#context
+    if (broadcasts.expireArrivals(lateness.slackMs > 0)) this.#onGaps()
     this.#context.counters.observe('memberlist.gossip', this.#environment.stopwatch() - startedAt)
   }
 
@@ -100,7 +117,7 @@ export class GossipTicker {
     const { broadcasts, outbox, clock, counters, members, self } = this.#context
     for (;;) {
       const shares = broadcasts.youngShares()
-      if (clock.now < this.#extraRounds.nextAt(shares)) break
+      if (clock.now < this.#extraRoundAt(shares)) break
       this.#extraRounds.begin(clock.now, shares)
       const round = broadcasts.nextRound
       const receivers =

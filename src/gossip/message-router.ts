@@ -17,7 +17,6 @@ import type { Joins } from './join/join.ts'
 import type { Admission } from './membership/admission.ts'
 import type { MemberStatuses } from './membership/member-status.ts'
 import type { Membership } from './membership/membership.ts'
-import type { AntiEntropy } from './push-pull/anti-entropy.ts'
 import type { PushPull } from './push-pull/push-pull.ts'
 import type { PeerStream, StreamMessage } from './streams/tcp-streams.ts'
 
@@ -30,7 +29,6 @@ export interface MessageHandlers {
   directMessages: DirectMessages
   pushPull: PushPull
   joins: Joins
-  antiEntropy: AntiEntropy
   admission: Admission
 }
 
@@ -109,12 +107,9 @@ export class MessageRouter {
   }
 
   #routeAlive(): void {
-    const { membership, joins, antiEntropy } = this.#handlers
-    const { members } = this.#context
-    const before = members.nodeCount
+    const { membership, joins } = this.#handlers
     joins.onMessage(this.#claim)
     membership.applyAlive(this.#claim)
-    if (members.nodeCount > before) antiEntropy.onMemberFound()
   }
 
   /** A message that a peer has sent on a stream. */
@@ -185,7 +180,8 @@ export class MessageRouter {
           'message',
           sender !== undefined,
         )
-    if (forward === 'rebroadcast') broadcasts.add('intents', bytes.slice(start, end))
+    const rank = isLeave ? 'in turn' : broadcasts.rankOfArrival
+    if (forward === 'rebroadcast') broadcasts.add('intents', bytes.slice(start, end), -1, undefined, rank)
   }
 
   /** Routes this node's messages to itself. Call this at the end of a turn. */

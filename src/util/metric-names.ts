@@ -108,7 +108,8 @@ export const METRIC_HELP = {
   'folkmoot.accusations-unknown': 'Suspicions of members that are not yet known.',
   'folkmoot.deaths.early': 'Members declared failed by fast failure detection.',
   'folkmoot.roll-call.started': 'Roll calls of all members, after most of a sample were silent.',
-  'folkmoot.roll-call.pings': 'Pings of roll calls, and of the members that they have failed.',
+  'folkmoot.roll-call.pings':
+    'Pings of roll calls, of the members that they have failed, and of returning members.',
   'folkmoot.roll-call.failed': 'Members declared failed by a roll call, on this member alone.',
   'folkmoot.deaths.disproved': 'Reported failures that were ignored because the member responded to a check.',
   'folkmoot.appeals': 'Refutation requests sent to suspects before they are declared failed.',
@@ -119,7 +120,7 @@ export const METRIC_HELP = {
   'folkmoot.told-accuser': 'Members notified directly that their suspect is alive.',
   'folkmoot.verified': 'Address verifications started over TCP.',
   'folkmoot.verifications': 'Address verifications in flight.',
-  'folkmoot.revivals': 'Failed members checked over TCP for a restart.',
+  'folkmoot.revivals': 'Failed members that were pinged, since a message claimed their return.',
   'folkmoot.stale-address': 'Alive messages with an outdated address.',
   'folkmoot.left-by-rumour': 'Members that kept their status although a push/pull listed them as left.',
   'folkmoot.leaving.asked': 'Checks of members that are stuck in the leaving status.',

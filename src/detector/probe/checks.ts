@@ -63,7 +63,7 @@ interface Check {
   readonly peer: Peer
   /** Undefined if only the port is tested. */
   readonly request: CheckRequest | undefined
-  readonly startedAt: number
+  startedAt: number
   /** Pings that wait for an ack. */
   readonly pings: number[]
   tcpPing: TcpPing | undefined
@@ -117,8 +117,7 @@ export class Checks implements TimedPart {
     const { row, instance } = request
     const running = this.#running.get(row)
     if (running?.isAlive === false) {
-      if (this.#countsRefusal(running.peer, running.request) || !this.#countsRefusal(running.peer, request))
-        return
+      if (!this.#findsMore(request, running)) return
     } else if (this.#running.size >= MAX_CONCURRENT_CHECKS) {
       if (this.#queued.size < MAX_QUEUED_CHECKS) this.#queued.set(row, request)
       return
@@ -175,8 +174,8 @@ export class Checks implements TimedPart {
    * that their refusals mean something if many die together.
    */
   tryPorts(peer: Peer): void {
-    const { probeList } = this.#context
-    if (probeList.peers > MAX_PORT_TEST_MEMBERS) return
+    const { probeList, lateness } = this.#context
+    if (probeList.peers > MAX_PORT_TEST_MEMBERS || lateness.slackMs > 0) return
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
     const isEnough = tried?.instance === instance && tried.times >= MAX_PORT_TESTS
@@ -200,12 +199,38 @@ export class Checks implements TimedPart {
     this.#end(row)
   }
 
-  /** Begins all checks anew, since this node was stopped or has a new address. */
+  /** Begins all checks anew, since this node has a new address. */
   restart(): void {
-    for (const { peer, isAlive, request } of [...this.#running.values()]) {
-      this.#end(peer.row)
-      if (!isAlive && request !== undefined) this.start(request)
+    for (const check of [...this.#running.values()]) this.#restart(check)
+  }
+
+  /**
+   * This node was stopped, so the time of each check begins anew. Its pings stay valid: on a
+   * saturated machine every turn looks like a stop, and no ack would ever count.
+   */
+  resume(): void {
+    const { now } = this.#context.clock
+    for (const check of [...this.#running.values()]) {
+      if (check.isRefused) this.#restart(check)
+      else Object.assign(check, { startedAt: now, endsAt: now + this.#silenceMs, isNoticed: false })
     }
+  }
+
+  #restart({ peer, isAlive, request }: Check): void {
+    this.#end(peer.row)
+    if (!isAlive && request !== undefined) this.start(request)
+  }
+
+  /** The wait for an ack if the port does not refuse. */
+  get #silenceMs(): number {
+    const { settings, lateness } = this.#context
+    return SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier + 2 * lateness.slackMs
+  }
+
+  #findsMore(request: CheckRequest, running: Check): boolean {
+    if (request.isDirectOnly) return false
+    if (running.request?.isDirectOnly) return true
+    return this.#countsRefusal(running.peer, request) && !this.#countsRefusal(running.peer, running.request)
   }
 
   #isUntested(peer: Peer): boolean {
@@ -235,8 +260,8 @@ export class Checks implements TimedPart {
 
   /** Checks whether a peer lives, or without a request only whether its port accepts connections. */
   #begin(peer: Peer, request?: CheckRequest): void {
-    const { settings, clock, pings } = this.#context
-    const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout
+    const { settings, clock, pings, lateness } = this.#context
+    const pause = FIRST_PAUSE_FACTOR * settings.probeTimeout + lateness.slackMs
     const check: Check = {
       peer,
       request,
@@ -250,15 +275,16 @@ export class Checks implements TimedPart {
       rounds: 0,
       pause,
       pingAt: request === undefined ? Number.POSITIVE_INFINITY : clock.now + pause,
-      endsAt: clock.now + SILENCE_WAIT_FACTOR * settings.probeTimeout * this.#waitMultiplier,
+      endsAt: clock.now + this.#silenceMs,
       isNoticed: false,
       lateWakes: 0,
     }
     this.#running.set(peer.row, check)
     const { row, instance } = peer
     const tried = this.#portTests.get(row)
-    this.#portTests.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
     if (request !== undefined) check.pings.push(pings.send(peer, { onAck: () => this.#onAck(check) }))
+    if (request?.isDirectOnly) return
+    this.#portTests.set(row, { instance, times: tried?.instance === instance ? tried.times + 1 : 1 })
     if (this.#mayPingOverTcp(peer)) this.#dial(check)
   }
 
@@ -278,6 +304,7 @@ export class Checks implements TimedPart {
     check.pause *= 2
     const seqNo = pings.send(peer, { onAck: () => this.#onAck(check) })
     check.pings.push(seqNo)
+    if (check.request?.isDirectOnly) return
     if (check.tcpPing?.hasFailed && !check.isRefused && this.#countsRefusal(peer, check.request))
       this.#dial(check)
     check.rounds += 1

@@ -22,7 +22,7 @@
 /**
  * How much of a packet the waiting messages fill: those of this node and of applications, and all.
  */
-interface Shares {
+export interface Shares {
   readonly own: number
   readonly all: number
 }

@@ -12,7 +12,8 @@ import type { GossipContext } from '../context.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange } from '../streams/exchange.ts'
-import { callOf, MAX_CALLS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
+import { callOf } from '../table/calls.ts'
+import { MAX_CALLS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
 
 const CALLS_PER_PAUSE = 3
 /** The pause is this part of the time since the last verdict, and at least a probe interval. */

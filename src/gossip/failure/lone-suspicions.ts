@@ -32,10 +32,16 @@ export class LoneSuspicions implements TimedPart {
   }
 
   wake(): void {
-    const { clock, self } = this.#context
+    const { clock, self, broadcasts, lateness } = this.#context
     if (clock.now < this.wakeAt) return
     this.#askedAt = clock.now
+    // Under stress, the refutations are probably just slow.
+    if (broadcasts.churn.isBurst || lateness.slackMs > 0) return
     const rows = this.#suspicions.unconfirmedOf(self.key, this.#waitMs, clock.now)
-    for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) this.#announcer.askAbout(row)
+    for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) {
+      // No gossip tells a member that a state lists it as down.
+      if (this.#suspicions.isHearsay(row)) this.#announcer.sendOwnState(row)
+      this.#announcer.askAbout(row)
+    }
   }
 }

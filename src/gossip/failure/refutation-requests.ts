@@ -38,7 +38,8 @@ export class RefutationRequests {
     // A member that has the refutation also responds to a suspicion by this node.
     if (this.#suspicions.isAccuser(row, self.key)) return this.#announcer.repeatSuspicion(row)
     const [accuser] = this.#suspicions.suspectedBy(row)
-    this.#announcer.askForRefutation(row, fromLatin(accuser))
+    if (accuser === undefined) this.#announcer.askAbout(row)
+    else this.#announcer.askForRefutation(row, fromLatin(accuser))
   }
 
   /** The suspect has answered its final check, so its state has the refutation. */

@@ -12,7 +12,7 @@
 import type { Call } from '../../mail/mail.ts'
 import { formatIp } from '../../wire/address.ts'
 import type { GossipContext } from '../context.ts'
-import type { MemberTable } from '../table/member-table.ts'
+import { callOf } from '../table/calls.ts'
 import { chooseRows } from '../table/node-list.ts'
 import { isActive } from '../table/protocol-rules.ts'
 
@@ -139,19 +139,5 @@ export class RollCall {
     const hasRelay = this.#relays.length > 0 && (row + round) % 2 === 0
     const relay = hasRelay ? this.#relays[random.below(this.#relays.length)] : undefined
     return { ...callOf(members, row), overTcp: round === -1 || round === row % TCP_ROUNDS, relay }
-  }
-}
-
-/** A call by a direct ping alone. */
-export function callOf(members: MemberTable, row: number): Call {
-  return {
-    row,
-    instance: members.instance.get(row),
-    name: members.name(row).slice(),
-    address: members.address(row).slice(),
-    port: members.port[row],
-    protocolMax: members.versions.bytes(members.versionSet.get(row))[1],
-    overTcp: false,
-    relay: undefined,
   }
 }

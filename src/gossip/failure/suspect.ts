@@ -43,7 +43,7 @@ export interface ExitEvidence {
 
 /** The end of a suspicion. */
 export interface FinalCheck {
-  state: 'planned' | 'unanswered' | 'answered'
+  state: 'planned' | 'unanswered'
   /** The time by which this node lets other members go first. */
   readonly delayMs: number
   /** When the refutation is requested next. The check begins with the first request. */

@@ -3,17 +3,20 @@
  * declares a member dead without a check, also on the word of a member that is cut off itself.
  *
  *     reason for the check      an ack                         no ack
- *     its suspicion ends        one more interval to refute    dead when the suspicion times out
+ *     its suspicion ends        the suspicion begins anew      dead when the suspicion times out
  *     a dead message            only suspected, so it refutes  dead after `probeTimeout`
  *     evidence of an exit       the evidence is dropped        `verdict.ts` decides
  *     `cluster.probe()`         `alive`                        counts as evidence
  *
  * A dead message needs no check if the member has left, if two members saw its process exit, or if
- * its suspicion is nearly over here too. For a recent successor only the last holds, since the
+ * it has failed its final check here too. For a recent successor only the last holds, since the
  * others may be true of its predecessor.
  *
  * In a large cluster, only the accusers and watchers of a suspect run the final check in time. The
  * other members wait for their dead message or a refutation, and check only if neither arrives.
+ * They check that message too if it may be stale: see `#isReliable`.
+ *
+ * A member whose own timers run late extends these deadlines: see `util/lateness.ts`.
  */
 
 import { UnknownMember } from '../../errors/errors.ts'
@@ -27,6 +30,7 @@ import { Throttle } from '../../util/rate-limits.ts'
 import { formatIp } from '../../wire/address.ts'
 import { Claim, EVIDENCE, readSuspect } from '../../wire/messages/claim.ts'
 import type { GossipContext } from '../context.ts'
+import { hasLinks } from '../events/direct-events.ts'
 import type { Announcer } from '../membership/announcer.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { NameConflicts } from '../membership/name-conflicts.ts'
@@ -38,6 +42,7 @@ import { LocalVerdicts } from './local-verdicts.ts'
 import { MASS_FAILURE_WINDOW_MS, MassFailure } from './mass-failure.ts'
 import { RefutationRequests } from './refutation-requests.ts'
 import {
+  type DeathReport,
   type ExitEvidence,
   type FinalCheck,
   newExitEvidence,
@@ -206,6 +211,8 @@ export class Suspects implements TimedPart {
   /** This node has become the watcher of a member. It may have failed with its previous watcher. */
   onNewWatched(row: number): void {
     const { clock, members } = this.#context
+    // After a partition, one state can make suspects of a whole side.
+    if (this.#membership.suspicions.isHearsay(row)) return
     // With each suspicion the ring changes for a moment.
     if (this.#watchedChecks.allows(`${row} ${members.instance.get(row)}`, clock.now)) this.#sendCheck(row)
   }
@@ -219,7 +226,8 @@ export class Suspects implements TimedPart {
     const suspect = this.#open(row)
     if (suspect.report === undefined) {
       suspect.report = { claim: copyOf(body), endsAt: clock.now + settings.probeTimeout }
-      this.#sendCheck(row)
+      // If every member checked each of many deaths in full, the checks would be a storm.
+      this.#sendCheck(row, broadcasts.churn.hasManySuspects)
       this.#plan(suspect)
     } else if (claim.incarnation > suspect.report.claim.incarnation) suspect.report.claim = copyOf(body)
   }
@@ -292,7 +300,7 @@ export class Suspects implements TimedPart {
     const next = Math.min(
       exit?.checkAt ?? NEVER,
       finalCheckAt,
-      report?.endsAt ?? NEVER,
+      report ? this.#endOf(report) : NEVER,
       probe?.endsAt ?? NEVER,
     )
     if (next === NEVER) this.#suspects.delete(row)
@@ -312,7 +320,7 @@ export class Suspects implements TimedPart {
     if (suspect.isPostponed) return this.#wakeAt(suspect, now + this.#ackWaitMs)
     const { exit, finalCheck, report, probe } = suspect
     if (finalCheck !== undefined) this.#continueFinalCheck(suspect, finalCheck)
-    if (report !== undefined && now >= report.endsAt) this.#applyReport(suspect)
+    if (report !== undefined && now >= this.#endOf(report)) this.#applyReport(suspect)
     if (this.#find(suspect.row) === undefined) return
     if (exit !== undefined && now >= exit.checkAt) this.#checkExit(suspect, exit)
     if (probe !== undefined) this.#expireProbe(suspect, probe)
@@ -325,16 +333,19 @@ export class Suspects implements TimedPart {
     suspect.report = undefined
     this.#answerProbe(suspect, 'alive')
     if (finalCheck?.state === 'unanswered') {
-      finalCheck.state = 'answered'
       this.#context.counters.add('folkmoot.appeals-answered')
       this.#requests.pull(row)
+    }
+    if (finalCheck?.state === 'unanswered' || report !== undefined) {
+      suspect.finalCheck = undefined
+      this.#membership.suspicions.renew(row, this.#context.clock.now)
     }
     if (report === undefined) return
     this.#context.counters.add('deaths.disproved')
     this.#membership.applySuspect(report.claim)
   }
 
-  #sendCheck(row: number): void {
+  #sendCheck(row: number, isDirectOnly = false): void {
     const { outbox, members, self, clock } = this.#context
     if (self.isMuted) return
     const hasClosed = this.#suspects.get(row)?.exit?.closedAt !== undefined
@@ -345,6 +356,7 @@ export class Suspects implements TimedPart {
       instance: members.instance.get(row),
       requestedAt: clock.now,
       isExitLikely,
+      ...(isDirectOnly && { isDirectOnly }),
     })
   }
 
@@ -358,19 +370,21 @@ export class Suspects implements TimedPart {
 
   /** The suspicion is nearly over, or its end has moved since. */
   #planFinalCheck(row: number): void {
-    const { members, self, clock, settings } = this.#context
+    const { members, self, clock, settings, lateness } = this.#context
     const suspect = this.#open(row)
     const isChecker =
       members.aliveCount <= MAX_CHECKING_MEMBERS ||
       this.#watchers.watched.has(row) ||
       this.#membership.suspicions.isAccuser(row, self.key)
-    const delayMs = isChecker ? 0 : FINAL_CHECK_DELAY_INTERVALS * settings.probeInterval
+    const delayMs = isChecker
+      ? 0
+      : FINAL_CHECK_DELAY_INTERVALS * settings.probeInterval + 2 * lateness.slackMs
     suspect.finalCheck ??= { state: 'planned', delayMs, requestAt: clock.now + delayMs, minEndsAt: NEVER }
     this.#plan(suspect)
   }
 
   #continueFinalCheck(suspect: Suspect, check: FinalCheck): void {
-    const { clock, counters } = this.#context
+    const { clock, counters, broadcasts, lateness } = this.#context
     const { row } = suspect
     if (clock.now >= this.#deathAt(row, check)) {
       if (!this.#membership.suspicions.isConfirmed(row)) counters.add('memberlist.degraded.timeout')
@@ -379,37 +393,60 @@ export class Suspects implements TimedPart {
         : this.#membership.declareDead(row)
     }
     if (clock.now < check.requestAt) return
-    check.requestAt = clock.now + this.#requestIntervalMs
+    check.requestAt = broadcasts.churn.hasManySuspects
+      ? NEVER
+      : clock.now + this.#requestIntervalMs + lateness.slackMs
     this.#requests.send(row)
-    // The first push/pull may have failed.
-    if (check.state === 'answered') this.#requests.pull(row)
     if (check.state !== 'planned') return
     check.state = 'unanswered'
     check.minEndsAt = clock.now + this.#ackWaitMs
     this.#sendCheck(row)
   }
 
-  #deathAt(row: number, { state, delayMs, minEndsAt }: FinalCheck): number {
-    const extensionMs = state === 'answered' ? this.#context.settings.probeInterval : 0
-    return Math.max(this.#membership.suspicions.endsAt(row) + delayMs, minEndsAt) + extensionMs
+  #deathAt(row: number, { delayMs, minEndsAt }: FinalCheck): number {
+    return Math.max(this.#membership.suspicions.endsAt(row) + delayMs, minEndsAt + this.#checkSlackMs)
+  }
+
+  /** A check and its result also wait for the turns of two actors of this node. */
+  get #checkSlackMs(): number {
+    return 2 * this.#context.lateness.slackMs
   }
 
   // Dead messages
 
   #needsCheck(row: number, claim: Claim): boolean {
     const { bytes, fromStart, fromEnd, incarnation, witnessStart, witnessEnd } = claim
-    const { members, self } = this.#context
+    const { members, self, clock } = this.#context
     // An unknown name has row -1, which has no state.
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
     if (members.hasName(row, bytes, fromStart, fromEnd)) return false
+    // An incarnation that the member has not announced here may be that of a rival for its name.
+    if (incarnation > members.incarnation.get(row) && members.status[row] !== STATUS.leaving) return true
     if (!this.#membership.successors.has(row)) {
       if (members.status[row] === STATUS.leaving) return false
       // The process that has exited may have been another one of this name.
       if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
     }
-    const finalCheck = this.#find(row)?.finalCheck
-    return finalCheck === undefined || finalCheck.state === 'answered'
+    const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
+    if (clock.now >= checkEndsAt + this.#checkSlackMs) return false
+    return !this.#isReliable(row, members.find(bytes, fromStart, fromEnd))
+  }
+
+  /**
+   * Whether a large cluster can rely on the accuser's own check. A Serf agent makes none, and the
+   * verdict of a member that has failed or just returned may date from a partition.
+   */
+  #isReliable(row: number, accuser: number): boolean {
+    const { members, clock } = this.#context
+    const { successors, suspicions } = this.#membership
+    if (members.aliveCount <= MAX_CHECKING_MEMBERS || members.state[accuser] !== NODE_STATE.alive)
+      return false
+    return hasLinks(members, accuser) && !successors.has(accuser) && suspicions.isEstablished(row, clock.now)
+  }
+
+  #endOf(report: DeathReport): number {
+    return report.endsAt + this.#checkSlackMs
   }
 
   #applyReport(suspect: Suspect): void {

@@ -15,6 +15,7 @@ import type { Clock } from '../../mail/actor.ts'
 import type { LocalNode } from '../../mail/local-node.ts'
 import type { ResolvedAddress } from '../../mail/mail.ts'
 import type { Settings } from '../../options/options.ts'
+import type { Lateness } from '../../util/lateness.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 import type { Exchange, OldEvents, Reason } from '../streams/exchange.ts'
 import type { MemberTable } from '../table/member-table.ts'
@@ -35,6 +36,7 @@ import {
 export interface ConfirmationContext {
   settings: Pick<Settings, 'probeInterval' | 'requireNodeNames' | 'confirmedBy'>
   clock: Clock
+  lateness: Pick<Lateness, 'slackMs'>
   self: LocalNode
   members: Pick<MemberTable, 'aliveCount' | 'findAt' | 'name'>
 }
@@ -70,7 +72,6 @@ export class JoinConfirmation {
   readonly #pushPull: Pick<PushPull, 'start' | 'startWith'>
   readonly #pings: JoinPings
   readonly #requiredMembers: () => readonly RequiredMember[]
-  readonly #timeoutMs: number
   readonly #joins = new Set<PendingJoin>()
 
   constructor(
@@ -83,7 +84,6 @@ export class JoinConfirmation {
     this.#pushPull = pushPull
     this.#pings = pings
     this.#requiredMembers = requiredMembers
-    this.#timeoutMs = Math.max(TIMEOUT_PROBE_INTERVALS * context.settings.probeInterval, MIN_TIMEOUT_MS)
   }
 
   get isWaiting(): boolean {
@@ -198,6 +198,12 @@ export class JoinConfirmation {
     if (now < deadlineOf(join)) return
     if (!join.isExtended && now >= join.deadlineAt + this.#pollIntervalMs) this.#extend(join)
     else this.#conclude(join, resultAfterTimeout(join, self, settings.confirmedBy))
+  }
+
+  /** A member whose own timers run late waits longer, and asks less often. */
+  get #timeoutMs(): number {
+    const { settings, lateness } = this.#context
+    return Math.max(TIMEOUT_PROBE_INTERVALS * settings.probeInterval, MIN_TIMEOUT_MS) + 2 * lateness.slackMs
   }
 
   get #pollIntervalMs(): number {

@@ -7,14 +7,14 @@ import { DeadlineHeap } from '../../util/deadline-heap.ts'
 import { expectedConfirmations, suspicionLength, suspicionMin } from '../table/protocol-rules.ts'
 
 interface Suspicion {
-  /** Moved forward when the whole process was stopped. */
+  /** Moved forward when the whole process was stopped, or the suspect has responded. */
   startedAt: number
   readonly min: number
   readonly max: number
   readonly expected: number
   /**
    * Names of the accusers, as latin1 text. The first is not a confirmation. At most `expected` + 1
-   * are kept.
+   * are kept. It is empty while only a peer's state has shown the suspicion.
    */
   readonly from: Set<string>
 }
@@ -56,11 +56,12 @@ export class SuspicionTimers {
     return oldest.startedAt
   }
 
-  /** The suspects of this accuser that still lack confirmations after `ms`, the oldest first. */
+  /** The suspects of this accuser or of none that still lack confirmations after `ms`, the oldest first. */
   unconfirmedOf(accuser: string, ms: number, now: number): number[] {
     const rows: number[] = []
     for (const [row, { startedAt, from }] of this.#byRow)
-      if (now >= startedAt + ms && from.has(accuser) && !this.isConfirmed(row)) rows.push(row)
+      if (now >= startedAt + ms && (from.has(accuser) || from.size === 0) && !this.isConfirmed(row))
+        rows.push(row)
     return rows
   }
 
@@ -94,13 +95,26 @@ export class SuspicionTimers {
     return suspicion === undefined ? Number.POSITIVE_INFINITY : this.#endOf(suspicion)
   }
 
-  /** Starts a timer in a cluster of `count` members. */
-  start(row: number, from: string, count: number, now: number): void {
+  /** Whether only a peer's state has shown this suspicion. */
+  isHearsay(row: number): boolean {
+    return this.#byRow.get(row)?.from.size === 0
+  }
+
+  /** Whether the suspicion has had accusers, and no refutation for half of the shortest timeout. */
+  isEstablished(row: number, now: number): boolean {
+    const suspicion = this.#byRow.get(row)
+    return (
+      suspicion !== undefined && suspicion.from.size > 0 && now - suspicion.startedAt >= suspicion.min / 2
+    )
+  }
+
+  /** Starts a timer in a cluster of `count` members. Without `from`, it has no accuser yet. */
+  start(row: number, from: string | undefined, count: number, now: number): void {
     const { suspicionMult, suspicionMaxTimeoutMult, probeInterval } = this.#rules
     const expected = expectedConfirmations(suspicionMult, count)
     const min = suspicionMin(suspicionMult, count, probeInterval)
     const max = expected < 1 ? min : min * suspicionMaxTimeoutMult
-    const suspicion = { startedAt: now, min, max, expected, from: new Set([from]) }
+    const suspicion = { startedAt: now, min, max, expected, from: new Set(from === undefined ? [] : [from]) }
     this.#byRow.set(row, suspicion)
     this.#plan(row, suspicion)
   }
@@ -126,6 +140,17 @@ export class SuspicionTimers {
     from.add(by)
     this.#plan(row, suspicion)
     return true
+  }
+
+  /** The suspect has responded, so its timer begins anew. */
+  renew(row: number, now: number): void {
+    const suspicion = this.#byRow.get(row)
+    if (suspicion === undefined) return
+    suspicion.startedAt = now
+    // The map has the oldest first.
+    this.#byRow.delete(row)
+    this.#byRow.set(row, suspicion)
+    this.#plan(row, suspicion)
   }
 
   /** Stops the timer: the member is alive or dead. */
@@ -164,6 +189,6 @@ export class SuspicionTimers {
 
   #endOf({ startedAt, min, max, from, expected }: Suspicion): number {
     const possible = Math.min(expected, Math.max(1, this.#confirmers))
-    return startedAt + suspicionLength(min, max, from.size - 1, possible)
+    return startedAt + suspicionLength(min, max, Math.max(0, from.size - 1), possible)
   }
 }

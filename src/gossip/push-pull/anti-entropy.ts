@@ -2,9 +2,9 @@
  * Anti-entropy: the periodic push/pull with a random live member, like `memberlist.pushPull`. It
  * repairs what gossip has missed. The interval grows with the cluster.
  *
- * When many nodes join concurrently, each broadcast misses some of them. memberlist leaves these
- * gaps until the next periodic push/pull. Here a burst of joins triggers a few extra ones. The
- * end of an outage of this node triggers one too, and so does that of a burst of returns.
+ * When many nodes join or return together, each broadcast misses some of them. memberlist leaves these
+ * gaps until the next periodic push/pull. Here an extra one follows when the arrivals have stopped,
+ * and is repeated while it brings members. The end of an outage of this node triggers one too.
  *
  * Probes need only UDP, so nothing else detects blocked TCP: the member stays alive, but nobody can
  * join through it and missed events do not arrive. A member that is still alive some time after a
@@ -18,12 +18,15 @@ import { chooseRows } from '../table/node-list.ts'
 import { NODE_STATE, pushPullPeriod } from '../table/protocol-rules.ts'
 import type { PushPull } from './push-pull.ts'
 
-/** This many new members within the window trigger extra push/pulls. */
-const JOIN_BURST_MEMBERS = 4
-const JOIN_BURST_WINDOW_MS = 2_000
-/** Their interval is about the time that gossip takes to reach all members. */
+/** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
-const EXTRA_INTERVAL_MS = 800
+/** The wait before an extra push/pull: the time that gossip takes, and more where states are large. */
+const MIN_EXTRA_WAIT_MS = 800
+const EXTRA_WAIT_MS_PER_MEMBER = 10
+/** Arrivals that never stop postpone an extra push/pull by at most this part of the period. */
+const MAX_POSTPONED_PERIODS = 1 / 3
+/** A member that arrives this soon after a join or an extra push/pull is a sign of further gaps. */
+const GAP_SIGN_WINDOW_MS = 2_000
 /** Overload looks like a series of outages, and many more push/pulls would make it worse. */
 const MAX_CATCH_UPS_PER_PERIOD = 3
 /** A member that has died is detected within this many probe intervals. */
@@ -45,17 +48,13 @@ interface Failure {
 export class AntiEntropy {
   readonly #context: GossipContext
   readonly #pushPull: PushPull
-  #joins = 0
-  #joinsSince = Number.NEGATIVE_INFINITY
-  #returns = 0
-  #returnedAt = Number.NEGATIVE_INFINITY
+  #joinedAt = Number.NEGATIVE_INFINITY
+  /** When the last extra push/pull has ended; `Infinity` while it runs. */
+  #extraEndedAt = Number.NEGATIVE_INFINITY
   #extras = 0
   #extraAt = Number.POSITIVE_INFINITY
-  /**
-   * No extra push/pulls before this time, so that a cluster with constant joins does not exchange
-   * its state all the time.
-   */
-  #noExtrasBefore = Number.NEGATIVE_INFINITY
+  /** Arrivals do not postpone the extra push/pull beyond this time. */
+  #extraLatestAt = Number.POSITIVE_INFINITY
   #catchUp = { row: -1, at: Number.POSITIVE_INFINITY }
   /** When the latest catch-ups began, the oldest first. */
   readonly #catchUpTimes: number[] = new Array(MAX_CATCH_UPS_PER_PERIOD).fill(Number.NEGATIVE_INFINITY)
@@ -84,7 +83,7 @@ export class AntiEntropy {
   /** Starts a few push/pulls, the first immediately, for a node that may have missed a lot. */
   runSoon(): void {
     this.#extras = EXTRA_PUSH_PULLS
-    this.#extraAt = this.#context.clock.now
+    this.#planExtra(0)
   }
 
   /**
@@ -96,37 +95,26 @@ export class AntiEntropy {
     this.#catchUp = { row, at: Math.max(this.#context.clock.now, this.#catchUpTimes[0] + this.#period) }
   }
 
-  /**
-   * This node has joined. That counts as a burst of joins, since it may be part of one: the last
-   * nodes receive nearly the whole list when they join, and would not notice the others.
-   */
+  /** This node has joined. Members that do not list it yet send it none of the next joins. */
   onJoined(): void {
-    this.#joinsSince = this.#context.clock.now
-    this.#joins = JOIN_BURST_MEMBERS - 1
+    this.#joinedAt = this.#context.clock.now
   }
 
-  /** Gossip has brought a new member. */
-  onMemberFound(): void {
-    const { now } = this.#context.clock
-    if (now - this.#joinsSince > JOIN_BURST_WINDOW_MS) {
-      this.#joinsSince = now
-      this.#joins = 0
-    }
-    this.#joins += 1
-    if (this.#joins < JOIN_BURST_MEMBERS || now < this.#noExtrasBefore || this.#interval === 0) return
-    this.#noExtrasBefore = now + this.#period
-    this.#extras = EXTRA_PUSH_PULLS
-    this.#planExtra()
+  /** A member is new, or has returned. */
+  onArrival(): void {
+    const { clock, broadcasts, lateness } = this.#context
+    if (this.#interval === 0) return
+    const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
+    if (this.#joinedAt > since) {
+      this.#joinedAt = Number.NEGATIVE_INFINITY
+      this.onGaps()
+    } else if (broadcasts.churn.areGapsLikely || this.#extraEndedAt > since)
+      this.#planExtra(MAX_POSTPONED_PERIODS * this.#period)
   }
 
-  /** A failed member is back. When a partition has healed, gossip may have missed one of many. */
-  onMemberReturned(): void {
-    const { clock, random } = this.#context
-    this.#returns = clock.now - this.#returnedAt > JOIN_BURST_WINDOW_MS ? 1 : this.#returns + 1
-    this.#returnedAt = clock.now
-    if (this.#returns < JOIN_BURST_MEMBERS || this.#interval === 0) return
-    this.#extras = Math.max(1, this.#extras)
-    this.#extraAt = clock.now + JOIN_BURST_WINDOW_MS * (1 + random.next())
+  /** This node has probably missed arrivals, so it does not wait for their end. */
+  onGaps(): void {
+    if (this.#interval > 0) this.#planExtra(this.#drawExtraWaitMs())
   }
 
   wake(): void {
@@ -135,8 +123,7 @@ export class AntiEntropy {
     if (now >= this.#catchUp.at) this.#startCatchUp()
     if (now >= this.#extraAt) {
       this.#extras -= 1
-      this.#planExtra()
-      this.#exchange(() => undefined)
+      this.#exchangeExtra()
     }
     if (now < this.#periodicAt) return
     this.#planPeriodic(now)
@@ -224,11 +211,27 @@ export class AntiEntropy {
     this.#periodicAt = from + this.#period
   }
 
-  /** The jitter keeps members that saw the joins together from exchanging states in lockstep. */
-  #planExtra(): void {
-    const { clock, random } = this.#context
-    const wait = EXTRA_INTERVAL_MS * (0.5 + random.next() / 2)
-    this.#extraAt = this.#extras > 0 ? clock.now + wait : Number.POSITIVE_INFINITY
+  #planExtra(maxWaitMs: number): void {
+    const { now } = this.#context.clock
+    this.#extraLatestAt = Math.min(this.#extraLatestAt, now + maxWaitMs)
+    this.#extraAt = Math.min(this.#extraLatestAt, now + this.#drawExtraWaitMs())
+  }
+
+  /** The jitter keeps members that saw the arrivals together from exchanging states in lockstep. */
+  #drawExtraWaitMs(): number {
+    const { members, lateness, random } = this.#context
+    const waitMs = Math.max(MIN_EXTRA_WAIT_MS, EXTRA_WAIT_MS_PER_MEMBER * members.aliveCount)
+    return (waitMs + lateness.slackMs) * (0.5 + random.next() / 2)
+  }
+
+  #exchangeExtra(): void {
+    this.#extraAt = Number.POSITIVE_INFINITY
+    this.#extraLatestAt = Number.POSITIVE_INFINITY
+    if (this.#extras > 0) this.#planExtra(MIN_EXTRA_WAIT_MS)
+    const isRunning = this.#exchange(() => {
+      this.#extraEndedAt = this.#context.clock.now
+    })
+    if (isRunning) this.#extraEndedAt = Number.POSITIVE_INFINITY
   }
 
   // Simulator

@@ -37,6 +37,7 @@ export class ActorRunner<Mail extends AnyMail> {
   readonly #socket: Mail[] = []
   #isFrozen = false
   #isBusy = false
+  #isAwaitingCpu = false
   /** Milliseconds that each turn takes. */
   slowness = 0
   /** Without it, turns never wait for other actors. */
@@ -64,7 +65,8 @@ export class ActorRunner<Mail extends AnyMail> {
   receive(mail: Mail): void {
     const actor = this.#actor
     if (actor === undefined) return
-    if (this.cpu !== undefined) {
+    // Tests read the reply to a command immediately.
+    if (this.cpu !== undefined && mail.type !== 'command') {
       if (mail.type !== 'packet') this.#waiting.push(mail)
       else if (this.#socket.length < SOCKET_BUFFER_DATAGRAMS) this.#socket.push(mail)
       this.#awaitCpu(this.cpu)
@@ -116,20 +118,17 @@ export class ActorRunner<Mail extends AnyMail> {
 
   /** As in a real thread, the turn reads the mailbox and the socket before it runs the timers. */
   #awaitCpu(cpu: SharedCpu): void {
-    if (this.#isFrozen || this.#isBusy) return
-    this.#isBusy = true
+    if (this.#isAwaitingCpu) return
+    this.#isAwaitingCpu = true
     cpu.enqueue(() => {
       const actor = this.#actor
-      if (actor === undefined || this.#isFrozen) {
-        this.#isBusy = false
-        return []
-      }
+      this.#isAwaitingCpu = false
+      if (actor === undefined || this.#isFrozen) return []
       const { now } = this.#schedule
       const received = [...this.#waiting.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
       for (const mail of received) actor.receive(mail, now)
       if (actor.wakeAt <= now) actor.wake(now)
       this.afterTurn(now)
-      this.#isBusy = false
       if (this.#waiting.length + this.#socket.length > 0) this.#awaitCpu(cpu)
       else this.#plan()
       return received

@@ -169,6 +169,22 @@ export class LoneGossip {
     return dialled.map(({ port }) => port)
   }
 
+  /** Members at these ports acknowledge the datagrams of calls. Returns the ports that were called since the last time. */
+  answerCalls(...ports: number[]): number[] {
+    const calls = this.toDetector.splice(0).flatMap((mail) => (mail.type === 'call' ? mail.calls : []))
+    for (const { row, instance, port } of calls)
+      if (ports.includes(port))
+        this.gossip.receive({ type: 'call-acked', row, instance, isDirect: true }, this.now)
+    this.advance(0)
+    return calls.map(({ port }) => port)
+  }
+
+  /** One turn after the thread was busy for this long. */
+  wakeLate(milliseconds: number): void {
+    this.now = Math.max(this.now, this.gossip.wakeAt) + milliseconds
+    this.gossip.wake(this.now)
+  }
+
   /** Name conflicts and refusals that dispatch has received so far. */
   get notices(): string[] {
     return this.toDispatch.flatMap((mail) => {

@@ -115,6 +115,7 @@ class Run {
       ...(tamper && { tamper }),
     })
     this.#world = world
+    if (scenario.cores !== undefined) world.limitCpu(scenario.cores)
     this.#falseFailures = new FalseFailures(world.network, () => world.now)
     const applications = new Applications(world, scenario.traffic?.habits ?? [])
     this.#applications = applications
@@ -145,6 +146,7 @@ class Run {
     this.#check(BOUND_RULES)
     this.#faults.undo()
     const healedIn = this.#awaitAgreement()
+    if (world.cpu !== undefined) world.limitCpu(Number.POSITIVE_INFINITY)
     this.#checkAtRest()
     this.#checkMessages()
     this.#checkKeys()

@@ -101,6 +101,8 @@ export interface Scenario {
    * change what members do. Default false.
    */
   isLean?: boolean
+  /** The cores that all members share from their start until they have healed. Default: no limit. */
+  cores?: number
   /** Default: none. */
   traffic?: Traffic
 }

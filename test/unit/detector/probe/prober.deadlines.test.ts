@@ -126,3 +126,23 @@ test('counts no more nacks than helpers', () => {
   assert.equal(lone.health, 1, 'no nack was expected of anybody')
   assert.deepEqual([lone.stats()['nack.stray'], lone.stats()['ack.stray']], [1, 1])
 })
+
+/** The time that the probe of a silent peer takes if each turn is this late. */
+function failedProbeMs(lateMs: number): number {
+  const lone = new LoneDetector({ tcpFallbackPings: false })
+  lone.peers(1)
+  const startedAt = lone.detector.wakeAt
+  while (lone.failed.length === 0 && lone.now < 60_000)
+    wakeLate(lone, Math.max(0, lone.detector.wakeAt - lone.now) + lateMs)
+  return lone.now - startedAt
+}
+
+test('waits longer for an ack while its own timers run late', () => {
+  const [punctualMs, lateMs] = [failedProbeMs(40), failedProbeMs(200)]
+  assert.ok(punctualMs < 1_200 && lateMs > 3_000, `${punctualMs} ms and ${lateMs} ms`)
+})
+
+test('ends a probe at most 15 intervals and three turns later, however late its turns are', () => {
+  const tookMs = failedProbeMs(2_500)
+  assert.ok(tookMs <= 16_000 + 3 * 2_500, `${tookMs} ms`)
+})

@@ -118,3 +118,16 @@ test('applies a waiting report before a leave intent, as Serf would have', () =>
   lone.receive(REPORT, leaveIntent('peer', 50))
   assert.deepEqual(lone.events, [...FAILED, 'leave peer left'])
 })
+
+for (const [how, before] of [
+  ['the report', []],
+  ['a suspicion', [suspect('peer', 5, 'other')]],
+] as const)
+  test(`checks the end of a process whose incarnation only ${how} has shown`, () => {
+    const lone = new LoneGossip()
+    lone.confirmsDeaths = false
+    lone.receive(alive({ incarnation: 4, name: 'peer' }))
+    lone.newEvents()
+    lone.receive(...before, earlyDeath())
+    assert.deepEqual(lone.events, [])
+  })

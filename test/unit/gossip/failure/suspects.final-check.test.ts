@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suspicionMin } from '../../../../src/gossip/table/protocol-rules.ts'
 import { makeCompound } from '../../../../src/wire/framing/packet.ts'
-import { alive, dead, hex, LoneGossip, suspect } from '../../../helpers/actors/gossip-alone.ts'
+import { alive, dead, hex, LoneGossip, OLD_VERSIONS, suspect } from '../../../helpers/actors/gossip-alone.ts'
 import { watchedBy } from '../../../helpers/actors/watched-by.ts'
 
 const PEER_PORT = 7_001
@@ -52,32 +52,36 @@ test('does not repeat a final check that is refused', () => {
   assert.equal(checksOf(lone), 0)
 })
 
-test('pulls the state of a suspect that answers, and waits one more interval for its refutation', () => {
-  for (const refutes of [true, false]) {
-    const lone = beforeFinalCheck()
-    lone.advance(1)
-    const checks = lone.toDetector.splice(0)
-    lone.answerChecks('alive', [...checks, ...checks])
-    assert.deepEqual(
-      lone.dialled.map(({ port }) => port),
-      [PEER_PORT],
-    )
-    lone.advance(2_980)
-    assert.ok(!hasFailed(lone))
-    if (refutes) lone.receive(REFUTATION)
-    assert.equal(hasFailed(lone), !refutes)
-    assert.equal(lone.stats()['folkmoot.appeals-answered'], 1)
-  }
+test('pulls the state of a suspect that answers', () => {
+  const lone = beforeFinalCheck()
+  lone.advance(1)
+  const checks = lone.toDetector.splice(0)
+  lone.answerChecks('alive', [...checks, ...checks])
+  assert.deepEqual(
+    lone.dialled.map(({ port }) => port),
+    [PEER_PORT],
+  )
+  assert.equal(lone.stats()['folkmoot.appeals-answered'], 1)
 })
 
-test('repeats the push/pull with each request, up to four at a time', () => {
+test('begins the suspicion anew if the suspect answers, although no refutation arrives', () => {
   const lone = beforeFinalCheck()
   lone.advance(1)
   lone.answerChecks('alive')
-  lone.advance(500)
-  assert.equal(lone.dialled.length, 2)
-  lone.advance(2_400)
-  assert.equal(lone.dialled.length, 4)
+  lone.advance(SUSPICION_MS - 15)
+  assert.deepEqual([checksOf(lone), hasFailed(lone), hasFailed(lone)], [1, false, true])
+})
+
+test('repeats the push/pull with each answer, up to four at a time', () => {
+  const lone = beforeFinalCheck()
+  const dialledAfterAnswer = () => {
+    lone.advance(2_000)
+    lone.answerChecks('alive')
+    return lone.dialled.length
+  }
+  lone.advance(1)
+  lone.answerChecks('alive')
+  assert.deepEqual([1, 2, 3, 4].map(dialledAfterAnswer), [2, 3, 4, 4])
 })
 
 test('checks a dead message about a suspect that has answered', () => {
@@ -111,15 +115,22 @@ test('drops the final check if the name moves to another address', () => {
   assert.deepEqual([lone.stats()['folkmoot.appeals'], hasFailed(lone)], [1, false])
 })
 
-test('postpones a death once if it wakes late, since a refutation may be unread', () => {
+test('postpones a death if it wakes late, since a refutation may be unread', () => {
   const lone = beforeFinalCheck()
   lone.advance(1_900)
-  const isDeadAfterWake = () => {
-    lone.now += 600
-    lone.gossip.wake(lone.now)
-    return lone.stats().suspicions === 0
-  }
-  assert.deepEqual([isDeadAfterWake(), isDeadAfterWake()], [false, true])
+  lone.wakeLate(600)
+  lone.advance(1_000)
+  assert.ok(!hasFailed(lone))
+})
+
+test('declares a death at most ten intervals and three turns later, however late its turns are', () => {
+  const lone = beforeFinalCheck()
+  const turnMs = 2_500
+  lone.advance(1_900)
+  const timeoutAt = lone.now + 101
+  while (lone.stats().suspicions > 0 && lone.now < timeoutAt + 60_000) lone.wakeLate(turnMs)
+  const delayMs = lone.now - timeoutAt
+  assert.ok(delayMs > 2 * turnMs && delayMs <= 10_000 + 3 * turnMs, `${delayMs} ms`)
 })
 
 test('keeps the deadlines of its record apart', () => {
@@ -183,11 +194,42 @@ test('leaves the final check to accusers and watchers in a cluster of more than 
 })
 
 test('accepts their dead message without a check', () => {
-  const { lone, unwatched, accuse, timeoutMs } = clusterOf(17)
+  const { lone, watched, unwatched, accuse, timeoutMs } = clusterOf(17)
   accuse(unwatched)
   lone.advance(timeoutMs)
-  lone.receive(dead(`m${unwatched}`, 1, 'a'))
+  lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
   assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [true, 0])
+})
+
+const returned = [dead('x', 1, 'x'), alive({ incarnation: 2, name: 'x' })]
+for (const [who, messages] of [
+  ['is unknown', []],
+  ['is a Serf agent', [alive({ incarnation: 1, name: 'x', versions: OLD_VERSIONS })]],
+  ['is suspected', [alive({ incarnation: 1, name: 'x' }), suspect('x', 1, 'a')]],
+  ['has just returned', [alive({ incarnation: 1, name: 'x' }), ...returned]],
+] as const)
+  test(`checks a dead message whose sender ${who}`, () => {
+    const { lone, unwatched, accuse, timeoutMs } = clusterOf(20)
+    accuse(unwatched)
+    lone.advance(timeoutMs)
+    lone.receive(...messages, dead(`m${unwatched}`, 1, 'x'))
+    assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [false, 1])
+  })
+
+test('checks a dead message that follows its suspicion closely', () => {
+  const { lone, watched, unwatched, accuse } = clusterOf(20)
+  accuse(unwatched)
+  lone.advance(1_000)
+  lone.receive(dead(`m${unwatched}`, 1, `m${watched}`))
+  assert.deepEqual([hasFailed(lone, `m${unwatched}`), checksOf(lone, unwatched)], [false, 1])
+})
+
+test('checks a dead message by direct pings alone while many members are suspected', () => {
+  const { lone, rows, accuse } = clusterOf(40)
+  for (const row of rows.slice(0, 8)) accuse(row)
+  lone.receive(dead('m20', 1, 'x'))
+  const check = lone.toDetector.findLast(({ type }) => type === 'check')
+  assert.ok(check?.type === 'check' && check.row === 20 && check.isDirectOnly)
 })
 
 test('runs the final check four intervals later if no dead message arrives', () => {
@@ -221,6 +263,6 @@ test('limits the requests for refutations when many suspicions end together', ()
   lone.advance(30_000)
   assert.equal(lone.events.filter((event) => event.startsWith('failed ')).length, 199)
   const { 'folkmoot.appeals': sent, 'folkmoot.appeals-skipped': skipped } = lone.stats()
-  assert.equal(sent + skipped, 4 * 199)
+  assert.equal(sent + skipped, 199)
   assert.ok(sent >= 64 && sent <= 192, `${sent}`)
 })

@@ -30,6 +30,7 @@ const LISTED = peerEntry('current')
  */
 class JoinFixture {
   now = 0
+  slackMs = 0
   isAlone = true
   readonly self = new LocalNode()
   /** The delay of the peer's acks in milliseconds. */
@@ -60,7 +61,7 @@ class JoinFixture {
       this.#due.push({ at: this.now + this.ackAfter, run: () => pings.onAck(mail.pingId) })
     }
     const settings = { probeInterval: interval, requireNodeNames: false, confirmedBy }
-    const context = { settings, clock: this, self: this.self, members }
+    const context = { settings, clock: this, lateness: this, self: this.self, members }
     const pings = new JoinPings({ toDetector })
     const start = (_ip: string, _port: number, { done, reason }: Exchange) => {
       assert.equal(reason, 'sync')
@@ -362,4 +363,12 @@ test('cancels a join that waits for confirmedBy', () => {
   fixture.confirmations.cancel(7)
   fixture.run(10_000)
   assert.deepEqual([fixture.outcome, fixture.asked], ['unconfirmed silent', ['a']])
+})
+
+test('waits longer for the confirmation while its own timers run late', () => {
+  const late = new JoinFixture()
+  late.slackMs = 1_500
+  late.join()
+  late.run(10_000)
+  assert.equal(late.resultAt, 2 * INTERVAL + 3_000)
 })

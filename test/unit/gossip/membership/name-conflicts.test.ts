@@ -140,13 +140,16 @@ for (const [what, end] of [
     assert.equal(lone.stats().listed, 2, 'forgotten')
     lone.newEvents()
     lone.receive(old(5))
+    assert.deepEqual([lone.answerCalls(), lone.dialled], [[OLD], []])
+    lone.advance(500)
     assert.deepEqual(lone.answerPings(), [OLD])
     assert.deepEqual(lone.newEvents(), [], 'its old state came back, and it does not answer')
     assert.equal(lone.stats()['drop.revival'], 1)
     lone.advance(2_000)
     lone.receive(old(5))
-    lone.answerPings(OLD)
-    assert.deepEqual(lone.newEvents(), ['join pod alive'])
+    lone.answerCalls(OLD)
+    lone.advance(1_000)
+    assert.deepEqual([lone.newEvents(), lone.dialled], [['join pod alive'], []])
   })
 }
 
@@ -157,11 +160,13 @@ for (const isConnected of [true, false])
     lone.advance(40_000)
     lone.newEvents()
     lone.receive(old(5))
+    lone.advance(500)
     const [{ stream }] = lone.dialled
     if (isConnected) lone.gossip.receive({ type: 'stream-connected', stream }, lone.now)
     else lone.dialled.length = 0
     lone.advance(3_000)
     lone.receive(old(5))
+    lone.advance(500)
     assert.deepEqual(lone.answerPings(OLD), [OLD])
     assert.deepEqual([lone.newEvents(), lone.dialled], [['join pod alive'], []])
     assert.equal(lone.stats()['folkmoot.verified'], isConnected ? 1 : 2)
@@ -178,14 +183,18 @@ function healing(members: number) {
   lone.receive(...claims)
   const answerAfter = (ms: number) => {
     lone.advance(ms)
-    return lone.answerPings(...ports).length
+    return lone.answerCalls(...ports).length + lone.answerPings(...ports).length
   }
   return { lone, answerAfter }
 }
 
 test('pings returning members faster while their acks are prompt', () => {
   const { lone, answerAfter } = healing(100)
-  assert.deepEqual([1, 1, 1, 1, 1, 600, 1, 1].map(answerAfter), [2, 4, 8, 16, 32, 32, 2, 4])
+  assert.deepEqual(
+    [1, 1, 1, 1, 1, 600, 1, 1].map(answerAfter),
+    [2, 4, 8, 16, 32, 64, 2, 4],
+    'slow ones are dialled too',
+  )
   assert.equal(lone.stats().active, 103)
 })
 

@@ -1,0 +1,40 @@
+/**
+ * How late the recent turns of an actor were. On a saturated machine responses are late too, and each
+ * retry or suspicion adds to the load. So a late member waits longer, and sends less.
+ */
+
+/** Timers are this late on an idle machine too. */
+const IGNORED_DELAY_MS = 50
+const HALF_LIFE_MS = 2_000
+/** A request and its response wait for a turn on each side, and the other side may be twice as late. */
+const SLACK_FACTOR = 4
+/** Without a limit, a saturated member would detect no failure. */
+const MAX_SLACK_INTERVALS = 5
+
+export class Lateness {
+  readonly #clock: { readonly now: number }
+  readonly #maxSlackMs: number
+  #worstSlackMs = 0
+  #worstAt = 0
+
+  constructor(clock: { readonly now: number }, probeInterval: number) {
+    this.#clock = clock
+    this.#maxSlackMs = MAX_SLACK_INTERVALS * probeInterval
+  }
+
+  /** The additional time that a round trip may take now. 0 for a punctual actor. */
+  get slackMs(): number {
+    if (this.#worstSlackMs === 0) return 0
+    const slackMs = this.#worstSlackMs * 2 ** ((this.#worstAt - this.#clock.now) / HALF_LIFE_MS)
+    if (slackMs >= SLACK_FACTOR * IGNORED_DELAY_MS) return slackMs
+    this.#worstSlackMs = 0
+    return 0
+  }
+
+  /** The current turn has begun this long after its deadline. */
+  onTurn(delayMs: number): void {
+    if (!(delayMs > IGNORED_DELAY_MS)) return
+    this.#worstSlackMs = Math.min(this.#maxSlackMs, Math.max(SLACK_FACTOR * delayMs, this.slackMs))
+    this.#worstAt = this.#clock.now
+  }
+}

@@ -1,0 +1,27 @@
+/** Scenarios of the campaign in which the members share too little CPU time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CALM, play } from '../../harness/simulated/simulator.ts'
+
+/** An idle member needs a fifth of this. */
+const CORES_PER_MEMBER = 0.001_5
+const MEMBERS = 36
+
+test('keeps all invariants while a saturated cluster forms, is split and heals', () => {
+  const { falseFailures } = play({
+    seed: 1,
+    nodes: MEMBERS,
+    cores: MEMBERS * CORES_PER_MEMBER,
+    profile: 'lan',
+    features: [],
+    weather: CALM,
+    chaos: 110_000,
+    isLean: true,
+    faults: [
+      { at: 0, what: 'heal', node: 0, other: 0 },
+      { at: 20_000, what: 'split', node: MEMBERS / 2 - 1, other: 0 },
+      { at: 80_000, what: 'heal', node: 0, other: 0 },
+    ],
+  })
+  assert.equal(falseFailures, 0)
+})

@@ -1,0 +1,49 @@
+/** The traffic of many joins in a large cluster, also when its members are short of CPU time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CountedCluster } from '../../harness/simulated/counted-cluster.ts'
+
+test('does not gossip the member list back to the cluster after a join', () => {
+  const cluster = new CountedCluster(70)
+  const old = cluster.nodes.slice(-1)
+  const before = cluster.total('memberlist.udp.sent', old)
+  const newcomer = cluster.join(1)
+  cluster.world.run(5_000)
+  const others = cluster.total('memberlist.udp.sent', old) - before
+  const own = cluster.total('memberlist.udp.sent', newcomer)
+  assert.ok(own <= 3 * others, `the newcomer has sent ${own} bytes, and another member ${others}`)
+})
+
+test('lists a lone newcomer everywhere without waiting for a tick', () => {
+  const cluster = new CountedCluster(70)
+  cluster.join(1)
+  cluster.world.run(50)
+  assert.equal(cluster.untilAllList(71, 0), 0)
+})
+
+test('joins 80 members to 70 others in waves of ten', async (t) => {
+  const cluster = new CountedCluster(70)
+  for (let wave = 0; wave < 8; wave++) {
+    cluster.join(10)
+    cluster.world.run(500)
+  }
+  const tookMs = cluster.untilAllList(150, 10_000)
+  cluster.world.run(8_000)
+  const { bytes, datagrams } = cluster.traffic
+  t.diagnostic(`${tookMs} ms, ${bytes} bytes, ${datagrams} datagrams`)
+  await t.test('with complete lists after 5 s', () => assert.ok(tookMs <= 5_000))
+  await t.test('with at most 22 MB', () => assert.ok(bytes <= 22_000_000))
+})
+
+test('joins 80 members at once on an eighth of a core', async (t) => {
+  const cluster = new CountedCluster(1)
+  cluster.world.limitCpu(0.125)
+  cluster.join(79)
+  const tookMs = cluster.untilAllList(80, 45_000)
+  cluster.world.run(20_000)
+  const { connections, datagrams } = cluster.traffic
+  t.diagnostic(`${tookMs} ms, ${connections} connections, ${datagrams} datagrams`)
+  await t.test('with complete lists', () => assert.ok(tookMs <= 45_000))
+  await t.test('without a failure', () => assert.equal(cluster.failures.length, 0))
+  await t.test('with at most 35 connections for each', () => assert.ok(connections <= 35 * 80))
+})
