@@ -13,7 +13,7 @@ import { tolerantMember } from '../helpers/members.ts'
 import { Program, writeRecipes } from './programs.ts'
 
 const folder = programFolder()
-const recipes = writeRecipes('from-redis-or-nats.md', folder)
+const recipes = writeRecipes('recipes.md', folder)
 const unix = { skip: process.platform === 'win32' && 'the signals of Unix' }
 
 test('streams what a script publishes, and ends the streams at a drain', unix, async (t) => {
