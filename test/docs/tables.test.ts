@@ -58,7 +58,9 @@ test('lists exactly the errors that the sources create', () => {
 })
 
 test('lists every metric with its help', () => {
-  const rows = rowsOf(textOf('docs/reference/metrics.md') + textOf('docs/internals/metrics.md')).filter(([name]) => name.startsWith('`'))
+  const rows = rowsOf(textOf('docs/reference/metrics.md') + textOf('docs/internals/metrics.md')).filter(
+    ([name]) => name.startsWith('`'),
+  )
   assert.deepEqual(Object.fromEntries(rows.map(([name, help]) => [name.slice(1, -1), help])), METRIC_HELP)
 })
 
