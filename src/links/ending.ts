@@ -36,7 +36,8 @@ export class Ending {
 
   /** Whether a message from or to this process may be missing, of those that were open at that time or later. */
   mayLackSince(time: number): boolean {
-    return this.#sender.mayLackSince(time) || this.#receiver.inbox.lastGapAt >= time
+    const { lastGapAt, lastDropAt } = this.#receiver.inbox
+    return this.#sender.mayLackSince(time) || Math.max(lastGapAt, lastDropAt) >= time
   }
 
   /** Resolves when no receiver that makes progress has queued messages, or after 10 s. */

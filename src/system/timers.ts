@@ -30,9 +30,5 @@ export const sleep: (
 const { now = shared.now }: Partial<typeof shared> = Object.getPrototypeOf(shared)
 export const performance = { now: now.bind(shared) }
 
-const { nodeTiming } = shared
-/** The time for which the event loop has waited for input. Other runtimes may not count it. */
-export const idleMs = (): number => nodeTiming?.idleTime ?? 0
-
 /** The wall clock, in milliseconds. */
 export const date = real('Date', Date).now

@@ -96,8 +96,6 @@ export class LinkWorld {
   /** How many run between two steps: enough for the promise chains of links and of the tests' handlers. */
   microtasks = 8
   tamper: (bytes: Uint8Array, from: End) => Uint8Array = (bytes) => bytes
-  /** Whether processes that are added from now on know how long they have worked, as real ones do. */
-  measuresWork = false
   /** Replaces parts of the environment of the processes that are added from now on. */
   environment: Partial<LinkEnvironment> = {}
   alive: readonly Member[] = []
@@ -325,7 +323,6 @@ export class LinkProcess {
   hasLeft = false
   /** Added to the clock, to stand for the time that synchronous handlers take. */
   busyMs = 0
-  #workedMs = 0
   #workEndsAt = 0
   /** The tasks that wait for the end of `work()`. */
   readonly #tasks = new Fifo<() => void>()
@@ -348,7 +345,6 @@ export class LinkProcess {
       joinedAt: () => 0,
       memoryLimitBytes: host.options.messagingMemoryLimit,
       now: () => this.#time + this.busyMs,
-      busyMs: world.measuresWork ? () => this.#workedMs : undefined,
       defer: (run) => this.defer(run),
       timer: (milliseconds, run) => {
         const timer = (): unknown => this.timers.delete(timer) && run()
@@ -399,7 +395,6 @@ export class LinkProcess {
 
   /** The running task takes this long, and the next one waits for it. */
   work(milliseconds: number): void {
-    this.#workedMs += milliseconds
     this.#workEndsAt = this.#time + milliseconds
   }
 

@@ -21,6 +21,8 @@ import { type Account, type MemoryBudget, SPARED_BYTES } from '../memory-budget.
 
 /** Above this, `publish()` waits. */
 const HIGH_WATER_BYTES = 2 ** 20
+/** After a release, this many further messages do not wait, since one call of a handler may publish many. */
+const MESSAGES_AFTER_RELEASE = 64
 const NO_FRAME = Buffer.alloc(0)
 export const ANY_PROCESS = 0
 
@@ -118,6 +120,8 @@ class Lane {
   /** Ticks since the last grant. */
   idleTicks = 0
   room: Promise<void> | undefined
+  /** The messages whose publishers need not wait. */
+  passes = 0
   /** Whether it waits for a turn. */
   isScheduled = false
 
@@ -285,21 +289,30 @@ export class Outbox {
     this.#releasePublisher(lane)
   }
 
-  /** Undefined if there is room for more messages of a topic. Otherwise resolves when there is. */
-  room(topic: string): Promise<void> | undefined {
+  /**
+   * Undefined if there is room for more messages of a topic. Otherwise resolves when there is. A handler
+   * that may be part of a cycle gets more room than the publishers that feed the cycle.
+   */
+  room(topic: string, mayBeInCycle = false): Promise<void> | undefined {
     if (this.bytes <= HIGH_WATER_BYTES && this.#throttled.size <= 1) return undefined
     const lane = this.#lanes.get(topic)
     if (lane === undefined || !this.#holdsUp(lane)) return undefined
+    if (mayBeInCycle ? this.#isBelow(1 / 2) : lane.passes-- > 0 && this.#isBelow(1 / 4)) return undefined
     lane.room ??= new Promise((resolve) => this.#waiting.set(lane, resolve))
     return lane.room
   }
 
-  /** Lets the publishers of a topic continue although there is no room. Returns whether any was waiting. */
-  release(topic: string): boolean {
-    const lane = this.#lanes.get(topic)
-    if (lane?.room === undefined) return false
-    this.#endWait(lane)
-    return true
+  /**
+   * Lets waiting publishers continue: those of the topics that match, and all others while no message
+   * is near being dropped. Returns whether any was waiting.
+   */
+  release(matches: (topic: string) => boolean): boolean {
+    const lanes = [...this.#waiting.keys()].filter(({ topic }) => matches(topic) || this.#isBelow(1 / 2))
+    for (const lane of lanes) {
+      lane.passes = MESSAGES_AFTER_RELEASE
+      this.#endWait(lane)
+    }
+    return lanes.length > 0
   }
 
   /** The receiver has read something, although perhaps too little to open the window. */
@@ -327,6 +340,12 @@ export class Outbox {
     const holdsUp = this.#idleTicks < this.#stallTicks && this.#unthrottledBytes > HIGH_WATER_BYTES
     this.#isAboveHighWater ||= holdsUp
     return holdsUp
+  }
+
+  /** Whether the queues have used less than this share of the bytes at which messages are dropped. */
+  #isBelow(share: number): boolean {
+    const { bytes, maxBytes } = this.#account
+    return this.bytes < share * this.#memory.maxQueuedBytes.topic && bytes < share * maxBytes
   }
 
   get #unthrottledBytes(): number {

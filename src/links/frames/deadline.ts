@@ -14,6 +14,9 @@ const MAX_TIME_LEFT_MS = 2 ** 31
 const TOLERANCE = 0.01
 const CLOCK_BYTES = 4
 
+/** The deadline of each unanswered request, by its `message.signal`. A request with that signal inherits it. */
+export const signalDeadlines = new WeakMap<AbortSignal, number>()
+
 export class DeadlineWriter {
   #deadline = NONE
 

@@ -2,12 +2,13 @@
 
 import { Fifo } from '../../util/fifo.ts'
 import { ID_BEFORE_FIRST, IdMap } from '../../util/id-map.ts'
+import { signalDeadlines } from '../frames/deadline.ts'
 import { decodeHeaders } from '../frames/headers.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { FRAME, FRAME_COST_BYTES, type Frame, MAX_IDLE_LANES, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Message, MessageHandler, MessageHeaders } from '../types.ts'
+import { CallSample } from './pacing.ts'
 import type { Shedding } from './shedding.ts'
-import { Cost } from './turn-budget.ts'
 
 /** Handlers whose promises are pending, for all topics of a sender. */
 const MAX_RUNNING_HANDLERS = 16_384
@@ -61,7 +62,7 @@ export class Lane extends Load {
 /** The running handlers of a subscription, for all senders. */
 export class HandlerLoad extends Load {
   readonly calls = new IdMap<Call>()
-  readonly cost = new Cost()
+  readonly sample = new CallSample()
   #lastId = ID_BEFORE_FIRST
   #responses = 0
   #responseBytes = 0
@@ -196,7 +197,10 @@ export class Call {
   /** Handlers whose promises are pending. */
   running = 0
   isDone = false
+  /** The subscriptions that wanted it when it entered a backlog. */
+  subscriberCount = 0
   detached: DetachedCall | undefined
+  #isAnswered = false
   #controller: AbortController | undefined
 
   constructor(frame: Frame, caller: Caller, arrivedAt: number) {
@@ -236,7 +240,14 @@ export class Call {
   /** Created on demand, since most handlers never read it. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
+    if (this.isRequest && !this.#isAnswered) signalDeadlines.set(this.#controller.signal, this.deadline)
     return this.#controller.signal
+  }
+
+  /** Its caller no longer waits, so work that continues with its signal has no deadline. */
+  onAnswered(): void {
+    this.#isAnswered = true
+    if (this.#controller !== undefined) signalDeadlines.delete(this.#controller.signal)
   }
 
   /** A pending request is registered with its link, so that it can be cancelled. */

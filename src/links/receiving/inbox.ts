@@ -27,8 +27,6 @@ const MAX_RUNNING_HANDLERS = 1_024
 const MAX_CALLS_PER_TURN = 256
 /** A search for expired requests visits whole backlogs. */
 const MIN_EXPIRY_INTERVAL_MS = 5
-/** The share of its time for which a request waits because of a mere estimate of its cost. */
-const PACED_SHARE = 0.05
 const NEVER = Number.POSITIVE_INFINITY
 const NO_SUBSCRIBERS: readonly Subscriber[] = []
 
@@ -49,6 +47,10 @@ export interface HandlerTable {
 export class Inbox {
   /** When a gap was last reported to the application. */
   lastGapAt = Number.NEGATIVE_INFINITY
+  /** When a message last left a backlog after one of its subscriptions had been closed. */
+  lastDropAt = Number.NEGATIVE_INFINITY
+  /** The topics whose handlers no longer wait in `publish()`, until their backlogs are gone. */
+  readonly stuckCycles = new Set<string>()
   readonly #context: LinkContext
   readonly #table: HandlerTable
   readonly #backlogged = new Set<Lane>()
@@ -98,13 +100,17 @@ export class Inbox {
     const call = new Call(frame, caller, now)
     const lane = origin.lanes.size === 0 ? undefined : origin.lanes.get(frame.topic)
     const waiting = lane?.backlog.length ?? 0
+    const { pacing } = this.#budget
     const subscribers = this.#table.subscribersOf(frame)
     if (waiting === 0 && subscribers === undefined) this.#run(call, subscribers, now)
-    else if (now >= call.deadline || lane?.shedding?.admits(call, waiting) === false) {
+    else if (
+      now >= call.deadline ||
+      lane?.shedding?.admits(call, waiting, pacing.responseDelayMs) === false
+    ) {
       caller.onRefused(call)
       this.#fail(call, 'deadline')
     } else if (!this.#context.memory.canHold(origin.heldBytes, call.size)) this.refuse(frame, caller)
-    else if (waiting > 0 || !this.#mayStart(call, subscribers, lane, now)) this.#enqueue(call)
+    else if (waiting > 0 || !this.#mayStart(call, subscribers, lane, now)) this.#enqueue(call, subscribers)
     else {
       this.#run(call, subscribers, now)
       this.#budget.onCalled()
@@ -153,7 +159,7 @@ export class Inbox {
       this.#stuck.onSenderStalled(origin)
     }
     const fullLoads = new Set<HandlerLoad>()
-    const stalledTopics = new Set<string>()
+    const stalledTopics = new Map<string, number>()
     for (const lane of this.#backlogged) {
       const { origin, topic, backlog } = lane
       const { caller } = backlog.at(backlog.length - 1)
@@ -177,15 +183,13 @@ export class Inbox {
       const idleTicks = Math.max(lane.idleTicks, origin.idleTicks)
       const stalledTicks = Math.max(idleTicks, load?.idleTicks ?? 0)
       if (stalledTicks < STUCK_TICKS) caller.onSlow(topic)
-      if (stalledTicks >= STALL_TICKS) stalledTopics.add(topic)
+      if (stalledTicks >= STALL_TICKS) stalledTopics.set(topic, stalledTicks)
       // The application has asked for the wait at its own `concurrency`, so only a deadline ends that.
       if (idleTicks < STALL_TICKS || load !== undefined) continue
       caller.onSaturated(topic)
       this.#failWaiting(lane, 'stalled', ({ isRequest }) => isRequest)
     }
-    // The handlers may be those publishers. Any other just sends one message more.
-    for (const topic of stalledTopics)
-      if (this.#context.releasePublishers(topic)) this.#running.scopedTopics.add(topic)
+    this.#breakCycles(stalledTopics)
   }
 
   /** Reports the handlers that are running, and the calls that wait for one of them: the member is about to end. */
@@ -206,6 +210,23 @@ export class Inbox {
     this.#backlogged.clear()
     this.#budget.close()
     this.#cancelExpiry?.()
+  }
+
+  /**
+   * Stalled handlers may be waiting in `publish()` for handlers that wait for them. Waiting publishers
+   * are therefore released, and later calls of these handlers get more room than other publishers.
+   * If a cycle fills that room too, it stops waiting once it is stuck, and its losses are reported.
+   */
+  #breakCycles(ticksByTopic: ReadonlyMap<string, number>): void {
+    if (this.stuckCycles.size > 0) {
+      const backlogged = new Set(Array.from(this.#backlogged, ({ topic }) => topic))
+      for (const topic of this.stuckCycles) if (!backlogged.has(topic)) this.stuckCycles.delete(topic)
+    }
+    const stuck = [...ticksByTopic.keys()].filter((topic) => ticksByTopic.get(topic) === STUCK_TICKS)
+    const isReleased = (topic: string): boolean => stuck.length > 0 || ticksByTopic.has(topic)
+    if (ticksByTopic.size === 0 || !this.#context.releasePublishers(isReleased)) return
+    for (const topic of ticksByTopic.keys()) this.#running.scopedTopics.add(topic)
+    for (const topic of stuck) this.stuckCycles.add(topic)
   }
 
   #receiveGap(topic: string, caller: Caller): void {
@@ -252,7 +273,7 @@ export class Inbox {
     this.#schedule(next)
     this.#schedule(lane)
     // A turn of the event loop for each call would limit the rate at a low `concurrency`.
-    if (hasFinished && next !== undefined) this.#runBacklogs()
+    if (hasFinished && (next !== undefined || this.#budget.pacing.hasIdled)) this.#runBacklogs()
   }
 
   #runBacklogs(): void {
@@ -274,11 +295,11 @@ export class Inbox {
   #takeTurn(lane: Lane, startedAt: number): boolean {
     const { origin } = lane
     const shareMs = TIME_SLICE_MS / (1 + this.#ready.length + origin.ready.length)
-    const endsAt = startedAt + this.#budget.owedMs(startedAt) + shareMs
+    const endsAt = startedAt + this.#budget.pacing.owedMs(startedAt) + shareMs
     lane.isReady = false
     for (let calls = 1, now = startedAt; this.#advance(lane, now); calls++) {
       now = this.#context.environment.now()
-      const isOver = calls === MAX_CALLS_PER_TURN || now + this.#budget.owedMs(now) >= endsAt
+      const isOver = calls === MAX_CALLS_PER_TURN || now + this.#budget.pacing.owedMs(now) >= endsAt
       if (isOver || origin.isSaturated || !this.#budget.hasTime(now)) return true
     }
     return false
@@ -293,11 +314,12 @@ export class Inbox {
     const isExpired = now >= expiryOf(call)
     const isWanted = !call.isGap && !call.isAborted && !isExpired
     if (isWanted && !this.#hasRoom(call, subscribers, lane)) return false
-    const isRun = isWanted && !shedding.isRisky(call, now)
+    const isRun = isWanted && !shedding.isRisky(call, now, this.#budget.pacing.responseDelayMs)
     if (isExpired) shedding.onMissed(now)
     if (isRun) this.#leaveGate(lane)
     backlog.shift()
     if (call.isMessage) lane.messages -= 1
+    if (call.isMessage && (subscribers?.length ?? 0) < call.subscriberCount) this.lastDropAt = now
     this.#dequeued(call)
     this.#onShortened(lane)
     if (call.isGap) this.#reportGap(lane.origin)
@@ -376,10 +398,11 @@ export class Inbox {
     }
   }
 
-  #enqueue(call: Call): void {
+  #enqueue(call: Call, subscribers = NO_SUBSCRIBERS): void {
     const { arrivedAt, deadline } = call
     const lane = call.openLane()
     ownPayload(call.frame)
+    call.subscriberCount = subscribers.length
     lane.backlog.push(call)
     lane.shedding ??= new Shedding(arrivedAt, this.#overloaded.get(lane.topic))
     this.#backlogged.add(lane)
@@ -391,7 +414,6 @@ export class Inbox {
     if (deadline === NEVER) return
     lane.shedding.expiresAt = Math.min(lane.shedding.expiresAt, expiryOf(call))
     this.#planExpiry(lane.shedding.expiresAt, arrivedAt)
-    this.#budget.hurry(arrivedAt + PACED_SHARE * (deadline - arrivedAt))
   }
 
   /** Notes a gap behind the backlog of a topic. Returns false if there is none. */

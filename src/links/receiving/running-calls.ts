@@ -11,23 +11,21 @@ import { isThenable } from '../../util/thenable.ts'
 import type { LinkContext } from '../context.ts'
 import type { Message, MessageHandler } from '../types.ts'
 import { type Call, DetachedCall, HandlerLoad, type Lane, ReceivedMessage, type Subscriber } from './call.ts'
-import { Cost, type TurnBudget } from './turn-budget.ts'
+import { CallSample } from './pacing.ts'
+import type { TurnBudget } from './turn-budget.ts'
 
 /** Topics with handlers that can never finish. The oldest is forgotten, and then not reported as cut. */
 const MAX_ABANDONED_TOPICS = 1_024
 const MAX_SCOPED_TOPICS = 1_024
-/** Beyond this, a subscription has an estimate of its own. A topic per user could never learn one. */
-const MAX_CALLS_AT_COMMON_COST = 8
 
 export class RunningCalls {
   /** Calls with a pending promise, including detached and abandoned ones. */
   size = 0
-  /** The topics whose handlers may publish on them, and so run in the `handlerScope`. */
+  /** The topics whose handlers may be waiting in `publish()` for each other, and so run in the `handlerScope`. */
   readonly scopedTopics = new BoundedSet<string>(MAX_SCOPED_TOPICS)
   readonly #context: LinkContext
   readonly #budget: TurnBudget
   readonly #onRoom: (lane: Lane, hasFinished: boolean) => void
-  readonly #commonCost = new Cost()
   /** Each one counts as held memory, which limits their number. */
   readonly #detached = new Set<DetachedCall>()
   /** The topics of detached calls that were collected. They remain unfinished work for a drain. */
@@ -88,7 +86,7 @@ export class RunningCalls {
       if (subscriber.isIterator) return void handler(message)
       const value = this.#context.inContext(this.#call, handler, message)
       if (isThenable(value)) void this.#await(value, call, subscriber, now)
-      else if (call.isRequest) call.caller.respond(call, value)
+      else if (call.isRequest) this.#respond(call, value)
     } catch (error) {
       this.#onThrown(call, error)
     }
@@ -104,17 +102,19 @@ export class RunningCalls {
   async #await(promise: PromiseLike<unknown>, call: Call, subscriber: Subscriber, startedAt: number) {
     const lane = call.openLane()
     const id = this.#attach(call, lane, subscriber)
-    const cost = this.#costOf(subscriber)
-    const sample = this.#budget.onStarted(cost, startedAt)
+    // A handler that has closed its own subscription has no load.
+    const sample = subscriber.load?.sample ?? new CallSample()
+    this.#budget.pacing.onStarted(sample, startedAt)
+    this.#budget.watch(startedAt)
     try {
       const value = await promise
-      const bytes = call.isRequest ? call.caller.respond(call, value) : 0
+      const bytes = call.isRequest ? this.#respond(call, value) : 0
       subscriber.load?.onResponse(bytes)
     } catch (error) {
       this.#onThrown(call, error)
     }
     const now = this.#context.environment.now()
-    this.#budget.onFinished(cost, sample, startedAt, now)
+    this.#budget.pacing.onFinished(sample, call, now)
     this.#countRunning(call, -1)
     subscriber.load?.remove(id, call)
     if (subscriber.isClosed && call.detached !== undefined)
@@ -134,12 +134,6 @@ export class RunningCalls {
     }
     subscriber.load ??= new HandlerLoad()
     return subscriber.load.add(call)
-  }
-
-  #costOf({ load }: Subscriber): Cost {
-    return load !== undefined && load.runningHandlers > MAX_CALLS_AT_COMMON_COST
-      ? load.cost
-      : this.#commonCost
   }
 
   #countRunning(call: Call, change: 1 | -1): void {
@@ -183,7 +177,14 @@ export class RunningCalls {
     this.#abandoned.add(detached.topic)
   }
 
+  /** Returns the size of the response. */
+  #respond(call: Call, value: unknown): number {
+    call.onAnswered()
+    return call.caller.respond(call, value)
+  }
+
   #onThrown(call: Call, error: unknown): void {
+    call.onAnswered()
     if (call.isRequest) call.caller.fail(call, 'threw', error)
     // A handler that stops because its signal has aborted has not failed.
     if (call.isAborted && error instanceof Error && error.name === 'AbortError') return

@@ -50,17 +50,22 @@ export class Shedding {
     this.#handlerMs = last.#handlerMs
     this.#deviationMs = last.#deviationMs
     this.#missedAt = last.#missedAt
+    // Paced handlers start in groups, which can empty a backlog while its overload goes on.
+    if (now - last.#missedAt > MIN_INTERVAL.ms) return
+    this.#since = last.#since
+    this.#msPerStart = last.#msPerStart
+    this.#lastMsPerStart = last.#lastMsPerStart
   }
 
   isOverloaded(now: number): boolean {
     return now - this.#missedAt <= OVERLOADED_MS
   }
 
-  /** Whether a request that arrives behind `waiting` calls has a chance. */
-  admits({ arrivedAt, deadline }: Timed, waiting: number): boolean {
+  /** Whether a request that arrives behind `waiting` calls has a chance, if its response leaves `delayMs` late. */
+  admits({ arrivedAt, deadline }: Timed, waiting: number, delayMs = 0): boolean {
     const timeMs = deadline - arrivedAt
     if (this.#msPerStart === 0 || arrivedAt - this.#since < timeMs / 2) return true
-    const handlerMs = Math.max(this.#handlerMs, this.#slowMs(timeMs, arrivedAt))
+    const handlerMs = Math.max(this.#handlerMs, this.#slowMs(timeMs, arrivedAt, delayMs))
     if (waiting * this.#msPerStart + handlerMs <= USABLE_SHARE * timeMs) return true
     this.onMissed(arrivedAt)
     return false
@@ -70,8 +75,8 @@ export class Shedding {
    * Whether the first request should make way for the next. Under overload some request fails anyway,
    * so the one that might finish too late is not worth the risk.
    */
-  isRisky(request: Timed, now: number): boolean {
-    return now + this.#slowMs(request.deadline - request.arrivedAt, now) >= expiryOf(request)
+  isRisky(request: Timed, now: number, delayMs = 0): boolean {
+    return now + this.#slowMs(request.deadline - request.arrivedAt, now, delayMs) >= expiryOf(request)
   }
 
   onMissed(now: number): void {
@@ -95,8 +100,8 @@ export class Shedding {
   }
 
   /** The time that a slow call takes, or 0 without an overload. */
-  #slowMs(timeMs: number, now: number): number {
+  #slowMs(timeMs: number, now: number, delayMs: number): number {
     if (!this.isOverloaded(now)) return 0
-    return Math.min(this.#handlerMs + 4 * this.#deviationMs, timeMs / 2)
+    return Math.min(this.#handlerMs + 4 * this.#deviationMs + delayMs, timeMs / 2)
   }
 }

@@ -296,7 +296,7 @@ export class OutboundLink extends Link implements Carrier {
 
   readonly #addDeadline = (item: Outgoing): void => {
     if (!(item instanceof Request)) return
-    const frame = this.#deadlines.frameFor(item.deadline, this.#batchAt, this.rttMs)
+    const frame = this.#deadlines.frameFor(item.sentDeadline, this.#batchAt, this.rttMs)
     if (frame !== undefined) this.#batch?.add(frame, FRAME_COST_BYTES + frame.length - HEADER_BYTES)
   }
 

@@ -34,6 +34,8 @@ const MAX_FORMER_PROCESSES = 16
 
 /** What the peers of one message leave to its publisher. */
 export interface Publication {
+  /** The topic of the handler that publishes, if that topic has ever stalled while publishers were waiting. */
+  readonly handlerTopic: string | undefined
   /** They resolve when long queues have room. */
   readonly waits: Promise<void>[]
   /** Links that have queued a broadcast, and have not been asked to write. */
@@ -169,7 +171,7 @@ export class Peer implements LinkOwner {
       if (this.#group.isLocal || ledger.outbox.bytes >= MAX_HELD_BYTES) link.flushSoon()
       else publication.links.push(link)
     }
-    const room = ledger.outbox.room(message.topic)
+    const room = ledger.outbox.room(message.topic, publication.handlerTopic !== undefined)
     if (room !== undefined) publication.waits.push(room)
   }
 

@@ -5,6 +5,7 @@ import { onAbort } from '../../util/abort-signals.ts'
 import type { IdMap } from '../../util/id-map.ts'
 import { type Delivery, type Outbox, Outgoing } from '../connection/outbox.ts'
 import type { LinkContext } from '../context.ts'
+import { signalDeadlines } from '../frames/deadline.ts'
 import { LinkPayload } from '../frames/link-payload.ts'
 import { type Frame, NULL_RESPONSE, OVERHEAD_BYTES } from '../frames/protocol.ts'
 import type { Reply } from '../types.ts'
@@ -74,6 +75,12 @@ export class Request extends Outgoing {
 
   get deadline(): number {
     return this.startedAt + this.call.timeout
+  }
+
+  /** What the receiver is told. A request that a handler passes its `signal` to ends with that handler's caller. */
+  get sentDeadline(): number {
+    const { signal } = this.call
+    return Math.min(this.deadline, (signal && signalDeadlines.get(signal)) ?? this.deadline)
   }
 
   respond(frame: Frame): void {

@@ -104,7 +104,8 @@ export class Sender {
       this.#recent.add(topic, now, audience)
       this.#absences.onBroadcast(audience)
     }
-    const publication: Publication = { waits: [], links: [] }
+    const handlerTopic = environment.handlerScope?.getStore()
+    const publication: Publication = { handlerTopic, waits: [], links: [] }
     this.#published ??= counters.counter('links.messages.published')
     this.#published.count += 1
     this.hasPublished = true
@@ -115,8 +116,7 @@ export class Sender {
     }
     const { waits, links } = publication
     if (isBroadcast) this.pacer.send(links, message.outboxes, now)
-    // A handler that waited for room on its own topic would wait for itself.
-    if (waits.length > 0 && environment.handlerScope?.getStore() !== topic)
+    if (waits.length > 0 && !this.#waitsForItself(handlerTopic, topic))
       return waits.length === 1 ? waits[0] : Promise.all(waits).then(() => undefined)
     this.#bytes += frame.length
     if (++this.#messages < MAX_PER_TURN.messages && this.#bytes < MAX_PER_TURN.bytes) return RESOLVED
@@ -264,6 +264,13 @@ export class Sender {
     this.pacer.stop()
     for (const destination of this.#destinations.values()) destination.close('the cluster was shut down')
     this.#destinations.clear()
+  }
+
+  /** Whether a handler would wait for room that only the handlers of its own topic can make. */
+  #waitsForItself(handlerTopic: string | undefined, topic: string): boolean {
+    return (
+      handlerTopic !== undefined && (handlerTopic === topic || this.#context.isInStuckCycle(handlerTopic))
+    )
   }
 
   #routeTo(members: readonly Member[]): readonly Destination[] {

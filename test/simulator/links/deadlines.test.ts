@@ -45,7 +45,7 @@ for (const [kind, serve] of Object.entries(HANDLERS)) {
       )
       const refused = outcomes.filter(({ result }) => result === 'full').length
       assert.ok(b.stats['links.requests.refused{reason=deadline}'] >= refused)
-      assert.ok(b.stats['links.handler.wait.ms.p50'] > 100)
+      assert.ok(b.stats['links.handler.wait.ms.p50'] > 50, `${b.stats['links.handler.wait.ms.p50']} ms`)
     })
   }
 

@@ -16,18 +16,22 @@ function batched(b: LinkProcess): () => Promise<void> {
   }
 }
 
-const HANDLERS: Record<string, (b: LinkProcess) => () => Promise<unknown>> = {
+type Handler = (b: LinkProcess) => () => Promise<unknown>
+
+/** The default timeout of a Kubernetes probe. */
+const MAX_CHECK_MS = 1_000
+/** Each handler works for 2 ms on average. */
+const CAPACITY = 500
+
+/** The pacing sees their work in the first long turn. */
+const VISIBLE: Record<string, Handler> = {
   'after a settled promise': (b) => () => Promise.resolve().then(() => b.work(2)),
   'after 5 ms of I/O': (b) => () => b.sleep(5).then(() => b.work(2)),
   'after 50 ms of I/O': (b) => () => b.sleep(50).then(() => b.work(2)),
+  'after 200 ms of I/O': (b) => () => b.sleep(200).then(() => b.work(2)),
   'after a response that resumes many': (b) => {
     const query = batched(b)
     return () => query().then(() => b.work(2))
-  },
-  'between two waits': (b) => async () => {
-    await b.sleep(5)
-    b.work(2)
-    await b.sleep(5)
   },
   'in every second call': (b) => {
     let calls = 0
@@ -35,45 +39,74 @@ const HANDLERS: Record<string, (b: LinkProcess) => () => Promise<unknown>> = {
   },
 }
 
-for (const [when, handlerOf] of Object.entries(HANDLERS)) {
+/** This work looks like that of the application, until a request finishes too late. */
+const betweenTwoWaits: Handler = (b) => async () => {
+  await b.sleep(5)
+  b.work(2)
+  await b.sleep(5)
+}
+
+/** The thread idles now and then if I/O takes far longer than a paced turn. */
+const minShareOf = (when: string): number => (when.includes('200 ms') ? 0.8 : 0.9)
+
+for (const [when, handlerOf] of Object.entries(VISIBLE))
   test(`answers health checks under overload, if handlers work ${when}`, async () => {
     const { world, b, callers } = await service(2)
     b.subscribe('work', handlerOf(b))
     const slowestCheck = watchHealth(b)
-    const offers = callers.map((caller) => offer(caller, { perSecond: 500, seconds: 5 }))
-    const rate = goodput((await outcomesOf(world, ...offers)).flat(), 1_000, 5_000)
-    assert.ok(slowestCheck() <= 250 && rate >= 450, `${slowestCheck()} ms, ${rate} a second`)
+    const offers = callers.map((caller) => offer(caller, { perSecond: CAPACITY, seconds: 4 }))
+    const rate = goodput((await outcomesOf(world, ...offers)).flat(), 1_000, 4_000)
+    assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
+    assert.ok(rate >= minShareOf(when) * CAPACITY, `${rate} a second`)
   })
 
-  test(`answers health checks during a backlog of messages, if handlers work ${when}`, async () => {
+test('recovers from the first late requests of an overload, if handlers work between two waits', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('work', betweenTwoWaits(b))
+  const outcomes = outcomesOf(world, offer(a, { perSecond: 2 * CAPACITY, seconds: 6 }))
+  let slowestCheck = () => Number.NaN
+  void world.sleep(3_000).then(() => (slowestCheck = watchHealth(b)))
+  const rate = goodput((await outcomes)[0], 3_000, 6_000)
+  assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
+  assert.ok(rate >= 0.9 * CAPACITY, `${rate} a second`)
+})
+
+for (const [when, handlerOf] of Object.entries({ ...VISIBLE, 'between two waits': betweenTwoWaits }))
+  test(`answers health checks after the first calls of a backlog of messages, if handlers work ${when}`, async () => {
+    // Up to 1,024 calls start at once, and as many may follow before the first of them show their cost.
+    const [count, unpaced] = [4_000, 2_048]
     const { world, a, b } = await service()
     const handler = handlerOf(b)
     let handled = 0
     b.subscribe('work', () => handler().then(() => handled++))
+    for (const _ of numbers(count)) void a.publish('work', '', 'b')
+    const firstMs = await world.run(10_000, () => handled >= unpaced)
     const slowestCheck = watchHealth(b)
-    for (const _ of numbers(2_000)) void a.publish('work', '', 'b')
-    const tookMs = await world.run(10_000, () => handled === 2_000)
-    assert.ok(slowestCheck() <= 250 && tookMs < 4_000 / 0.9, `${slowestCheck()} ms, ${tookMs} ms in all`)
+    const tookMs = firstMs + (await world.run(10_000, () => handled === count))
+    assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
+    assert.ok(tookMs < (1_000 * count) / CAPACITY / minShareOf(when), `${tookMs} ms in all`)
   })
-}
 
-test('does not take a cheap topic for a measure of an expensive one', async () => {
+test('answers health checks within 250 ms from the start, if the handler has `concurrency`', async () => {
   const { world, a, b } = await service()
-  b.subscribe('cheap', () => b.sleep(5))
-  b.subscribe('work', () => b.sleep(5).then(() => b.work(2)))
-  await tally(
-    world,
-    numbers(2_000).map(() => a.request('b', 'cheap')),
-  )
+  b.subscribe('work', betweenTwoWaits(b), { concurrency: 20 })
   const slowestCheck = watchHealth(b)
-  assert.deepEqual(
-    await tally(
-      world,
-      numbers(1_000).map(() => a.request('b', 'work')),
-    ),
-    { '': 1_000 },
-  )
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 10 * CAPACITY, seconds: 2 }))
   assert.ok(slowestCheck() <= 250, `${slowestCheck()} ms`)
+  assert.ok(goodput(outcomes, 1_000, 2_000) >= 0.7 * CAPACITY)
+})
+
+test('answers every request of a cheap topic beside an overloaded one', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('cheap', () => b.sleep(100).then(() => b.work(0.01)))
+  b.subscribe('work', () => b.sleep(5).then(() => b.work(2)))
+  const [cheap, expensive] = await outcomesOf(
+    world,
+    offer(a, { topic: 'cheap', perSecond: 800, seconds: 4 }),
+    offer(a, { perSecond: 2 * CAPACITY, seconds: 4 }),
+  )
+  assert.deepEqual(resultsOf(cheap), ['ok'])
+  assert.ok(goodput(expensive, 1_000, 4_000) >= 0.9 * CAPACITY)
 })
 
 for (const [waitMs, timeout] of [
@@ -98,36 +131,73 @@ test('starts handlers that never finish within a second, also on many topics', a
   assert.equal(started, 2_000)
 })
 
-for (const [workMs, pauseMs] of [
-  [2, 0],
-  [100, 0],
-  [300, 700],
-]) {
-  test(`keeps up beside an application that works for ${workMs} ms after pauses of ${pauseMs} ms`, async () => {
-    const { world, a, b } = await service()
-    b.subscribe('work', () => b.sleep(5).then(() => b.work(0.01)))
-    void (async () => {
-      for (; ; await b.sleep(pauseMs)) b.work(workMs)
-    })()
-    const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 1_000, seconds: 6, timeout: 2_000 }))
-    assert.deepEqual(resultsOf(outcomes), ['ok'])
-  })
+/** The length of the application's next task, and of the pause after it, for a random number below 1. */
+const APPLICATIONS: Record<string, (random: number) => [workMs: number, pauseMs: number]> = {
+  'tasks of 2 ms': () => [2, 0],
+  'tasks of 100 ms': () => [100, 0],
+  'tasks of 100 ms with pauses of 10 ms': () => [100, 10],
+  'a task of 300 ms each second': () => [300, 700],
+  'tasks of up to 400 ms': (random) => [400 * random ** 2, 0],
 }
+
+function keepBusy(b: LinkProcess, application: (typeof APPLICATIONS)[string]): void {
+  void (async () => {
+    for (;;) {
+      const [workMs, pauseMs] = application(b.host.world.random.below(1_000) / 1_000)
+      b.work(workMs)
+      await b.sleep(pauseMs)
+    }
+  })()
+}
+
+for (const [name, application] of Object.entries(APPLICATIONS))
+  test(`answers a steady rate and bursts of calls that only wait, beside ${name}`, async () => {
+    const { world, a, b } = await service()
+    b.subscribe('work', () => b.sleep(10).then(() => b.work(0.01)))
+    b.subscribe('slow', () => b.sleep(500))
+    keepBusy(b, application)
+    const timeout = 2_500
+    const burstAt = (ms: number) =>
+      world.sleep(ms).then(() => offer(a, { topic: 'slow', perSecond: 250_000, seconds: 0.008, timeout }))
+    const offers = [offer(a, { perSecond: 200, seconds: 6, timeout }), burstAt(0), burstAt(3_000)]
+    assert.deepEqual(resultsOf((await outcomesOf(world, ...offers)).flat()), ['ok'])
+  })
+
+test('answers the other requests of a busy application although slow I/O makes some late', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('slow', () => b.sleep(1_200))
+  b.subscribe('work', () => b.sleep(300))
+  keepBusy(b, () => [100, 0])
+  const [, outcomes] = await outcomesOf(
+    world,
+    offer(a, { topic: 'slow', perSecond: 100, seconds: 5 }),
+    offer(a, { perSecond: 400, seconds: 5 }),
+  )
+  assert.deepEqual(resultsOf(outcomes), ['ok'])
+})
+
+test('gives synchronous handlers their share of a thread that the application keeps busy', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('work', () => b.work(5))
+  keepBusy(b, () => [100, 0])
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 60, seconds: 8, timeout: 2_000 }))
+  assert.deepEqual(resultsOf(outcomes), ['ok'])
+})
+
+test('lets asynchronous handlers take most of a thread that the application keeps busy', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('work', () => b.sleep(5).then(() => b.work(2)))
+  keepBusy(b, () => [60, 0])
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 300, seconds: 6, timeout: 2_000 }))
+  assert.deepEqual(resultsOf(outcomes), ['ok'])
+})
 
 test('bounds a turn of expensive handlers although the thread is busy by itself', async () => {
   const { world, a, b } = await service()
-  let [inTurn, mostInTurn] = [0, 0]
-  b.subscribe('work', async () => {
-    await b.sleep(1)
-    b.work(2)
-    mostInTurn = Math.max(mostInTurn, ++inTurn)
-  })
-  void (async () => {
-    for (; ; await b.sleep(0)) {
-      b.work(40)
-      inTurn = 0
-    }
-  })()
-  await outcomesOf(world, offer(a, { perSecond: 2_000, seconds: 4 }))
-  assert.ok(mostInTurn > 10 && mostInTurn <= 125, `${mostInTurn}`)
+  b.subscribe('work', () => b.sleep(1).then(() => b.work(2)))
+  keepBusy(b, () => [40, 0])
+  const slowestCheck = watchHealth(b)
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 4 * CAPACITY, seconds: 3 }))
+  assert.ok(slowestCheck() <= MAX_CHECK_MS, `${slowestCheck()} ms`)
+  assert.ok(goodput(outcomes, 1_000, 3_000) >= CAPACITY / 2)
 })

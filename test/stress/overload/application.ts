@@ -9,7 +9,7 @@ import { serveHealth } from '../../harness/overload/health-check.ts'
 import { closedLoop, openLoop } from '../../harness/overload/loops.ts'
 import { serveCalls, wallClock } from '../../harness/processes/child-process.ts'
 import { checkout } from '../../helpers/checkout.ts'
-import { type Call, CONNECTIONS, type Run, type Service, type Traffic } from './history.ts'
+import { type Call, CONNECTIONS, type Run, type Service, type Traffic, UNPACED_CALLS } from './history.ts'
 
 /** A payload begins with the number of its call, and the cost of its handler in ms. */
 const COST_OFFSET = 4
@@ -22,7 +22,7 @@ const runs: Run[] = []
 let finished = 0
 let sent = 0
 let isSending = false
-/** The work of handlers in this turn of the event loop, and the most in any turn. */
+/** The work of handlers in this turn of the event loop, and the most in any turn after the first calls. */
 const turn = { workMs: 0, maxWorkMs: 0 }
 
 const cell = new Int32Array(new SharedArrayBuffer(4))
@@ -34,7 +34,7 @@ function block(durationMs: number): number {
       turn.workMs = 0
     })
   turn.workMs += durationMs
-  turn.maxWorkMs = Math.max(turn.maxWorkMs, turn.workMs)
+  if (finished >= UNPACED_CALLS) turn.maxWorkMs = Math.max(turn.maxWorkMs, turn.workMs)
   const startedAt = performance.now()
   Atomics.wait(cell, 0, 0, durationMs)
   return performance.now() - startedAt

@@ -6,7 +6,7 @@ import { slowestCheck } from '../../harness/overload/health-check.ts'
 import { freeze, wallClock } from '../../harness/processes/child-process.ts'
 import { memoryOf } from '../../harness/processes/process-cost.ts'
 import { eventually } from '../../helpers/eventually.ts'
-import { type Call, CONNECTIONS, type Run, type Traffic } from './history.ts'
+import { type Call, CONNECTIONS, type Run, type Traffic, UNPACED_CALLS } from './history.ts'
 import { type Build, type Member, PATIENCE_MS, Processes } from './processes.ts'
 import * as rules from './rules.ts'
 
@@ -150,7 +150,7 @@ const asyncWork: Episode = async (processes, seconds) => {
   const count = (seconds * 1_000) / costMs
   const load = async () => {
     const requests = traffic({ perSecond: (4 * 1_000) / costMs }, { costsMs: [costMs] })
-    const [, calls] = await sending([[caller, requests]], () => finishes(responder, count))
+    const [, calls] = await sending([[caller, requests]], () => finishes(responder, UNPACED_CALLS + count))
     await Promise.all([
       finishes(responder, count),
       caller.call('publish', ['responder'], [TOPIC], count, 200, costMs),

@@ -38,3 +38,6 @@ export interface Run {
   workMs: number
   endedAt: number | undefined
 }
+
+/** Handlers are paced only after a long turn. Up to 1,024 calls make that turn, and as many can start during it. */
+export const UNPACED_CALLS = 2_048

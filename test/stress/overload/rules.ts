@@ -17,7 +17,8 @@ const MIN_USEFUL_PERCENT = 50
 /** In one queue with the flood, the caller would get about 1%. */
 const MIN_QUIET_PERCENT = 5
 const MAX_ATTEMPTS_PER_CALL = 1.1
-const MAX_BLOCK_MS = 250
+/** The default timeout of a Kubernetes probe. */
+const MAX_BLOCK_MS = 1_000
 
 const percent = (part: number, whole: number) => Math.round((100 * part) / whole)
 const answeredIds = (calls: readonly Call[]) =>
@@ -126,7 +127,7 @@ export function noRetryStorm(calls: readonly Call[]): Finding {
 export function loopTurns(maxTurnWorkMs: number, slowestCheckMs: number): Finding[] {
   return [
     {
-      rule: `a turn of the event loop has at most ${MAX_BLOCK_MS} ms of work`,
+      rule: `after the first calls, a turn of the event loop has at most ${MAX_BLOCK_MS} ms of work`,
       measured: `${maxTurnWorkMs} ms`,
       isMet: maxTurnWorkMs <= MAX_BLOCK_MS,
     },

@@ -6,7 +6,6 @@ import { resultOf } from './scene.ts'
 /** The responder `b`, and callers with open links to it. */
 export async function service(callers = 1, options: ClusterOptions = {}) {
   const world = new LinkWorld()
-  world.measuresWork = true
   world.microtasks = 12
   const b = world.add('b', options)
   const all = Array.from({ length: callers }, (_, i) => world.add(`caller ${i}`, options))

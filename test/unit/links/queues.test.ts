@@ -47,8 +47,15 @@ test('makes a publisher wait from the first byte above its share', () => {
     outbox.throttle('u', 0)
     outbox.throttle('v', 0)
     for (const topic of 'tu') assert.deepEqual(outbox.room(topic) !== undefined, excess === 1)
-    assert.deepEqual([outbox.room('unused'), outbox.release('unused')], [undefined, false])
-    assert.deepEqual([outbox.release('t'), outbox.release('t')], [excess === 1, false])
+    assert.equal(outbox.room('unused'), undefined)
+    assert.equal(
+      outbox.release(() => true),
+      excess === 1,
+    )
+    assert.equal(
+      outbox.release(() => true),
+      false,
+    )
   }
 })
 

@@ -11,7 +11,6 @@ import { numbers, resultOf } from './scene.ts'
 async function scene() {
   const world = new LinkWorld()
   world.busyMessages = () => 8
-  world.measuresWork = true
   const [a, b] = [world.add('a'), world.add('b')]
   for (const one of [a, b]) one.subscribe('echo', async (message) => message.text())
   const ask = async (topic: string, text = 'x') => resultOf(await world.outcome(a.request('b', topic, text)))
@@ -23,11 +22,13 @@ async function scene() {
   return { world, a, b, ask, writes }
 }
 
-test('needs no further turn of the event loop for a lone request', async (t: TestContext) => {
+test('needs a further turn of the event loop for few lone requests', async (t: TestContext) => {
   const { a, b, ask, writes } = await scene()
   const turns = [a, b].map((one) => t.mock.method(one, 'defer'))
   for (const text of numbers(20)) assert.equal(await ask('echo', text), text)
-  assert.deepEqual([turns.map(({ mock }) => mock.callCount()), writes.length], [[0, 0], 40])
+  assert.equal(turns[0].mock.callCount(), 0)
+  assert.ok(turns[1].mock.callCount() <= 4, 'one turn for each time slice of 10 ms')
+  assert.equal(writes.length, 40)
   assert.ok(!writes.some((bytes) => bytes.at(-10) === FRAME.credit))
 })
 

@@ -1,0 +1,200 @@
+/**
+ * Limits how fast asynchronous handlers start, once a long turn of the event loop has shown that they
+ * compute after an `await`. Until then their work counts as free, and no call waits for an estimate.
+ *
+ * The gap between the ends of two calls is the most that the second call can have cost. Handlers are
+ * blamed for a long turn in two cases:
+ *
+ * - Their work is visible: their ends are evenly spaced and fill most of the turn. Work of the
+ *   application leaves a few long gaps instead.
+ * - Harm is already done: the turn has made requests finish too late, or it has taken a second. This is only a
+ *   suspicion, which ends unless the next turns are as long as the estimates predict.
+ *
+ * Each start is then charged the estimate of its subscription. The estimates fade until the next long turn.
+ */
+import type { Timed } from './shedding.ts'
+
+/** Visible work of this length starts the pacing. This much estimated work may then start at once. */
+export const LONG_TURN_MS = 50
+/** Such a turn fails health checks, so it does harm although no request is late. */
+const HARMFUL_TURN = { ms: 1_000, calls: 32 } as const
+/** After a shorter turn, the thread has caught up with its work. */
+const SHORT_TURN_MS = 15
+/** Fewer calls say nothing about their cost. */
+const MIN_CALLS = 4
+/** The share of its estimate that a call is charged. It starts below 1, so that the thread never idles. */
+const WEIGHT = { first: 0.7, lastOfSuspicion: 0.15, last: 0.02 } as const
+const HALF_LIFE_MS = { usual: 650, idleSuspicion: 80 } as const
+/** Turns are measured for this long after the last start or end of a call. */
+const WATCH_MS = 1_000
+
+/** The recent calls of one subscription, while the thread has been busy. */
+export class CallSample {
+  started = 0
+  finished = 0
+  /** The sum of the gaps before their ends, and the last two of these gaps. */
+  gapsMs = 0
+  lastGapMs = 0
+  earlierGapMs = 0
+
+  get calls(): number {
+    return Math.max(this.started, this.finished)
+  }
+}
+
+export class Pacing {
+  readonly #samples = new Set<CallSample>()
+  /** The estimate for one call, by subscription. Subscriptions with few calls share the default. */
+  readonly #costsMs = new Map<CallSample, number>()
+  #defaultCostMs = 0
+  /** 0 while nothing is paced. */
+  #weight = 0
+  /** The turns since handlers were suspected. Undefined if their work is visible, or nothing is paced. */
+  #suspicion: { turns: number; shortestMs: number } | undefined
+  #burstMs = LONG_TURN_MS
+  /** When the thread will have done the work that was started, if the estimates are right. */
+  #workEndsAt = 0
+  #turn = { beganAt: 0, finished: 0, visibleMs: 0, lateCalls: 0 }
+  #lastTurnMs = 0
+  #running = 0
+  #lastCallAt = 0
+  #lastFinishAt = 0
+
+  /** How much later than its handler's end a paced response may leave, since it waits for the end of a turn. */
+  get responseDelayMs(): number {
+    return this.#weight > 0 ? (2 * this.#burstMs) / WEIGHT.first : 0
+  }
+
+  /** Whether the thread was idle although starts are paced, as it is while all running calls wait for slow I/O. */
+  get hasIdled(): boolean {
+    return this.#weight > 0 && this.#lastTurnMs < SHORT_TURN_MS
+  }
+
+  /** The time that the starts so far are estimated to take beyond `now`. */
+  owedMs(now: number): number {
+    return Math.max(0, this.#workEndsAt - now)
+  }
+
+  admits(now: number): boolean {
+    return this.owedMs(now) < this.#burstMs
+  }
+
+  needsTurns(now: number): boolean {
+    return this.#weight > 0 || (this.#running >= MIN_CALLS && now - this.#lastCallAt < WATCH_MS)
+  }
+
+  onStarted(sample: CallSample, now: number): void {
+    if (sample.calls === 0) this.#samples.add(sample)
+    sample.started += 1
+    this.#running += 1
+    this.#lastCallAt = now
+    if (this.#weight === 0) return
+    const costMs = this.#costsMs.get(sample) ?? this.#defaultCostMs
+    this.#workEndsAt = Math.max(this.#workEndsAt, now) + this.#weight * costMs
+  }
+
+  onFinished(sample: CallSample, call: Timed, now: number): void {
+    const gapMs = now - this.#lastFinishAt
+    this.#running -= 1
+    this.#lastCallAt = this.#lastFinishAt = now
+    this.#turn.finished += 1
+    this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
+    // Slow I/O also makes a request late. The turn is a likely cause only if it is a large part of its time.
+    const isLate = now > call.deadline
+    if (isLate && now - this.#turn.beganAt >= (call.deadline - call.arrivedAt) / 4) this.#turn.lateCalls += 1
+    if (sample.calls === 0) this.#samples.add(sample)
+    sample.finished += 1
+    sample.gapsMs += gapMs
+    sample.earlierGapMs = sample.lastGapMs
+    sample.lastGapMs = gapMs
+  }
+
+  /** Handlers have run this long directly after their start, as they do after awaiting a settled promise. */
+  onContinued(elapsedMs: number): void {
+    this.#turn.visibleMs = Math.max(this.#turn.visibleMs, elapsedMs)
+  }
+
+  onTurn(turnMs: number, now: number): void {
+    const elapsedMs = now - this.#turn.beganAt
+    const isShort = turnMs < SHORT_TURN_MS
+    const isIdleSuspicion = isShort && this.#suspicion !== undefined
+    this.#weight *= 0.5 ** (elapsedMs / (isIdleSuspicion ? HALF_LIFE_MS.idleSuspicion : HALF_LIFE_MS.usual))
+    if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
+    if (!isShort) this.#judge(turnMs, now)
+    // One short turn can lie between the long ones of calls that wait more than once.
+    if (isShort && this.#lastTurnMs < SHORT_TURN_MS) this.forgetCalls(now)
+    else this.#fadeSamples(0.5 ** (elapsedMs / HALF_LIFE_MS.usual), now)
+    this.#lastTurnMs = turnMs
+  }
+
+  /** The thread may have been idle, so the gaps until now are not the work of any call. */
+  forgetCalls(now: number): void {
+    this.#fadeSamples(0, now)
+    this.#lastFinishAt = now
+  }
+
+  #judge(turnMs: number, now: number): void {
+    const { finished, visibleMs, lateCalls } = this.#turn
+    const otherMs = Math.max(0, turnMs - visibleMs)
+    const calls = this.#running + finished
+    const isVisible = visibleMs >= Math.max(LONG_TURN_MS, 1.5 * otherMs)
+    const isHarmful =
+      (lateCalls >= MIN_CALLS && turnMs >= LONG_TURN_MS) ||
+      (turnMs >= HARMFUL_TURN.ms && calls >= HARMFUL_TURN.calls)
+    if (isVisible && calls >= MIN_CALLS) this.#estimate(false, now)
+    else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
+    else if (isHarmful) this.#estimate(true, now)
+    // The rest of the process must not crowd out handlers whose work is visible.
+    this.#burstMs =
+      LONG_TURN_MS + (this.#suspicion === undefined ? 2 * Math.min(otherMs, 3 * LONG_TURN_MS) : 0)
+  }
+
+  /** If handlers are the cause, the turns grow as the estimates fade, and do not jump. */
+  #testSuspicion(suspicion: { turns: number; shortestMs: number }, turnMs: number, now: number): void {
+    // The first turn still has the calls that started without pacing.
+    if (suspicion.turns++ === 0) return
+    suspicion.shortestMs = Math.min(suspicion.shortestMs, turnMs)
+    const predictedMs = LONG_TURN_MS / this.#weight
+    if (turnMs > 3 * predictedMs) this.#stop()
+    else if (turnMs >= Math.max(2.5 * LONG_TURN_MS, 1.5 * suspicion.shortestMs)) this.#estimate(true, now)
+  }
+
+  #estimate(isSuspicion: boolean, now: number): void {
+    const rare = { calls: 0, gapsMs: 0 }
+    let allCalls = 0
+    for (const { calls } of this.#samples) allCalls += calls
+    // Work between two waits can follow the last end of a call. All calls share that time.
+    const sharedMs = isSuspicion ? (now - this.#lastFinishAt) / Math.max(allCalls, this.#running) : 0
+    this.#costsMs.clear()
+    for (const sample of this.#samples) {
+      if (sample.calls >= MIN_CALLS) this.#costsMs.set(sample, sharedMs + sample.gapsMs / sample.calls)
+      else {
+        rare.calls += sample.calls
+        rare.gapsMs += sample.gapsMs
+      }
+    }
+    this.#defaultCostMs = sharedMs + rare.gapsMs / Math.max(1, rare.calls)
+    this.#weight = WEIGHT.first
+    this.#suspicion = isSuspicion ? { turns: 0, shortestMs: Number.POSITIVE_INFINITY } : undefined
+  }
+
+  #stop(): void {
+    this.#weight = this.#workEndsAt = 0
+    this.#suspicion = undefined
+    this.#costsMs.clear()
+  }
+
+  /** Ends the counts of a turn. Its calls count with `factor` in later estimates. */
+  #fadeSamples(factor: number, now: number): void {
+    this.#turn = { beganAt: now, finished: 0, visibleMs: 0, lateCalls: 0 }
+    for (const sample of this.#samples) {
+      sample.started *= factor
+      sample.finished *= factor
+      sample.gapsMs *= factor
+      // A thread that is always busy must not collect the samples of closed subscriptions.
+      if (sample.calls >= 0.1) continue
+      sample.started = sample.finished = sample.gapsMs = 0
+      this.#samples.delete(sample)
+    }
+  }
+}
