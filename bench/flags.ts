@@ -16,6 +16,11 @@ export interface Plan {
 
 const QUICK_SECTION_SECONDS = 30
 
+/** Earlier releases named two systems `links` and `release`. */
+function currentSystemName(name: string): string {
+  return name.replace(/^links/, 'Folkmoot').replace(/^release/, 'previous')
+}
+
 function helpLine({ name, about, minutes, uses = [], needs = [], overview }: Section): string {
   const peers = [...needs, ...uses.map((one) => `[${one}]`)].join(' ')
   const duration = `${Math.ceil(minutes)} min`.padStart(6)
@@ -70,7 +75,7 @@ export function readPlan(): Plan {
       size: flags.quick ? 'quick' : 'full',
       withRelease: flags.release,
       rows: flags.rows?.split(','),
-      systems: flags.systems?.split(','),
+      systems: flags.systems?.split(',').map(currentSystemName),
       tries: numberOf('tries'),
       members: flags.members?.split(',').map((size) => wholeNumber('members', size, MIN_MEMBERS)),
       joinsPerSecond: numberOf('rate'),

@@ -61,12 +61,12 @@ export const SECTIONS: readonly Section[] = [
     overview: {
       minutes: 1.5,
       settings: {
-        rows: ['one', 'json', 'publish-json'],
-        systems: ['links', 'Redis', 'NATS', 'HTTP'],
+        rows: ['sequential', 'json', 'publish-json'],
+        systems: ['Folkmoot', 'Redis', 'NATS', 'HTTP'],
         tries: 5,
       },
     },
-    load: async () => (await import('./sections/messaging.ts')).messaging,
+    load: () => import('./sections/messaging.ts'),
   },
   {
     name: 'overload',
@@ -82,7 +82,7 @@ export const SECTIONS: readonly Section[] = [
     minutes: 3,
     aliases: ['starts'],
     overview: { minutes: 1, settings: { tries: 3 } },
-    load: async () => (await import('./sections/member-cost.ts')).memberCost,
+    load: () => import('./sections/cost.ts'),
   },
   {
     name: 'micro',
@@ -131,12 +131,12 @@ export const SECTIONS: readonly Section[] = [
     load: () => import('./sections/http-latency.ts'),
   },
   {
-    name: 'idle-cluster',
-    about: 'CPU time, traffic and memory of 30 idle processes',
+    name: 'cold-cluster',
+    about: '30 cold processes form a cluster, and rest',
     minutes: 2,
     uses: ['serf', 'namespaces'],
     aliases: ['pools'],
-    load: () => import('./sections/idle-cluster.ts'),
+    load: () => import('./sections/cold-cluster.ts'),
   },
   {
     name: 'shared-member',
@@ -151,21 +151,20 @@ export const SECTIONS: readonly Section[] = [
     minutes: 3,
     uses: ['serf'],
     needs: ['namespaces'],
-    load: async () => (await import('./sections/idle.ts')).idle,
+    load: () => import('./sections/idle.ts'),
   },
   {
     name: 'first-requests',
     about: 'the first 15 s of a service, prepared and unprepared',
     minutes: 4,
     uses: ['Redis'],
-    load: async () => (await import('./sections/first-requests.ts')).firstRequests,
+    load: () => import('./sections/first-requests.ts'),
   },
   {
     name: 'messaging-limits',
     about: 'messaging under a kill, a flood and a wide fan-out',
     minutes: 3,
-    needs: ['git'],
-    load: async () => (await import('./sections/messaging-limits.ts')).messagingLimits,
+    load: () => import('./sections/messaging-limits.ts'),
   },
   {
     name: 'tail-latency',
@@ -173,7 +172,7 @@ export const SECTIONS: readonly Section[] = [
     minutes: 2,
     needs: ['Redis'],
     aliases: ['tail'],
-    load: async () => (await import('./sections/tail.ts')).tail,
+    load: () => import('./sections/tail-latency.ts'),
   },
   {
     name: 'socket-io',

@@ -50,6 +50,11 @@ export async function measure(
   start: 'warm' | 'cold',
 ): Promise<{ first: Samples; samples: Samples }> {
   const ends: (() => unknown)[] = []
+  // Ctrl-C skips the `finally` block, and the namespaces of a long path outlive a process.
+  const endAtExit = () => {
+    for (const end of ends.toReversed()) end()
+  }
+  process.once('exit', endAtExit)
   try {
     const machines = workload.path
       ? await longPath({ after: (end) => ends.push(end) }, workload.path)
@@ -68,6 +73,7 @@ export async function measure(
       for (const system of systems) samples.get(system.name)?.push(await sample(workload, system))
     return { first, samples }
   } finally {
+    process.off('exit', endAtExit)
     for (const end of ends.reverse()) await end()
   }
 }

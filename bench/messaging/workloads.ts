@@ -32,10 +32,10 @@ const BURST_TIMEOUT_MS = 30_000
 const BROADCASTS_PER_SECOND = 2_000
 
 const PUBLISHERS = [
-  'links',
-  'links+keys',
-  'release',
-  'release+keys',
+  'Folkmoot',
+  'Folkmoot+keys',
+  'previous',
+  'previous+keys',
   'NATS',
   'Redis',
   'Redis+TLS',
@@ -44,7 +44,7 @@ const PUBLISHERS = [
 ] as const
 const ALL = [...PUBLISHERS, 'HTTP'] as const
 const PAIR = { systems: ALL, processes: 2, sampleMs: 500 }
-const LONE_MEMBER = { systems: ['links', 'release'], processes: 1, content: 0, sampleMs: 500 } as const
+const LONE_MEMBER = { systems: ['Folkmoot', 'previous'], processes: 1, content: 0, sampleMs: 500 } as const
 
 const timed = (latenciesMs: number[]): Work => ({ operations: latenciesMs.length, latenciesMs })
 
@@ -93,7 +93,7 @@ function service(content: Content): Workload {
 function fanOut(content: Content): Workload {
   return {
     title: `2,000 single JSON messages a second to 16 subscribers that read ${content}`,
-    systems: ['links', 'links+keys', 'release', 'Redis', 'Redis+TLS', 'TCP'],
+    systems: ['Folkmoot', 'Folkmoot+keys', 'previous', 'Redis', 'Redis+TLS', 'TCP'],
     processes: 17,
     content,
     sampleMs: 1_000,
@@ -116,7 +116,7 @@ export const WORKLOADS = {
   'service-payload': service('payload'),
   'fan-out': fanOut('json()'),
   'fan-out-payload': fanOut('payload'),
-  one: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
+  sequential: { ...PAIR, title: 'One request at a time', content: SMALL_BYTES, run: requests(1) },
   json: { ...PAIR, title: '64 requests in flight, with JSON', content: 'json()', run: requests(64) },
   'json-payload': {
     ...PAIR,
@@ -148,18 +148,18 @@ export const WORKLOADS = {
     content: SMALL_BYTES,
     run: publish,
   },
-  far: {
+  'high-latency': {
     title: 'Requests of 1 MB, 12 in flight, at a round trip of 20 ms',
-    systems: ['links', 'links+keys', 'release', 'TCP'],
+    systems: ['Folkmoot', 'Folkmoot+keys', 'previous', 'TCP'],
     processes: 2,
     content: LARGE_BYTES,
     path: { roundTripMs: 20 },
     sampleMs: 1_000,
     run: requests(12),
   },
-  slow: {
+  'low-bandwidth': {
     title: 'Small requests beside six of 1 MB, at 50 Mbit/s and a round trip of 20 ms',
-    systems: ['links', 'release', 'TCP'],
+    systems: ['Folkmoot', 'previous', 'TCP'],
     processes: 2,
     content: LARGE_BYTES,
     path: { roundTripMs: 20, megabitsPerSecond: 50 },

@@ -16,7 +16,7 @@ import { SerfAgentProcess } from './serf-agent-process.ts'
 export interface Group {
   readonly title: string
   readonly count: number
-  readonly program: 'Folkmoot' | 'release' | 'Serf'
+  readonly program: 'Folkmoot' | 'previous' | 'Serf'
   readonly hasFixedAddress?: boolean
   /** Each member has an idle link to each other one of the group. */
   readonly hasLinks?: boolean
@@ -56,7 +56,7 @@ async function startAgents(count: number): Promise<number[]> {
 
 /** The first member of the host adds itself to `seeds`. */
 async function startMembers(group: Group, prefix: string, seeds: string[]): Promise<number[]> {
-  const library = group.program === 'release' ? releasedLibrary(PREVIOUS_RELEASE) : BUNDLE
+  const library = group.program === 'previous' ? releasedLibrary(PREVIOUS_RELEASE) : BUNDLE
   const bind = `${group.hasFixedAddress ? HOST_IP : '0.0.0.0'}:0`
   const names = Array.from({ length: group.count }, (_, i) => `${prefix}-${i}`)
   const members = names.map(() => new MessagingProcess(library))

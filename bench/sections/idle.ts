@@ -1,17 +1,9 @@
-/** The CPU time of an idle member with default options, beside a Serf agent and a fixed address. */
-import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { PREVIOUS_RELEASE } from '../../test/harness/released.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
-import {
-  aim,
-  type Context,
-  type Result,
-  type Section,
-  unmeasuredAim,
-} from '../../test/harness/report/report.ts'
-import { formatNumber, median, spreadOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { spreadOf } from '../../test/harness/report/statistics.ts'
+import { checkNames } from '../../test/harness/usage.ts'
 import { type Group, idleHost } from '../pools/idle-host.ts'
-import { checkNames } from './messaging.ts'
 
 /** A whole minute, since the address watch lists the interfaces once in that time. */
 const FULL = { members: 30, settleMs: 60_000, restMs: 60_000 }
@@ -30,7 +22,7 @@ function groupsOf(host: string, members: number, withRelease: boolean): Group[] 
   const own = host === 'plain' ? [DEFAULT, FIXED, LINKED] : [DEFAULT, FIXED]
   const released = own
     .filter((kind) => withRelease && kind !== FIXED)
-    .map((kind): Kind => ({ ...kind, title: `${PREVIOUS_RELEASE}, ${kind.title}`, program: 'release' }))
+    .map((kind): Kind => ({ ...kind, title: `${PREVIOUS_RELEASE}, ${kind.title}`, program: 'previous' }))
   const kinds = [...own, ...released]
   if (host !== 'plain') return kinds.map((kind) => ({ ...kind, count: MEMBERS_BESIDE_CONTAINERS }))
   const groups = kinds.map((kind) => ({ ...kind, count: Math.round(members / kinds.length) }))
@@ -42,20 +34,10 @@ interface Host {
   readonly cpu: ReadonlyMap<string, number[]>
 }
 
-function aimOf({ name, cpu }: Host): Result['aims'][number] {
-  const [other, maxRatio] = name === 'plain' ? [SERF, 1] : [FIXED, 1.2]
-  const text = `${name}: default options take at most ${maxRatio} times the CPU time of ${other.title}`
-  if (!cpu.has(other.title)) return unmeasuredAim(text, 'serf is not installed')
-  const ratio = median(cpu.get(DEFAULT.title) ?? []) / median(cpu.get(other.title) ?? [])
-  return aim(text, `${formatNumber(ratio)} times`, ratio <= maxRatio)
-}
-
-async function run({ size, rows, withRelease = false }: Context): Promise<Result> {
+export async function run({ size, rows, withRelease = false }: Context): Promise<SectionResult> {
   checkNames('--rows', rows, CONTAINERS)
   const { members, settleMs, restMs } = size === 'quick' ? QUICK : FULL
-  const chosen = Object.entries(CONTAINERS).filter(
-    ([name]) => hasOwnNetwork() && (rows?.includes(name) ?? true),
-  )
+  const chosen = Object.entries(CONTAINERS).filter(([name]) => rows?.includes(name) ?? true)
   const hosts = await Promise.all(
     chosen.map(async ([name, containers]): Promise<Host> => {
       const groups = groupsOf(name, members, withRelease)
@@ -64,7 +46,6 @@ async function run({ size, rows, withRelease = false }: Context): Promise<Result
     }),
   )
   return {
-    name: 'idle',
     title: 'CPU time at rest',
     method: `On a plain host, ${members} members form one cluster, and ${members} Serf agents another. A member with idle links has them to and from each other member of its row. On a host with ${CONTAINERS.containers} containers, each row has ${MEMBERS_BESIDE_CONTAINERS} members. ${settleMs / 1_000} s after the last join, all processes of a host are measured for the same ${restMs / 1_000} s.`,
     tables: hosts.map(({ name, cpu }) => ({
@@ -73,8 +54,5 @@ async function run({ size, rows, withRelease = false }: Context): Promise<Result
       note: 'The time of all threads: the median of the members of a row, and their range.',
     })),
     plots: [],
-    aims: hasOwnNetwork() ? hosts.map(aimOf) : [unmeasuredAim('idle', 'needs `unshare` and `ip`')],
   }
 }
-
-export const idle: Section = { name: 'idle', run }

@@ -7,10 +7,10 @@ import { nats } from './nats.ts'
 import { redis } from './redis.ts'
 
 export const CLIENTS = {
-  links: links('plain'),
-  'links+keys': links('keys'),
-  release: links('plain'),
-  'release+keys': links('keys'),
+  Folkmoot: links('plain'),
+  'Folkmoot+keys': links('keys'),
+  previous: links('plain'),
+  'previous+keys': links('keys'),
   NATS: nats,
   Redis: (setup) => redis(setup, 'TCP'),
   'Redis+TLS': (setup) => redis(setup, 'TLS'),
@@ -22,4 +22,4 @@ export const CLIENTS = {
 export type SystemName = keyof typeof CLIENTS
 
 /** Whether the system runs the previous release, or the built checkout that `BASELINE` names. */
-export const isRelease = (name: SystemName): boolean => name.startsWith('release')
+export const isRelease = (name: SystemName): boolean => name.startsWith('previous')

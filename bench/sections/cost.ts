@@ -5,8 +5,8 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { aim, type Context, type Result, type Section } from '../../test/harness/report/report.ts'
-import { formatNumber, median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
+import type { Context, SectionResult } from '../../test/harness/report/report.ts'
+import { median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
 import type { Held, ProcessCost } from '../pools/cost-program.ts'
 
 const PROGRAM = fileURLToPath(new URL('../pools/cost-program.js', import.meta.url))
@@ -15,26 +15,20 @@ const TITLES: Record<Held, string> = {
   nothing: 'no member',
   workers: 'three empty workers',
   'per-actor': 'a member in three threads',
-  one: '… in one thread',
-  none: '… in the calling thread',
+  one: 'a member in one thread',
+  none: 'a member in the calling thread',
 }
 const MIB = 2 ** 20
-/** The aims, compared with three empty worker threads. */
-const MAX_MEMORY_MIB = 15
-const MAX_CPU_MS = 150
-const MAX_READY_MS = 300
-
-const run = promisify(execFile)
 
 /** The costs of each round, less those of a process without a member in the same round. */
 async function measured(context: Context): Promise<Map<Held, ProcessCost[]>> {
-  const rounds = context.size === 'quick' ? 1 : 9
+  const rounds = context.tries ?? (context.size === 'quick' ? 1 : 9)
   const all = new Map<Held, ProcessCost[]>(HELD.map((held) => [held, []]))
   for (let round = 0; round < rounds; round++) {
-    context.log(`cost: round ${round + 1} of ${rounds}`)
+    context.log(`round ${round + 1} of ${rounds}`)
     let base: ProcessCost | undefined
     for (const held of HELD) {
-      const { stdout } = await run(process.execPath, [PROGRAM, held])
+      const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, held])
       const cost: ProcessCost = JSON.parse(stdout)
       base ??= cost
       all.get(held)?.push({ ...cost, cpu: cost.cpu - base.cpu, memory: (cost.memory - base.memory) / MIB })
@@ -43,19 +37,13 @@ async function measured(context: Context): Promise<Map<Held, ProcessCost[]>> {
   return all
 }
 
-async function runAll(context: Context): Promise<Result> {
+export async function run(context: Context): Promise<SectionResult> {
   const all = await measured(context)
   const middle = (held: Held, what: keyof ProcessCost) => median(valuesOf(all.get(held) ?? [], what))
-  const memory = Math.max(...(['per-actor', 'one', 'none'] as const).map((held) => middle(held, 'memory')))
-  const [moreMemory, moreCpu] = [
-    memory - middle('workers', 'memory'),
-    middle('per-actor', 'cpu') - middle('workers', 'cpu'),
-  ]
-  const ready = middle('per-actor', 'ready')
   return {
-    name: 'cost',
     title: 'What a member costs its process',
-    method: `Processes that hold a member that is alone, and nothing else, in turn with a process that holds nothing, whose cost is taken off.`,
+    method:
+      'Cold processes hold one lone member and nothing else. The cost of a process without a member is subtracted.',
     tables: [
       {
         title: 'Cost of a member',
@@ -69,24 +57,12 @@ async function runAll(context: Context): Promise<Result> {
       },
     ],
     plots: [],
-    aims: [
-      aim(
-        `memory: at most ${MAX_MEMORY_MIB} MiB more than three empty workers`,
-        `${formatNumber(moreMemory)} MiB`,
-        moreMemory <= MAX_MEMORY_MIB,
-      ),
-      aim(
-        `CPU of create(): at most ${MAX_CPU_MS} ms more than three empty workers`,
-        `${formatNumber(Math.round(moreCpu))} ms`,
-        moreCpu <= MAX_CPU_MS,
-      ),
-      aim(
-        `create() resolves within ${MAX_READY_MS} ms`,
-        `${formatNumber(Math.round(ready))} ms`,
-        ready <= MAX_READY_MS,
-      ),
+    summary: [
+      {
+        measurement: 'memory that a member adds to its process, MiB',
+        Folkmoot: middle('per-actor', 'memory'),
+      },
+      { measurement: 'start of a member, ms', Folkmoot: middle('per-actor', 'ready') },
     ],
   }
 }
-
-export const memberCost: Section = { name: 'cost', run: runAll }

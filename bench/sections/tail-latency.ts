@@ -1,13 +1,13 @@
 /** What coincides with the slowest 1% of the requests of a service. */
 import { cpuOf } from '../../test/harness/processes/process-cost.ts'
-import type { Cell, Context, Result, Section } from '../../test/harness/report/report.ts'
+import type { Cell, Context, SectionResult } from '../../test/harness/report/report.ts'
 import { quantile } from '../../test/harness/report/statistics.ts'
+import { checkNames } from '../../test/harness/usage.ts'
 import { CLIENTS, type SystemName } from '../messaging/clients/all.ts'
 import { START_MS } from '../messaging/samples.ts'
 import { LOOPBACK, System } from '../messaging/system.ts'
 import { clockMs, type Span, type Timeline } from '../messaging/timeline.ts'
 import { WORKLOADS } from '../messaging/workloads.ts'
-import { checkNames } from './messaging.ts'
 
 const PHASES = 3
 const WORKLOAD = WORKLOADS['service-payload']
@@ -75,7 +75,7 @@ async function rowsOf(name: SystemName, phaseMs: number): Promise<Record<string,
   }
 }
 
-async function run({ size, systems = ['links', 'Redis'] }: Context): Promise<Result> {
+export async function run({ size, systems = ['Folkmoot', 'Redis'] }: Context): Promise<SectionResult> {
   checkNames('--systems', systems, CLIENTS)
   const rows: Record<string, Cell>[] = []
   for (const name of WORKLOAD.systems)
@@ -85,13 +85,9 @@ async function run({ size, systems = ['links', 'Redis'] }: Context): Promise<Res
     'A request is in a collection if the main thread of its caller or receiver has paused for one meanwhile.'
   const title = 'The slowest requests'
   return {
-    name: 'tail',
     title,
     method: `${WORKLOAD.title}.`,
     tables: [{ title, rows, note }],
     plots: [],
-    aims: [],
   }
 }
-
-export const tail: Section = { name: 'tail', run }

@@ -5,7 +5,7 @@
 import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { type Trial, trial } from '../pools/idle-cluster.ts'
+import { type Trial, trial } from '../pools/cold-cluster.ts'
 import type { MemberKind } from '../pools/pool.ts'
 
 const FULL = { count: 30, settleMs: 10_000, restMs: 30_000 }
@@ -36,7 +36,7 @@ export async function run({ size, log }: Context): Promise<SectionResult> {
   }
   const limit = hasOwnNetwork() ? '' : ' Traffic was not counted, because namespaces are not available.'
   return {
-    title: 'Idle clusters',
+    title: 'A cluster of cold processes',
     method: `All members start alone with the LAN profile, then join the first one concurrently. ${scope.settleMs / 1000} s later, CPU time and traffic are measured for ${scope.restMs / 1000} s.${limit}`,
     tables: [table(trials)],
     plots: [],

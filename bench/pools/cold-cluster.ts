@@ -1,6 +1,6 @@
 /**
  * One trial of a cluster in its own process and network namespace:
- * `node idle-cluster.js own|shared ORDER` prints the result.
+ * `node cold-cluster.js own|shared ORDER` prints the result.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
