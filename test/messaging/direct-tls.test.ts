@@ -100,6 +100,14 @@ test('refuses a key exchange in a group that it has not offered, and so needs on
   assert.equal(servers[0].secured, undefined)
 })
 
+test('reads both ends of a TLS connection without a buffer for each record', async (t) => {
+  const { caller, move } = await members(t)
+  await move(caller)
+  const { mock } = t.mock.method(Socket.prototype, 'push')
+  assert.equal((await caller.request('receiver', 'echo', 'a needle', PATIENT)).text(), 'a needle')
+  assert.ok(!mock.calls.some((call) => String(call.arguments[0]).includes('a needle')))
+})
+
 test('uses no TLS without keys', async (t) => {
   const { clients } = watchTls(t)
   const [one, two] = await Promise.all(

@@ -1,5 +1,5 @@
 /** The sockets of the links that the main thread dials or accepts, or the streams of a custom transport. */
-import { isIP, type OnReadOpts, type Socket } from 'node:net'
+import { isIP, type OnReadOpts } from 'node:net'
 import type { LinkStreams } from '../../src/links/context.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
@@ -14,7 +14,8 @@ import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
 import { listenDirectly, readInto } from './direct-listener.ts'
 import { free } from './free.ts'
-import { startTls } from './psk-tls.ts'
+import { readTlsInto, startTls } from './psk-tls.ts'
+import { TlsWriter } from './tls-writer.ts'
 
 /** Below about 30 messages a second, a second socket would save too little. */
 export const BUSY_LINK_MESSAGES = 64
@@ -45,6 +46,7 @@ export async function linkStreams(
       return true
     },
   })
+  const tlsWriters = new Map<number, TlsWriter>()
   let lastAccepted = 0
   let lastDestroyed: Promise<void> | undefined
   return {
@@ -64,18 +66,27 @@ export async function linkStreams(
       })
     },
     write: (stream, bytes) => connections.write(stream, bytes),
-    writev: (stream, pieces) => connections.writev(stream, pieces),
+    writev: (stream, pieces) => {
+      const tlsWriter = tlsWriters.get(stream)
+      if (tlsWriter === undefined) return connections.writev(stream, pieces)
+      tlsWriter.write(pieces)
+      return true
+    },
     startTls: (stream, terms) => {
       const socket = connections.socketOf(stream)
       if (socket === undefined) return
       startTls(socket, terms, (secured) => {
         if (connections.socketOf(stream) !== socket) return
+        readTlsInto(secured, onreadOf(stream))
         connections.adopt(stream, secured)
+        tlsWriters.set(stream, new TlsWriter(secured))
         terms.onSecure()
       })
     },
     destroy: (stream) => {
-      if (!hasTlsBacklog(connections.socketOf(stream))) return connections.destroy(stream)
+      const hasBacklog = tlsWriters.get(stream)?.hasBacklog
+      tlsWriters.delete(stream)
+      if (!hasBacklog) return connections.destroy(stream)
       lastDestroyed = new Promise<void>(defer).then(() => connections.destroy(stream))
     },
     close: async () => {
@@ -83,14 +94,6 @@ export async function linkStreams(
       await connections.close()
     },
   }
-}
-
-/**
- * TLS passes only the first write of a turn to the kernel at once, and the others at the end of the turn.
- * The last frames of a link, such as its goodbye, would be lost if its socket closed before that.
- */
-function hasTlsBacklog(socket: Socket | undefined): boolean {
-  return socket !== undefined && 'encrypted' in socket && socket.writableLength > 0
 }
 
 function dialOnly(streams: Streams): LinkStreams {

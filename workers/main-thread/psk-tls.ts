@@ -5,7 +5,7 @@
  * Each connection has its own context, without a certificate, an authority or a session cache. So no
  * session can be resumed, and nothing that the process trusts applies here.
  */
-import type { Socket } from 'node:net'
+import type { OnReadOpts, Socket } from 'node:net'
 import type { SecureContextOptions, TLSSocket } from 'node:tls'
 import type { TlsTerms } from '../../src/links/context.ts'
 
@@ -76,4 +76,19 @@ function connect(socket: Socket, key: Uint8Array, onHandshake: (secured: TLSSock
 /** Most processes never need the module, which takes several milliseconds to load. */
 function loadTls(): typeof import('node:tls') {
   return process.getBuiltinModule('node:tls')
+}
+
+/**
+ * Makes a TLS socket read into a buffer. Node.js drops the option `onread` for TLS on an open socket, so this
+ * sets what the option would. That is not documented: if Node.js changes it, the socket emits `data`.
+ */
+export function readTlsInto(secured: TLSSocket, { buffer, callback }: OnReadOpts): void {
+  const handle = Object(Reflect.get(secured, '_handle'))
+  const [bufferKey, callbackKey] = ['kBuffer', 'kBufferCb'].map((name) =>
+    Object.getOwnPropertySymbols(secured).find(({ description }) => description === name),
+  )
+  if (bufferKey === undefined || callbackKey === undefined || typeof handle.useUserBuffer !== 'function')
+    return
+  Object.assign(secured, { [bufferKey]: buffer, [callbackKey]: callback })
+  handle.useUserBuffer(buffer)
 }
