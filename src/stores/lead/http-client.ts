@@ -138,15 +138,18 @@ export class HttpClient {
         })
         const server = `${store}: ${endpoint.shown}`
         const answer = await (request.waits === true ? asked : this.#outages.watch(server, asked))
-        if (answer !== NO_CHANGE) this.#outages.recordSuccess(`${server} is reachable again`)
+        if (answer === NO_CHANGE) return answer
+        this.#current = index
+        this.#outages.recordSuccess(`${server} is reachable again`)
         return answer
       } catch (error) {
         request.signal?.throwIfAborted()
         if (error instanceof StoreRefused || error instanceof Unauthenticated) throw error
         if (request.waits === true && performance.now() - from > MIN_LONG_POLL_MS) return NO_CHANGE
         outcomes.push({ url: endpoint.shown, error: reasonOf(error) })
-        // A concurrent request may have failed at this server already, and moved on to a healthy one.
-        if (this.#current === index) this.#current = (index + 1) % this.#endpoints.length
+        // A concurrent request may have moved on already. Later attempts have less time, so their
+        // failure can mean that a healthy server is busy, and must not lead back to a dead one.
+        if (tries === 0 && this.#current === first) this.#current = (first + 1) % this.#endpoints.length
       }
     }
     const unavailable = new StoreUnavailable(store, outcomes)

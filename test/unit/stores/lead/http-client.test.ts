@@ -66,6 +66,21 @@ describe('requests to a store', () => {
     )
   })
 
+  test('do not return to a dead server because the others were busy for a moment', async (t) => {
+    let [askedOfDead, status] = [0, 503]
+    const dead = await serve(t, (request) => {
+      askedOfDead += 1
+      request.socket.destroy()
+    })
+    const busy = () => serve(t, (_, response) => void response.writeHead(status).end('{}'))
+    const urls = [dead, await busy(), await busy()].map((endpoint) => `http://${endpoint}`)
+    const client = clientOf(t, urls)
+    await assert.rejects(client.ask({ path: '/', timeout }), StoreUnavailable)
+    status = 200
+    await client.ask({ path: '/', timeout })
+    assert.equal(askedOfDead, 1)
+  })
+
   test('read the first value of a stream that fits, and end quietly without one', async (t) => {
     const url = await serve(t, (_, response) => {
       response.write('{"n":1}\n{"n"')
