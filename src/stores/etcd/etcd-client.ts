@@ -17,6 +17,8 @@ export interface EtcdClientOptions {
 
 const EXAMPLE_URL = 'http://10.0.0.10:2379'
 const REQUEST_TIMEOUT_MS = 5_000
+/** Without a limit, a failover opens a connection for each name, and a busy host times out on all of them. */
+const MAX_REQUESTS_IN_FLIGHT = 32
 const NO_GATEWAY_MESSAGE =
   'it has no JSON interface at /v3. Set enable-grpc-gateway: true in its configuration file'
 
@@ -29,6 +31,7 @@ export class EtcdClient {
       rules: ETCD,
       urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
       example: EXAMPLE_URL,
+      maxRequestsInFlight: MAX_REQUESTS_IN_FLIGHT,
       tls,
       logger,
     })

@@ -37,7 +37,7 @@ export interface HttpClientOptions {
   /** The name in the server's certificate, where it is not that of the URL. */
   readonly serverName?: string | undefined
   readonly logger?: Logger | undefined
-  /** Further requests wait for their turn. Default: no limit. */
+  /** Further requests wait for their turn. Long polls do not count. Default: no limit. */
   readonly maxRequestsInFlight?: number
   /** For each server. Default 256. */
   readonly maxIdleConnections?: number
@@ -116,7 +116,10 @@ export class HttpClient {
     this.#agents.secure.destroy()
   }
 
-  readonly ask: AskStore = (request) => this.#slots.run(request.timeout, () => this.#askInTurn(request))
+  readonly ask: AskStore = (request) =>
+    request.waits === true
+      ? this.#askInTurn(request)
+      : this.#slots.run(request.timeout, () => this.#askInTurn(request))
 
   async #askInTurn(request: StoreRequest): Promise<StoreAnswer> {
     const { store } = this.#options.rules
