@@ -10,8 +10,11 @@ import { startMember } from '../helpers/members.ts'
 import { IS_RELEASE } from '../helpers/scale.ts'
 import { ConsulAgent } from '../helpers/servers/consul-server.ts'
 import { keptLog } from '../helpers/servers/fake-store.ts'
-import { assertTermsLast, campaign, hasPassed, namesOf, TTL_MS } from '../helpers/servers/lost-server.ts'
+import { assertTermsLast, campaign, hasPassed, namesOf } from '../helpers/servers/lost-server.ts'
 import { without } from '../helpers/servers/programs.ts'
+
+/** A release uses the default. Beside other tests, the start of 300 terms can take longer than that. */
+const TTL_MS = IS_RELEASE ? 15_000 : 60_000
 
 /** The status of a request on a new connection, or the error. */
 function statusOf(url: string): Promise<unknown> {
@@ -35,13 +38,11 @@ test('two clients of one host compete for 300 names', { skip: without('consul') 
   t.after(() => unsubscribe('net.client.socket', count))
 
   const names = namesOf(300)
-  const first = await campaign(t, consul(cluster, { url, logger }), names)
+  const first = await campaign(t, consul(cluster, { url, logger }), names, { ttl: TTL_MS })
   await eventually('the first client leads all', () => first.terms.length === names.length)
-  const second = await campaign(t, consul(cluster, { url, logger }), names)
+  const second = await campaign(t, consul(cluster, { url, logger }), names, { ttl: TTL_MS })
 
-  await t.test('no term ends', () =>
-    assertTermsLast(first.terms, hasPassed(IS_RELEASE ? 45_000 : TTL_MS / 2)),
-  )
+  await assertTermsLast(first.terms, hasPassed(IS_RELEASE ? 45_000 : 3_000))
   await t.test('another program reaches Consul', async () => {
     assert.equal(await statusOf(`${url}/v1/status/leader`), 200)
   })

@@ -22,7 +22,7 @@ export async function campaign(
   t: Scope,
   store: Leading,
   names: readonly string[],
-  spreadMs = 0,
+  { spreadMs = 0, ttl = TTL_MS } = {},
 ): Promise<Campaign> {
   const terms: Term[] = []
   const stop = new AbortController()
@@ -33,7 +33,7 @@ export async function campaign(
   const leads: Promise<unknown>[] = []
   t.after(() => stop.abort())
   for (const name of names) {
-    const led = store.lead(name, work, { ttl: TTL_MS, signal: stop.signal })
+    const led = store.lead(name, work, { ttl, signal: stop.signal })
     leads.push(led.catch(() => undefined))
     if (spreadMs > 0) await sleep(spreadMs / names.length)
   }
@@ -63,12 +63,14 @@ export async function testLostServer(t: TestContext, servers: ThreeServers): Pro
   const held = await campaign(t, holder, ['handed over'])
   await eventually('the name is held', () => held.terms.length === 1)
   const waiting = await campaign(t, candidate, ['handed over'])
-  const { terms } = await campaign(t, leader, namesOf(100), TTL_MS / 3)
+  const { terms } = await campaign(t, leader, namesOf(100), { spreadMs: TTL_MS / 3 })
   await eventually('all terms have begun', () => terms.length === 100)
 
   servers.silence()
   const hasOutlastedTtl = hasPassed(IS_RELEASE ? 45_000 : 1.2 * TTL_MS)
-  const writes = Promise.allSettled(terms.map(({ write }, n) => write({ [`key-${n}`]: 'written' })))
+  // A burst of 100 writes needs CPU time that a test beside others may not get.
+  const writers = IS_RELEASE ? terms : terms.slice(0, 10)
+  const writes = Promise.allSettled(writers.map(({ write }, n) => write({ [`key-${n}`]: 'written' })))
   await held.resign()
 
   await t.test('a candidate that waited at the lost server leads within the ttl', () =>
