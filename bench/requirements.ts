@@ -4,7 +4,7 @@ import { hasOwnNetwork } from '../test/harness/processes/own-network.ts'
 import { MISSING_COMMITS } from '../test/harness/released.ts'
 import { serfVersion } from '../test/harness/report/machine.ts'
 import { hasFirewall } from './large/firewall.ts'
-import { hasSerfLibrary } from './pools/serf-library-process.ts'
+import { hasSerfLibrary } from './members/serf-library-process.ts'
 
 /** `remedy` names Debian's packages. */
 export const REQUIREMENTS = {

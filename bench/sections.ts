@@ -71,10 +71,10 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'overload',
     about: 'goodput at up to ten times the capacity',
-    minutes: 8,
+    minutes: 13,
     uses: ['NATS'],
     overview: { minutes: 1, settings: { rows: ['compute'], systems: ['Folkmoot', 'HTTP', 'NATS'] } },
-    load: async () => (await import('./sections/overload.ts')).overload,
+    load: () => import('./sections/overload.ts'),
   },
   {
     name: 'cost',

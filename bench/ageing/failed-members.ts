@@ -7,7 +7,7 @@ import { MESSAGE } from '../../src/wire/message-types.ts'
 import { alive, claim } from '../../test/harness/messages.ts'
 import { ownCpuMs } from '../../test/harness/processes/process-cost.ts'
 import { utf8 } from '../../test/harness/text.ts'
-import { PackedCluster } from '../pools/packed.ts'
+import { PackedCluster } from '../members/packed.ts'
 
 const ROUNDS = 10
 const MEMBERS_PER_PACKET = 5

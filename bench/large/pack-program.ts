@@ -1,7 +1,7 @@
 /** Several Folkmoot members in one process. `pack.ts` describes the arguments, the input and the output. */
 import { createInterface } from 'node:readline'
 import type { Cluster } from 'folkmoot'
-import { PackedCluster } from '../pools/packed.ts'
+import { PackedCluster } from '../members/packed.ts'
 
 const FLUSH_INTERVAL_MS = 50
 const PAYLOAD = 'x'.repeat(32)

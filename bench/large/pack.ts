@@ -14,7 +14,7 @@ import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
-import { goProgram } from '../pools/serf-library-process.ts'
+import { goProgram } from '../members/serf-library-process.ts'
 
 /** `previous` is the previous release of Folkmoot. */
 export type Kind = 'Folkmoot' | 'Serf' | 'previous'

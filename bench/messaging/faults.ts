@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, ClusterOptions } from 'folkmoot'
 import { BUNDLE } from '../../test/harness/processes/member-host.ts'
 import { FLOODED, MessagingProcess } from '../../test/harness/processes/messaging-process.ts'
-import { PackedCluster } from '../pools/packed.ts'
+import { PackedCluster } from '../members/packed.ts'
 
 export const PENDING_REQUESTS = 100
 export const FLOOD_MESSAGE_BYTES = 100_000

@@ -33,7 +33,7 @@ function failed(error: Error & { reason?: string }): Outcome {
 }
 
 async function member(nodeName: string) {
-  const { PackedCluster } = await import('../pools/packed.ts')
+  const { PackedCluster } = await import('../members/packed.ts')
   return PackedCluster.create({ nodeName, bind: `${HOST}:0` })
 }
 
@@ -94,6 +94,7 @@ const nats: Client = {
 
 export const CLIENTS = {
   Folkmoot: links(true),
+  previous: links(true),
   '0.5.0': links(false),
   HTTP: http,
   NATS: nats,

@@ -4,6 +4,7 @@ import type { Size } from '../../test/harness/report/report.ts'
 import { median, quantile } from '../../test/harness/report/statistics.ts'
 import { type SystemName, TIMEOUT_MS } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
+import { requestPages } from './pages.ts'
 import { type Pair, withPair } from './pair.ts'
 
 const MIB = 2 ** 20
@@ -16,6 +17,8 @@ export interface Plan {
   /** At twice the capacity, a plain queue still delivers in time for two timeouts. */
   settleMs: number
   windowMs: number
+  /** The clients of the responder's own HTTP server. The capacity is measured without them. */
+  pageClients?: number
 }
 
 export const PLANS: Readonly<Record<Size, Plan>> = {
@@ -38,6 +41,7 @@ export interface Trial {
   refusalMedianMs: number
   slowestCheckMs: number
   peakMiB: number
+  pagesPerSecond: number
 }
 
 /** Responses a second in a closed loop. */
@@ -56,9 +60,10 @@ async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Pr
     load < 1 ? WARM_UP_MS : plan.settleMs,
     plan.windowMs,
   )
-  const [{ sent, latencies, refusals }, slowestCheckMs] = await Promise.all([
+  const [{ sent, latencies, refusals }, slowestCheckMs, pagesPerSecond] = await Promise.all([
     offer,
     slowestCheck(pair.healthPort, offer),
+    requestPages(pair.pagePort, plan.pageClients ?? 0, offer),
   ])
   const percent = (count: number) => (100 * count) / ((capacity * plan.windowMs) / 1_000)
   return {
@@ -72,6 +77,7 @@ async function trial(pair: Pair, capacity: number, load: number, plan: Plan): Pr
     responseP99Ms: quantile(latencies.answered, 0.99),
     refusalMedianMs: median(latencies.refused),
     slowestCheckMs,
+    pagesPerSecond,
     peakMiB: pair.responderPeakBytes() / MIB,
   }
 }

@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { isBroker, startBroker } from '../../test/harness/processes/brokers.ts'
 import { Calls, kill, killAtExit } from '../../test/harness/processes/child-process.ts'
 import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
-import { releasedLibrary } from '../../test/harness/released.ts'
+import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
 import type { SystemName } from './clients.ts'
 import type { HandlerName } from './handlers.ts'
 import type { OverloadFunctions } from './program.ts'
@@ -12,6 +12,7 @@ export interface Pair {
   readonly system: SystemName
   readonly caller: Calls<OverloadFunctions>
   readonly healthPort: number
+  readonly pagePort: number
   /** Of all processes so far. */
   cpuMicroseconds(): number
   responderPeakBytes(): number
@@ -25,6 +26,7 @@ export async function withPair<Value>(
 ): Promise<Value> {
   const env = { ...process.env }
   if (system === '0.5.0') env.FOLKMOOT_LIBRARY = releasedLibrary('0.5.0')
+  if (system === 'previous') env.FOLKMOOT_LIBRARY = releasedLibrary(PREVIOUS_RELEASE)
   const start = () => fork(new URL('./program.js', import.meta.url), { env, serialization: 'advanced' })
   const children: ChildProcess[] = [start(), start()]
   children.forEach(killAtExit)
@@ -33,12 +35,13 @@ export async function withPair<Value>(
     await Promise.all([responder.ready, caller.ready])
     const broker = isBroker(system) ? await startBroker(system) : undefined
     if (broker !== undefined) children.push(broker.child)
-    const { port, healthPort } = await responder.call('serve', system, handler, broker?.port ?? 0)
+    const { port, healthPort, pagePort } = await responder.call('serve', system, handler, broker?.port ?? 0)
     await caller.call('connect', system, port)
     return await use({
       system,
       caller,
       healthPort,
+      pagePort,
       cpuMicroseconds: () => children.reduce((sum, { pid = 0 }) => sum + cpuOf(pid), 0),
       responderPeakBytes: () => memoryOf(children[0].pid ?? 0).peak,
     })

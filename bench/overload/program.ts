@@ -4,6 +4,7 @@ import { closedLoop, during, openLoop } from '../../test/harness/overload/loops.
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
 import { type Call, CLIENTS, type Outcome, type SystemName, TIMEOUT_MS } from './clients.ts'
 import { HANDLERS, type HandlerName } from './handlers.ts'
+import { servePages } from './pages.ts'
 
 /** The latencies in ms, by outcome. */
 export type Latencies = Record<Outcome, number[]>
@@ -24,6 +25,7 @@ const functions = {
     return {
       port: await CLIENTS[system].serve(HANDLERS[handler], brokerPort),
       healthPort: await serveHealth(),
+      pagePort: await servePages(),
     }
   },
 

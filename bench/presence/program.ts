@@ -6,7 +6,7 @@ import { createClient } from 'redis'
 import { Fifo } from '../../src/util/fifo.ts'
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
 import { heldBytes, mainThreadTime } from '../../test/harness/processes/process-cost.ts'
-import { PackedCluster, packedPresence } from '../pools/packed.ts'
+import { PackedCluster, packedPresence } from '../members/packed.ts'
 
 export type SystemName = 'Folkmoot' | 'Redis'
 

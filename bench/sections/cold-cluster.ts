@@ -5,8 +5,8 @@
 import { hasOwnNetwork } from '../../test/harness/processes/own-network.ts'
 import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { Context, SectionResult, Table } from '../../test/harness/report/report.ts'
-import { type Trial, trial } from '../pools/cold-cluster.ts'
-import type { MemberKind } from '../pools/pool.ts'
+import { type Trial, trial } from '../members/cold-cluster.ts'
+import type { MemberKind } from '../members/process-cluster.ts'
 
 const FULL = { count: 30, settleMs: 10_000, restMs: 30_000 }
 const QUICK = { count: 5, settleMs: 1_000, restMs: 2_000 }

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { median, spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import type { Held, ProcessCost } from '../pools/cost-program.ts'
+import type { Held, ProcessCost } from '../members/cost-program.ts'
 
-const PROGRAM = fileURLToPath(new URL('../pools/cost-program.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../members/cost-program.js', import.meta.url))
 const HELD: readonly Held[] = ['nothing', 'workers', 'per-actor', 'one', 'none']
 const TITLES: Record<Held, string> = {
   nothing: 'no member',

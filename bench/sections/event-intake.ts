@@ -13,9 +13,9 @@ import {
   valuesOf,
 } from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
-import { FolkmootProcess } from '../pools/folkmoot-process.ts'
-import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../pools/measured-member.ts'
-import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../pools/serf-library-process.ts'
+import { FolkmootProcess } from '../members/folkmoot-process.ts'
+import { type EmbeddedMember, type MeasuredMember, waitUntilSteady } from '../members/measured-member.ts'
+import { hasSerfLibrary, SerfLibraryProcess, startSerf } from '../members/serf-library-process.ts'
 
 /** Events per second. */
 const RATES = [1_000, 10_000, 50_000, 200_000]

@@ -2,7 +2,7 @@
 import { BUNDLE } from '../../test/harness/processes/member-host.ts'
 import { PREVIOUS_RELEASE, releasedLibrary } from '../../test/harness/released.ts'
 import type { Context, SectionResult } from '../../test/harness/report/report.ts'
-import { eventStreams, type Stream } from '../pools/event-throughput.ts'
+import { eventStreams, type Stream } from '../members/event-throughput.ts'
 
 const FULL = { processes: 8, rates: [1_000, 'loop'], durationMs: 5_000 } as const
 const QUICK = { ...FULL, processes: 3, durationMs: 1_000 }

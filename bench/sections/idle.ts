@@ -3,7 +3,7 @@ import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { spreadOf } from '../../test/harness/report/statistics.ts'
 import { checkNames } from '../../test/harness/usage.ts'
-import { type Group, idleHost } from '../pools/idle-host.ts'
+import { type Group, idleHost } from '../members/idle-host.ts'
 
 /** A whole minute, since the address watch lists the interfaces once in that time. */
 const FULL = { members: 30, settleMs: 60_000, restMs: 60_000 }

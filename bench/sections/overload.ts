@@ -1,36 +1,32 @@
 /** A responder at up to ten times its capacity, beside 0.5.0, plain HTTP and NATS. */
 import { brokerVersion, isBroker } from '../../test/harness/processes/brokers.ts'
-import {
-  type Aim,
-  aim,
-  type Context,
-  type Plot,
-  type Result,
-  type Section,
-  type Table,
-} from '../../test/harness/report/report.ts'
-import { formatCell, formatNumber, median, medianWithin } from '../../test/harness/report/statistics.ts'
+import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
+import { formatNumber, median, medianWithin } from '../../test/harness/report/statistics.ts'
+import { checkNames } from '../../test/harness/usage.ts'
 import { CLIENTS, HTTP_CONNECTIONS, type SystemName, TIMEOUT_MS } from '../overload/clients.ts'
 import { type Cost, measureCost } from '../overload/cost.ts'
 import { measureGoodput, PLANS, type Trial } from '../overload/goodput.ts'
 import { HANDLERS, type HandlerName } from '../overload/handlers.ts'
-import { checkNames } from './messaging.ts'
+import { PAGE_MS } from '../overload/pages.ts'
 
-const SYSTEMS: readonly SystemName[] = ['Folkmoot', '0.5.0', 'HTTP', 'NATS']
-const COSTLY: readonly HandlerName[] = ['compute', 'await', 'pool']
+const SYSTEMS: readonly SystemName[] = ['Folkmoot', 'previous', '0.5.0', 'HTTP', 'NATS']
+/** Rows with `pageClients` have a table for each number of HTTP clients, and fewer loads. */
+const COSTLY: Record<string, { handler: HandlerName; pageClients?: readonly number[] }> = {
+  compute: { handler: 'compute' },
+  await: { handler: 'await' },
+  pool: { handler: 'pool' },
+  'compute-http': { handler: 'compute', pageClients: [4, 40] },
+  'await-http': { handler: 'await', pageClients: [4, 40] },
+}
+const LOADS_BESIDE_PAGES = [0.25, 2, 10]
 const CHEAP: readonly HandlerName[] = ['cheap-sync', 'cheap-async']
-
-/** By load. */
-const MIN_GOODPUT_PERCENT: Readonly<Record<number, number | undefined>> = { 2: 90, 10: 70 }
-const MAX_CHECK_MS = 250
-const MAX_CPU_RATIO = 1.05
 
 /** An empty cell if there was nothing to time. */
 const timeCell = (ms: number) => (Number.isNaN(ms) ? '' : ms)
 
-function goodputTable(handler: HandlerName, capacity: number, trials: readonly Trial[]): Table {
+function goodputTable(subject: string, capacity: number, trials: readonly Trial[]): Table {
   return {
-    title: `A handler that ${HANDLERS[handler].title}`,
+    title: `A ${subject}`,
     rows: trials.map((trial) => ({
       trial: `${trial.system} at ${trial.load}`,
       'sent, %': trial.sent,
@@ -41,15 +37,16 @@ function goodputTable(handler: HandlerName, capacity: number, trials: readonly T
       'refusal, median ms': timeCell(trial.refusalMedianMs),
       'slowest check, ms': trial.slowestCheckMs,
       'peak RSS, MiB': trial.peakMiB,
+      ...(trials.some((one) => one.pagesPerSecond > 0) && { 'pages/s': trial.pagesPerSecond }),
     })),
     note: `Percentages are of the capacity, ${formatNumber(capacity)} requests a second. Health checks and RSS are those of the responder. A check that is open at the end of a trial counts with its age.`,
   }
 }
 
-function goodputPlot(handler: HandlerName, trials: readonly Trial[]): Plot {
+function goodputPlot(name: string, subject: string, trials: readonly Trial[]): Plot {
   return {
-    name: `overload-${handler}`,
-    title: `Goodput of a handler that ${HANDLERS[handler].title}`,
+    name: `overload-${name}`,
+    title: `Goodput of a ${subject}`,
     x: { label: 'offered load, as a multiple of the capacity', scale: 'linear' },
     y: { label: 'responses in time, % of the capacity', scale: 'linear' },
     series: [...new Set(trials.map(({ system }) => system))].map((name) => ({
@@ -59,27 +56,6 @@ function goodputPlot(handler: HandlerName, trials: readonly Trial[]): Plot {
         .map(({ load, goodput }) => ({ x: load, y: goodput })),
     })),
   }
-}
-
-function goodputAims(handler: HandlerName, trials: readonly Trial[]): Aim[] {
-  const ours = trials.filter(({ system }) => system === 'Folkmoot')
-  if (ours.length === 0) return []
-  const refusals = ours.reduce((sum, trial) => sum + (trial.load < 1 ? trial.refusals : 0), 0)
-  const slowest = Math.max(...ours.map(({ slowestCheckMs }) => slowestCheckMs))
-  return [
-    aim(`${handler}: no refusal below the capacity`, String(refusals), refusals === 0),
-    ...ours.flatMap(({ load, goodput }) => {
-      const wanted = MIN_GOODPUT_PERCENT[load]
-      if (wanted === undefined) return []
-      const text = `${handler}: goodput of at least ${wanted}% at ${load} times the capacity`
-      return aim(text, `${formatNumber(goodput)}%`, goodput >= wanted)
-    }),
-    aim(
-      `${handler}: health checks within ${MAX_CHECK_MS} ms`,
-      `${formatNumber(slowest)} ms`,
-      slowest <= MAX_CHECK_MS,
-    ),
-  ]
 }
 
 const cpuRatio = ({ ours, theirs }: Cost) => medianWithin(ours.map((value, i) => value / theirs[i]))
@@ -98,46 +74,50 @@ function costTable(costs: readonly Cost[]): Table {
   }
 }
 
-function costAim(cost: Cost): Aim {
-  const ratio = cpuRatio(cost)
-  return aim(
-    `${cost.handler}, ${cost.load}: no refusal, and at most ${MAX_CPU_RATIO} times the CPU time of 0.5.0`,
-    `${cost.refusals} refusals, ${formatCell(ratio)} times`,
-    cost.refusals === 0 && ratio.median <= MAX_CPU_RATIO,
-  )
-}
-
-async function run({ size, rows, systems, log }: Context): Promise<Result> {
-  checkNames('--rows', rows, HANDLERS)
+export async function run({ size, rows, systems, withRelease, log, keep }: Context): Promise<SectionResult> {
+  checkNames('--rows', rows, { ...HANDLERS, ...COSTLY })
   checkNames('--systems', systems, CLIENTS)
-  const isChosen = (handler: HandlerName) => rows?.includes(handler) ?? true
+  const isChosen = (row: string) => rows?.includes(row) ?? true
   const names = SYSTEMS.filter(
-    (name) => (systems?.includes(name) ?? true) && (!isBroker(name) || brokerVersion(name) !== undefined),
+    (name) =>
+      (systems?.includes(name) ?? (name !== 'previous' || withRelease)) &&
+      (!isBroker(name) || brokerVersion(name) !== undefined),
   )
   const plan = PLANS[size]
-  const result: Result = {
-    name: 'overload',
+  const summary: Table['rows'] = []
+  const result: SectionResult = {
     title: 'Overload',
-    method: `One process sends requests of 200 bytes at a fixed rate, and gives up on each after ${TIMEOUT_MS} ms. Goodput is the rate of responses that arrive in time, in ${plan.windowMs} ms after an overload has lasted ${plan.settleMs} ms. The capacity is the rate of the fastest system in a closed loop. Folkmoot has \`concurrency\` for the pool, and no other option. The peers have no load shedding added: \`node:http\` with ${HTTP_CONNECTIONS} connections of undici, and nats-server ${brokerVersion('NATS') ?? '(not installed)'} with \`request()\`.`,
+    method: `One process sends requests of 200 bytes at a fixed rate, and gives up on each after ${TIMEOUT_MS} ms. Goodput is the rate of responses that arrive in time, in ${plan.windowMs} ms after an overload has lasted ${plan.settleMs} ms. The capacity is the rate of the fastest system in a closed loop. HTTP clients request one page of ${PAGE_MS} ms after another from the responder, and the capacity is measured without them. Folkmoot has \`concurrency\` for the pool, and no other option. The peers have no load shedding added: \`node:http\` with ${HTTP_CONNECTIONS} connections of undici, and nats-server ${brokerVersion('NATS') ?? '(not installed)'} with \`request()\`.`,
     tables: [],
     plots: [],
-    aims: [],
+    summary,
   }
-  for (const handler of COSTLY.filter(isChosen)) {
-    log(`overload: ${handler}`)
-    const { capacity, trials } = await measureGoodput(handler, names, plan)
-    result.tables.push(goodputTable(handler, capacity, trials))
-    result.plots.push(goodputPlot(handler, trials))
-    result.aims.push(...goodputAims(handler, trials))
+  for (const [row, { handler, pageClients = [0] }] of Object.entries(COSTLY)) {
+    for (const clients of isChosen(row) ? pageClients : []) {
+      const pages = clients === 0 ? '' : `, beside ${clients} HTTP clients`
+      const subject = `handler that ${HANDLERS[handler].title}${pages}`
+      const loads = clients === 0 || size === 'quick' ? plan.loads : LOADS_BESIDE_PAGES
+      log(`${handler}${pages}`)
+      const { capacity, trials } = await measureGoodput(handler, names, {
+        ...plan,
+        loads,
+        pageClients: clients,
+      })
+      result.tables.push(goodputTable(subject, capacity, trials))
+      result.plots.push(goodputPlot(clients === 0 ? row : `${row}-${clients}`, subject, trials))
+      const atTenTimes = trials.filter(({ load }) => load === 10)
+      summary.push({
+        measurement: `goodput at ten times the capacity (${handler}${pages}), %`,
+        ...Object.fromEntries(atTenTimes.map(({ system, goodput }) => [system, goodput])),
+      })
+      keep?.(result)
+    }
   }
   const costs: Cost[] = []
   for (const handler of CHEAP.filter(isChosen)) {
-    log(`overload: ${handler}`)
+    log(handler)
     costs.push(...(await measureCost(handler, size)))
   }
   if (costs.length > 0) result.tables.push(costTable(costs))
-  result.aims.push(...costs.map(costAim))
   return result
 }
-
-export const overload: Section = { name: 'overload', run }

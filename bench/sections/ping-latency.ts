@@ -9,9 +9,9 @@ import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { formatNumber, quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
-import { FolkmootProcess } from '../pools/folkmoot-process.ts'
-import type { MeasuredMember } from '../pools/measured-member.ts'
-import { SerfAgentProcess } from '../pools/serf-agent-process.ts'
+import { FolkmootProcess } from '../members/folkmoot-process.ts'
+import type { MeasuredMember } from '../members/measured-member.ts'
+import { SerfAgentProcess } from '../members/serf-agent-process.ts'
 
 const POOL = 10_000
 const RATE = 1_000

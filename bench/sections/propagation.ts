@@ -4,9 +4,9 @@ import { serfVersion } from '../../test/harness/report/machine.ts'
 import type { Context, Plot, SectionResult } from '../../test/harness/report/report.ts'
 import { quantile, spreadOf } from '../../test/harness/report/statistics.ts'
 import { checkNames } from '../../test/harness/usage.ts'
-import type { MemberKind } from '../pools/pool.ts'
-import { measurePropagation, type Operation, type PropagationOrder } from '../pools/propagation.ts'
-import { hasSerfLibrary } from '../pools/serf-library-process.ts'
+import type { MemberKind } from '../members/process-cluster.ts'
+import { measurePropagation, type Operation, type PropagationOrder } from '../members/propagation.ts'
+import { hasSerfLibrary } from '../members/serf-library-process.ts'
 
 /** Within `settleMs`, each member has probed all others. */
 const FULL = { members: 30, messages: 30, crashes: 21, settleMs: 40_000 }

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Context, SectionResult } from '../../test/harness/report/report.ts'
 import { spreadOf, valuesOf } from '../../test/harness/report/statistics.ts'
-import type { Sharing, SharingCost } from '../pools/sharing-program.ts'
+import type { Sharing, SharingCost } from '../members/sharing-program.ts'
 
-const PROGRAM = fileURLToPath(new URL('../pools/sharing-program.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../members/sharing-program.js', import.meta.url))
 const TITLES: Record<Sharing, string> = {
   nothing: 'no member',
   shared: 'one member together',

@@ -1,6 +1,6 @@
 import type { Context, Plot, SectionResult, Table } from '../../test/harness/report/report.ts'
 import { formatNumber } from '../../test/harness/report/statistics.ts'
-import { type TableCosts, tableCosts } from '../pools/large-table.ts'
+import { type TableCosts, tableCosts } from '../members/large-table.ts'
 import {
   type Outcome,
   type Scale,

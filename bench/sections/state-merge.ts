@@ -15,9 +15,9 @@ import {
   valuesOf,
 } from '../../test/harness/report/statistics.ts'
 import { Peer } from '../load/process.ts'
-import { FolkmootProcess } from '../pools/folkmoot-process.ts'
-import type { MeasuredMember } from '../pools/measured-member.ts'
-import { hasSerfLibrary, startSerf } from '../pools/serf-library-process.ts'
+import { FolkmootProcess } from '../members/folkmoot-process.ts'
+import type { MeasuredMember } from '../members/measured-member.ts'
+import { hasSerfLibrary, startSerf } from '../members/serf-library-process.ts'
 
 const SIZES = [1_000, 10_000, 100_000]
 const QUICK_SIZES = [10_000]

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { median } from '../../test/harness/report/statistics.ts'
-import { type MemberKind, ProcessPool, starterOf } from '../pools/pool.ts'
+import { type MemberKind, ProcessCluster, starterOf } from '../members/process-cluster.ts'
 
 export interface LossyOrder {
   kind: MemberKind
@@ -32,7 +32,7 @@ function dropDatagrams(share: number): void {
 
 async function measure(order: LossyOrder): Promise<LossyTimes> {
   const { kind, members, loss } = order
-  const pool = new ProcessPool(starterOf(kind))
+  const pool = new ProcessCluster(starterOf(kind))
   try {
     await pool.form(members)
     await sleep(SETTLE_MS)

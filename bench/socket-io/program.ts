@@ -8,7 +8,7 @@ import { createClient } from 'redis'
 import { Server } from 'socket.io'
 import { io as connect } from 'socket.io-client'
 import { serveCalls } from '../../test/harness/processes/child-process.ts'
-import { PackedCluster, packedSocketIo } from '../pools/packed.ts'
+import { PackedCluster, packedSocketIo } from '../members/packed.ts'
 
 export type AdapterName = 'Folkmoot' | 'Redis'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { hasFirewall } from '../../bench/large/firewall.ts'
-import { hasSerfLibrary } from '../../bench/pools/serf-library-process.ts'
+import { hasSerfLibrary } from '../../bench/members/serf-library-process.ts'
 import * as large from '../../bench/sections/large.ts'
 import * as sweep from '../../bench/sections/sweep.ts'
 import { medianOf } from '../harness/report/statistics.ts'

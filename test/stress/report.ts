@@ -123,7 +123,6 @@ export function summaryOf(results: readonly ScenarioResult[]): Result {
       },
     ],
     plots: [],
-    aims: [],
   }
 }
 
@@ -143,7 +142,6 @@ export function resultOf(scenario: Scenario, { name, verdicts, memory }: Scenari
     method: scenario.about,
     tables: [{ title: 'Rules', rows, note: '' }],
     plots: plots.filter(({ series }) => series.some(({ points }) => points.length > 2)),
-    aims: [],
   }
 }
 

@@ -43,13 +43,6 @@ export interface Axis {
   scale: 'linear' | 'log'
 }
 
-/** A goal of the project. `verdict` depends on this run alone. */
-export interface Aim {
-  aim: string
-  measured: string
-  verdict: 'met' | 'not met' | 'not measured'
-}
-
 export interface SectionResult {
   title: string
   /** How it was measured, in a few sentences. */
@@ -62,7 +55,6 @@ export interface SectionResult {
 
 export interface Result extends SectionResult {
   name: string
-  aims: Aim[]
   /** When it ran and for how long, and whether it was cut short. */
   remark?: string
 }
@@ -80,11 +72,6 @@ export interface Report {
 
 /** `quick` takes a few minutes for all sections and shows that they work. Its numbers are rough. */
 export type Size = 'quick' | 'full'
-
-export interface Section {
-  name: string
-  run(context: Context): Promise<Result>
-}
 
 export interface Context {
   size: Size
@@ -105,12 +92,4 @@ export interface Context {
   log(line: string, secondsLeft?: number): void
   /** Hands over the results so far, which the report gets if the section does not end. */
   keep?(result: SectionResult): void
-}
-
-export function aim(what: string, measured: string, isMet: boolean): Aim {
-  return { aim: what, measured, verdict: isMet ? 'met' : 'not met' }
-}
-
-export function unmeasuredAim(what: string, why: string): Aim {
-  return { aim: what, measured: why, verdict: 'not measured' }
 }

@@ -49,7 +49,6 @@ function report(cost: number): Report {
     tables: [table],
     plots: [PLOT],
     summary: [{ measurement: 'cost', Folkmoot: { median: cost, low: 1, high: 9 } }],
-    aims: [],
   }
   return { machine: '2 cores', node: 'v20', serf: 'none', day: '2026-01-31', size: 'full', results: [result] }
 }
@@ -101,9 +100,7 @@ test('keeps every name on the page as text', () => {
   const plot = { name, title: name, x: axis, y: axis, series: [{ name, points: [{ x: 1, y: 1 }] }] }
   const rows = [{ [name]: name }]
   const texts = { name, title: name, method: `\`${name}\``, remark: name }
-  const results = [
-    { ...texts, tables: [{ title: name, note: name, rows }], plots: [plot], summary: rows, aims: [] },
-  ]
+  const results = [{ ...texts, tables: [{ title: name, note: name, rows }], plots: [plot], summary: rows }]
   const html = page({ machine: name, node: name, serf: name, day: name, size: 'full', results }, HEADING)
   assert.doesNotMatch(html, /<b>/)
 })

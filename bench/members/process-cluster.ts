@@ -11,7 +11,7 @@ import { SerfAgentProcess } from './serf-agent-process.ts'
 import { SerfLibraryProcess } from './serf-library-process.ts'
 
 /** One process of the cluster. */
-export interface PoolMember {
+export interface ClusterMember {
   readonly name: string
   readonly pid: number
   readonly ip: string
@@ -29,7 +29,7 @@ export interface PoolMember {
 }
 
 /** A member whose tags can change, and that can ask all others. */
-export interface AskingMember extends PoolMember {
+export interface AskingMember extends ClusterMember {
   setTags(version: string): Promise<unknown>
   /** Resolves with the milliseconds until all members have answered. */
   query(name: string): Promise<number>
@@ -38,7 +38,7 @@ export interface AskingMember extends PoolMember {
 /**
  * Starts the member with this number, always with the same name and address, and without a join.
  */
-export type StartMember<Member = PoolMember> = (number: number) => Promise<Member>
+export type StartMember<Member = ClusterMember> = (number: number) => Promise<Member>
 
 export type MemberKind = 'Folkmoot' | 'previous' | 'serf agent' | 'Serf library'
 
@@ -86,11 +86,11 @@ const JOIN_TRIES = 3
 const PROBE_INTERVAL = 1_000
 const TICK = 200
 
-function addressOf({ ip, port }: PoolMember): string {
+function addressOf({ ip, port }: ClusterMember): string {
   return `${ip}:${port}`
 }
 
-export class ProcessPool<Member extends PoolMember = PoolMember> {
+export class ProcessCluster<Member extends ClusterMember = ClusterMember> {
   readonly #startMember: StartMember<Member>
   readonly members: Member[] = []
   #received: Received[] = []
@@ -183,7 +183,7 @@ export class ProcessPool<Member extends PoolMember = PoolMember> {
   }
 
   /** Repeats a join, which can time out on a busy machine. */
-  async #rejoin(member: PoolMember, other: PoolMember): Promise<void> {
+  async #rejoin(member: ClusterMember, other: ClusterMember): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
         return void (await member.join(addressOf(other)))

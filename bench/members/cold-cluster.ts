@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { runInOwnNetwork, trafficSoFar } from '../../test/harness/processes/own-network.ts'
 import { cpuOf, memoryOf } from '../../test/harness/processes/process-cost.ts'
 import { median } from '../../test/harness/report/statistics.ts'
-import { type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
+import { type MemberKind, ProcessCluster, starterOf, type Times } from './process-cluster.ts'
 
 export interface TrialOrder {
   kind: MemberKind
@@ -47,13 +47,13 @@ export async function trial(order: TrialOrder): Promise<Trial> {
 }
 
 /** The median processor time of a member per minute, in seconds. */
-async function idleCpu({ members }: ProcessPool, milliseconds: number): Promise<number> {
+async function idleCpu({ members }: ProcessCluster, milliseconds: number): Promise<number> {
   const before = members.map(({ pid }) => cpuOf(pid))
   await sleep(milliseconds)
   return median(members.map(({ pid }, i) => (cpuOf(pid) - before[i]) / 1e6 / (milliseconds / MINUTE)))
 }
 
-async function rest(pool: ProcessPool, milliseconds: number, loopback: Loopback) {
+async function rest(pool: ProcessCluster, milliseconds: number, loopback: Loopback) {
   const { members } = pool
   const from = trafficSoFar()
   const cpu = await idleCpu(pool, milliseconds)
@@ -69,7 +69,7 @@ async function rest(pool: ProcessPool, milliseconds: number, loopback: Loopback)
 }
 
 async function run({ kind, count, settleMs, restMs }: TrialOrder, loopback: Loopback): Promise<Trial> {
-  const pool = new ProcessPool(starterOf(kind))
+  const pool = new ProcessCluster(starterOf(kind))
   try {
     const formed = (await pool.form(count)).filter(Number.isFinite)
     await sleep(settleMs)

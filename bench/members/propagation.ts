@@ -4,7 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runInOwnNetwork } from '../../test/harness/processes/own-network.ts'
-import { type AskingMember, type MemberKind, ProcessPool, starterOf, type Times } from './pool.ts'
+import {
+  type AskingMember,
+  type MemberKind,
+  ProcessCluster,
+  starterOf,
+  type Times,
+} from './process-cluster.ts'
 
 export type Operation = 'event' | 'query' | 'tags' | 'crash' | 'rejoin' | 'agent-crash'
 
@@ -36,14 +42,14 @@ export async function measurePropagation(order: PropagationOrder): Promise<Propa
 const lastOf = (times: Times, count: number) => times[count - 1] ?? Number.POSITIVE_INFINITY
 
 /** The first events of a new process run code that V8 has not compiled yet. */
-async function settle({ members }: ProcessPool, settleMs: number): Promise<void> {
+async function settle({ members }: ProcessCluster, settleMs: number): Promise<void> {
   const settled = sleep(settleMs)
   for (let i = 0; i * WARM_UP.intervalMs < Math.min(WARM_UP.maxMs, settleMs / 2); i++)
     await Promise.all([members[i % members.length].userEvent(`warm-up-${i}`), sleep(WARM_UP.intervalMs)])
   await settled
 }
 
-async function measure(pool: ProcessPool<AskingMember>, order: PropagationOrder): Promise<Propagation> {
+async function measure(pool: ProcessCluster<AskingMember>, order: PropagationOrder): Promise<Propagation> {
   const { members, operations } = order
   const times: Propagation = { event: [], query: [], tags: [], crash: [], rejoin: [], 'agent-crash': [] }
   const tries = (count: number, ...wanted: Operation[]) =>
@@ -68,7 +74,9 @@ async function measure(pool: ProcessPool<AskingMember>, order: PropagationOrder)
 
 async function run(order: PropagationOrder): Promise<Propagation> {
   const firstAgent = order.members - (order.operations.includes('agent-crash') ? SERF_AGENTS : 0)
-  const pool = new ProcessPool((number) => starterOf(number < firstAgent ? order.kind : 'serf agent')(number))
+  const pool = new ProcessCluster((number) =>
+    starterOf(number < firstAgent ? order.kind : 'serf agent')(number),
+  )
   try {
     await pool.form(order.members)
     await settle(pool, order.settleMs)
