@@ -21,8 +21,6 @@ import { RingNeighbors, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 const SPARE_MEMBERS = 9
 /** The delay batches the changes of a forming cluster. Meanwhile the main thread uses its spares. */
 const UPDATE_DELAY_MS = 1_000
-/** The delay in a burst of arrivals, in which each choice would replace most connections. */
-const BURST_UPDATE_DELAY_MS = 5_000
 /** The delay while members are suspected. */
 const URGENT_UPDATE_DELAY_MS = 50
 /** Stands for the empty list of a member that leaves. */
@@ -66,12 +64,11 @@ export class Watchers implements TimedPart {
   }
 
   get #delayMs(): number {
-    const { members, broadcasts } = this.#context
+    const { members } = this.#context
     // In a cluster of ten thousand each choice takes milliseconds.
     const forSize = Math.min(UPDATE_DELAY_MS, Math.floor(members.nodeCount / 10))
     // A process that has just joined can crash at once, as in a crash loop.
     if (this.#neighbors.watchers.length === 0) return forSize
-    if (broadcasts.churn.isBurst) return BURST_UPDATE_DELAY_MS
     return members.countOf(NODE_STATE.suspect) > 0
       ? Math.max(URGENT_UPDATE_DELAY_MS, forSize)
       : UPDATE_DELAY_MS

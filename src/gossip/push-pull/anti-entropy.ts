@@ -20,6 +20,8 @@ import type { PushPull } from './push-pull.ts'
 
 /** Of `runSoon`. */
 const EXTRA_PUSH_PULLS = 3
+/** A busy member may not respond. Further failures are probably due to a firewall. */
+const MAX_EXTRA_RETRIES = 3
 /** The wait before an extra push/pull: the time that gossip takes, and more where states are large. */
 const MIN_EXTRA_WAIT_MS = 800
 const EXTRA_WAIT_MS_PER_MEMBER = 10
@@ -52,6 +54,7 @@ export class AntiEntropy {
   /** When the last extra push/pull has ended; `Infinity` while it runs. */
   #extraEndedAt = Number.NEGATIVE_INFINITY
   #extras = 0
+  #retriesLeft = 0
   #extraAt = Number.POSITIVE_INFINITY
   /** Arrivals do not postpone the extra push/pull beyond this time. */
   #extraLatestAt = Number.POSITIVE_INFINITY
@@ -104,6 +107,7 @@ export class AntiEntropy {
   onArrival(): void {
     const { clock, broadcasts, lateness } = this.#context
     if (this.#interval === 0) return
+    this.#retriesLeft = MAX_EXTRA_RETRIES
     const since = clock.now - GAP_SIGN_WINDOW_MS - lateness.slackMs
     if (this.#joinedAt > since) {
       this.#joinedAt = Number.NEGATIVE_INFINITY
@@ -141,7 +145,7 @@ export class AntiEntropy {
   }
 
   /** Starts a push/pull with the preferred member, or else a random one. Returns whether there is one. */
-  #exchange(done: () => void, preferred = -1): boolean {
+  #exchange(done: (error: string) => void, preferred = -1): boolean {
     const { members, random, self } = this.#context
     const isPartner = (row: number) => row !== self.row && members.state[row] === NODE_STATE.alive
     const isPreferred = preferred >= 0 && members.isUsed(preferred) && isPartner(preferred)
@@ -150,7 +154,7 @@ export class AntiEntropy {
     return row !== undefined
   }
 
-  #exchangeWith(row: number, done: () => void): void {
+  #exchangeWith(row: number, done: (error: string) => void): void {
     const { members } = this.#context
     const [name, ip, port] = [members.name(row).slice(), formatIp(members.address(row)), members.port[row]]
     const ended: Exchange['done'] = (error, { overload }) => {
@@ -158,7 +162,7 @@ export class AntiEntropy {
       // An overloaded member is still reachable.
       if (error !== '' && overload === undefined) this.#noteFailure(address, name, error)
       else if (this.#failures.delete(address)) this.#countFailures()
-      done()
+      done(error)
     }
     this.#pushPull.startWith(name, ip, port, { reason: 'sync', oldEvents: 'unasked', done: ended })
   }
@@ -228,8 +232,9 @@ export class AntiEntropy {
     this.#extraAt = Number.POSITIVE_INFINITY
     this.#extraLatestAt = Number.POSITIVE_INFINITY
     if (this.#extras > 0) this.#planExtra(MIN_EXTRA_WAIT_MS)
-    const isRunning = this.#exchange(() => {
+    const isRunning = this.#exchange((error) => {
       this.#extraEndedAt = this.#context.clock.now
+      if (error !== '' && this.#retriesLeft-- > 0) this.onGaps()
     })
     if (isRunning) this.#extraEndedAt = Number.POSITIVE_INFINITY
   }

@@ -65,8 +65,8 @@ export class ActorRunner<Mail extends AnyMail> {
   receive(mail: Mail): void {
     const actor = this.#actor
     if (actor === undefined) return
-    // Tests read the reply to a command immediately.
-    if (this.cpu !== undefined && mail.type !== 'command') {
+    // Tests read the reply to a command immediately, and no command may overtake the start.
+    if (this.cpu !== undefined && mail.type !== 'command' && mail.type !== 'begin') {
       if (mail.type !== 'packet') this.#waiting.push(mail)
       else if (this.#socket.length < SOCKET_BUFFER_DATAGRAMS) this.#socket.push(mail)
       this.#awaitCpu(this.cpu)

@@ -1,7 +1,9 @@
 /** Scenarios of the campaign in which the members share too little CPU time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CALM, play } from '../../harness/simulated/simulator.ts'
+import { CALM, play, scenarioOf } from '../../harness/simulated/simulator.ts'
+import { IS_RELEASE, scaled } from '../../helpers/scale.ts'
+import { assertFewFalsePositives, POOLS, SMALL_SEEDS } from './campaigns.ts'
 
 /** An idle member needs a fifth of this. */
 const CORES_PER_MEMBER = 0.001_5
@@ -24,4 +26,12 @@ test('keeps all invariants while a saturated cluster forms, is split and heals',
     ],
   })
   assert.equal(falseFailures, 0)
+})
+
+test('keeps all invariants in random scenarios on a saturated host', () => {
+  const reports = SMALL_SEEDS.slice(0, scaled(IS_RELEASE ? 60 : 4)).map((seed) => {
+    const scenario = scenarioOf(seed, POOLS)
+    return play({ ...scenario, cores: scenario.nodes * CORES_PER_MEMBER })
+  })
+  assertFewFalsePositives(reports)
 })

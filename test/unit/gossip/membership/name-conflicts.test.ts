@@ -178,7 +178,8 @@ function healing(members: number) {
   const ports = Array.from({ length: members }, (_, i) => 10_000 + i)
   const claims = ports.map((port) => alive({ incarnation: 1, name: `n${port}`, port }))
   lone.receive(...claims, ...ports.map((port) => dead(`n${port}`, 1, 'third')))
-  lone.advance(40_000)
+  // By then, the push/pulls after their joins have timed out.
+  lone.advance(60_000)
   lone.answerPings()
   lone.receive(...claims)
   const answerAfter = (ms: number) => {
