@@ -60,6 +60,8 @@ test('ends when over a quarter have responded, and pauses for five intervals', (
 
 test('exchanges state when the members respond again, at most three times in a period', () => {
   const lone = cluster(9, 90_000)
+  // The push/pull after the joins is repeated while it fails.
+  while (lone.answerPings().length > 0) lone.advance(1_000)
   const dialsAfterOutage = (ms: number) => {
     lone.dialled.length = 0
     run(silence(lone), ms, () => true)
