@@ -53,6 +53,7 @@ const MAX_NAME_CHARS = 128
  * It shows whether `drain()` was called by work that the drain would wait for.
  */
 const callingJobs = new AsyncLocalStorage<readonly Job[]>()
+let workingJobs = 0
 
 /** All active `lead()` calls of a process. */
 export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implements Leading<Shown> {
@@ -90,10 +91,13 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
     const ended = lead({ lock, clock, signal, random, onInterrupted, onUnstable }, async (term, end) => {
       const outer = callingJobs.getStore()?.filter((other) => other.isCaller()) ?? []
       isWorking = true
+      workingJobs += 1
       try {
         return await callingJobs.run([...outer, job], work, termOf(term, lock, end))
       } finally {
         isWorking = false
+        // Before Node.js 24, a storage that is in use slows down every promise of the process.
+        if (--workingJobs === 0) callingJobs.disable()
         // A drain that the work has called did not wait for the work, but can wait for the release.
         addJob()
       }
