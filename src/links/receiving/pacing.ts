@@ -54,7 +54,7 @@ export class Pacing {
   #burstMs = LONG_TURN_MS
   /** When the thread will have done the work that was started, if the estimates are right. */
   #workEndsAt = 0
-  #turn = { beganAt: 0, finished: 0, visibleMs: 0, lateCalls: 0 }
+  #turn = { beganAt: 0, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0 }
   #lastTurnMs = 0
   #running = 0
   #lastCallAt = 0
@@ -89,8 +89,7 @@ export class Pacing {
     this.#running += 1
     this.#lastCallAt = now
     if (this.#weight === 0) return
-    const costMs = this.#costsMs.get(sample) ?? this.#defaultCostMs
-    this.#workEndsAt = Math.max(this.#workEndsAt, now) + this.#weight * costMs
+    this.#workEndsAt = Math.max(this.#workEndsAt, now) + this.#weight * this.#costOf(sample)
   }
 
   onFinished(sample: CallSample, call: Timed, now: number): void {
@@ -98,6 +97,7 @@ export class Pacing {
     this.#running -= 1
     this.#lastCallAt = this.#lastFinishAt = now
     this.#turn.finished += 1
+    if (this.#weight > 0) this.#turn.estimatedMs += this.#costOf(sample)
     this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
     // Slow I/O also makes a request late. The turn is a likely cause only if it is a large part of its time.
     const isLate = now > call.deadline
@@ -119,6 +119,9 @@ export class Pacing {
     const isShort = turnMs < SHORT_TURN_MS
     const isIdleSuspicion = isShort && this.#suspicion !== undefined
     this.#weight *= 0.5 ** (elapsedMs / (isIdleSuspicion ? HALF_LIFE_MS.idleSuspicion : HALF_LIFE_MS.usual))
+    // Calls that finish in far less time than their estimates have become cheap.
+    const isCheaper = this.#turn.estimatedMs > 1.5 * Math.max(turnMs, SHORT_TURN_MS)
+    if (isCheaper && this.#suspicion === undefined) this.#weight /= 2
     if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
     if (!isShort) this.#judge(turnMs, now)
     // One short turn can lie between the long ones of calls that wait more than once.
@@ -131,6 +134,10 @@ export class Pacing {
   forgetCalls(now: number): void {
     this.#fadeSamples(0, now)
     this.#lastFinishAt = now
+  }
+
+  #costOf(sample: CallSample): number {
+    return this.#costsMs.get(sample) ?? this.#defaultCostMs
   }
 
   #judge(turnMs: number, now: number): void {
@@ -186,7 +193,7 @@ export class Pacing {
 
   /** Ends the counts of a turn. Its calls count with `factor` in later estimates. */
   #fadeSamples(factor: number, now: number): void {
-    this.#turn = { beganAt: now, finished: 0, visibleMs: 0, lateCalls: 0 }
+    this.#turn = { beganAt: now, finished: 0, visibleMs: 0, estimatedMs: 0, lateCalls: 0 }
     for (const sample of this.#samples) {
       sample.started *= factor
       sample.finished *= factor

@@ -176,6 +176,17 @@ test('answers the other requests of a busy application although slow I/O makes s
   assert.deepEqual(resultsOf(outcomes), ['ok'])
 })
 
+for (const costMs of [2, 30])
+  test(`answers a burst soon after handlers of ${costMs} ms have become cheap`, async () => {
+    const { world, a, b } = await service()
+    let workMs = costMs
+    b.subscribe('work', () => b.sleep(5).then(() => b.work(workMs)))
+    await outcomesOf(world, offer(a, { perSecond: 2_000 / costMs, seconds: 2 }))
+    workMs = 0
+    const requests = numbers(1_000).map(() => a.request('b', 'work', '', { timeout: 1_000 }))
+    assert.deepEqual(await tally(world, requests), { '': 1_000 })
+  })
+
 test('gives synchronous handlers their share of a thread that the application keeps busy', async () => {
   const { world, a, b } = await service()
   b.subscribe('work', () => b.work(5))
