@@ -1,4 +1,4 @@
-/** Handlers with `concurrency` that await `publish()`. The simulator lacks the async context that this needs. */
+/** Handlers with `concurrency` that await `publish()`, with real async contexts. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { Cluster, ClusterOptions } from 'folkmoot'
