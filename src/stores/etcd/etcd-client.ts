@@ -32,6 +32,7 @@ export class EtcdClient {
       urls: urls.flatMap((url) => addressesIn(url, tls === undefined ? 'http' : 'https')),
       example: EXAMPLE_URL,
       maxRequestsInFlight: MAX_REQUESTS_IN_FLIGHT,
+      maxIdleConnections: MAX_REQUESTS_IN_FLIGHT,
       tls,
       logger,
     })
