@@ -20,15 +20,16 @@ function now(): number {
   return running + slept
 }
 
-/** The timers of this clock keep the process alive. */
-export const CLOCK: Clock = {
-  now,
-  sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
-}
-
 /** For background work: its timers do not keep the process alive. */
 export const BACKGROUND_CLOCK: Clock = {
   now,
   sleep: (milliseconds, signal) =>
     sleep(milliseconds, { ref: false, ...(signal !== undefined && { signal }) }),
+}
+
+/** The timers of this clock keep the process alive. */
+export const CLOCK: Clock = {
+  now,
+  sleep: (milliseconds, signal) => sleep(milliseconds, signal === undefined ? {} : { signal }),
+  background: BACKGROUND_CLOCK,
 }

@@ -47,4 +47,6 @@ export interface Clock {
   now(): number
   /** Rejects when the signal aborts. */
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
+  /** The same clock with timers that do not keep the process alive, if this one's do. */
+  readonly background?: Clock
 }

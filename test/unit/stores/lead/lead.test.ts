@@ -172,3 +172,43 @@ describe('lead()', () => {
     )
   })
 })
+
+describe('a release that fails', () => {
+  /** Leads once with a store that fails so many releases. Returns how many were tried. */
+  async function releases(failures: number, error: Error): Promise<number> {
+    const lock = Object.assign(new MemoryLock(), { ttl: 5_000 })
+    let [now, attempts] = [0, 0]
+    lock.close = async () => {
+      if (attempts++ < failures) throw error
+    }
+    const pauses: (() => void)[] = []
+    const background = {
+      now: () => now,
+      async sleep(milliseconds: number) {
+        await new Promise<void>((resolve) => pauses.push(resolve))
+        now += milliseconds
+      },
+    }
+    const { clock, ...rest } = candidacy(lock)
+    await lead({ ...rest, clock: { ...clock, now: () => now, background } }, () => undefined)
+    assert.equal(attempts, 1, 'lead() settles after the first attempt')
+    for (let resume = pauses.shift(); resume !== undefined; resume = pauses.shift()) {
+      resume()
+      await new Promise(setImmediate)
+    }
+    return attempts
+  }
+  const unavailable = new StoreUnavailable('etcd', [])
+
+  test('is repeated until the store is back', async () => {
+    assert.equal(await releases(2, unavailable), 3)
+  })
+
+  test('is repeated only for the ttl', async () => {
+    assert.equal(await releases(100, unavailable), 6)
+  })
+
+  test('is not repeated after another error', async () => {
+    assert.equal(await releases(100, new Error('the pool has ended')), 1)
+  })
+})
