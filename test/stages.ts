@@ -54,6 +54,7 @@ export type Stage = keyof typeof STAGES
 const LONG_RUNNING = [
   'packaging/checkout',
   'bench/large-clusters',
+  'bench/upgraded-cluster',
   'consul/',
   'etcd/',
   'postgres/',
