@@ -109,8 +109,8 @@ export interface SeedOptions {
    */
   seeds?: readonly Seed[] | undefined
   /**
-   * Retries seeds while this member is alone, or while they are missing from the cluster. Seeds
-   * that have left are not retried.
+   * Retries seeds while this member is alone, or while they are missing from the cluster. A seed
+   * that has left is retried too, and is accepted only under the name that it had.
    * @default true
    */
   rejoin?: boolean | RejoinOptions | undefined
