@@ -342,7 +342,8 @@ test('has declarations that import only themselves and Node', { skip }, async ()
   const folder = await installed()
   const declarations = (await filesOf()).filter(([name]) => /\.d\.c?ts$/.test(name))
   for (const [name] of declarations) {
-    const text = readFileSync(join(folder, name), 'utf8')
+    // The examples in doc comments may import anything.
+    const text = readFileSync(join(folder, name), 'utf8').replace(/\/\*\*.*?\*\//gs, '')
     const named = [...text.matchAll(/(?:from|import\() ?['"]([^'"]+)/g)].map(([, specifier]) => specifier)
     assert.deepEqual(
       named.filter((specifier) => !/^(node:|\.\.?\/)/.test(specifier)),

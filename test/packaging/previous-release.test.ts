@@ -1,6 +1,6 @@
-/** What 0.4.0 and 0.5.0 export, document and store still exists. The lists are read from each release. */
+/** What earlier releases export, document and store still exists. The lists are read from each release. */
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, type TestContext, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -34,6 +34,17 @@ function exportsOf(file: string): string[] {
 /** The names in the first column of a page's tables. */
 function namesIn(page: string): string[] {
   return rowsOf(textOf(page)).flatMap(([cell]) => cell.match(/(?<=(^|, )`)[\w.-]+/g) ?? [])
+}
+
+/** The names that have moved from a reference page to the contributors' pages or the generated ones. */
+function movedNames(page: string): string[] {
+  if (page === 'metrics') return namesIn(join(checkout, 'docs', 'internals', 'metrics.md'))
+  if (page !== 'cluster') return []
+  const folder = join(checkout, 'docs', 'api')
+  const entries = readdirSync(folder).flatMap((file) => [
+    ...textOf(join(folder, file)).matchAll(/^(?:#+ (?:[A-Z][a-z]+: )?`?|- `)(?:\w+\.)?(\w+)/gm),
+  ])
+  return entries.map(([, name]) => name)
 }
 
 const KEYS = ['AAAAAAAAAAAAAAAAAAAAAA==', 'AQEBAQEBAQEBAQEBAQEBAQ==']
@@ -98,7 +109,7 @@ for (const release of LINKED_RELEASES)
     for (const page of ['cluster', 'options', 'errors', 'metrics'])
       test(`every name in the reference page "${page}" is kept`, () => {
         const path = join('docs', 'reference', `${page}.md`)
-        assertKept(page, namesIn(released(path)), namesIn(join(checkout, path)))
+        assertKept(page, namesIn(released(path)), [...namesIn(join(checkout, path)), ...movedNames(page)])
       })
 
     test('a member starts from the snapshot, tags and keyring of that release', async (t) => {
