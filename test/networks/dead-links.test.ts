@@ -41,8 +41,8 @@ async function callerAndServer(t: TestContext) {
 describe('a link is replaced', { skip: withoutNamespaces, concurrency: true }, () => {
   test('after a firewall has forgotten its connection', async (t) => {
     const { caller, server } = await callerAndServer(t)
-    assert.ok(await caller.member.call('request', 'server', 'echo', 500_000, 60_000))
-    // The link is the connection that has carried the large request.
+    assert.ok(await caller.member.call('request', 'server', 'echo', 200_000, 60_000))
+    // The link is the connection that has carried the large request. A larger one would move it to another.
     const sockets = caller.run(['ss', '-HOtni', 'state', 'established', `dport = :${PORT}`])
     const port = /:(\d+) .*bytes_sent:\d{6}/.exec(sockets)?.[1]
     const chain = `chain c { type filter hook input priority 0; tcp sport ${port} drop; }`
