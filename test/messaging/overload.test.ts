@@ -65,7 +65,9 @@ for (const [name, wait] of Object.entries({
   'a turn': turn,
   'a timer': () => sleep(5),
 })) {
-  test(`lets the event loop turn during a backlog of handlers that work after ${name}`, async (t) => {
+  test(`lets the event loop turn after the first calls of a backlog of handlers that work after ${name}`, async (t) => {
+    // Up to 1,024 calls start before a long turn shows their cost.
+    const [count, unpaced] = [2_000, 1_024]
     const [one, two] = await localPair(t)
     const cell = new Int32Array(new SharedArrayBuffer(4))
     let [handled, inTurn, mostInTurn] = [0, 0, 0]
@@ -76,13 +78,14 @@ for (const [name, wait] of Object.entries({
         setImmediate(() => {
           inTurn = 0
         })
-      mostInTurn = Math.max(mostInTurn, inTurn)
-      handled += 1
+      if (++handled === unpaced) inTurn = 1
+      if (handled > unpaced) mostInTurn = Math.max(mostInTurn, inTurn)
     }
     two.subscribe('work', handler)
-    for (const _ of indexes(600)) void one.publish('work', '', { name: 'two' })
-    await eventually('all are handled', () => handled === 600)
-    assert.ok(mostInTurn <= 125, `${mostInTurn} handlers of 2 ms ran in one turn`)
+    for (const _ of indexes(count)) void one.publish('work', '', { name: 'two' })
+    await eventually('all are handled', () => handled === count, { within: 120_000 })
+    // That is the work of one second, the default timeout of a Kubernetes probe.
+    assert.ok(mostInTurn <= 500, `${mostInTurn} handlers of 2 ms ran in one turn`)
   })
 }
 
