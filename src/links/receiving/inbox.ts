@@ -100,12 +100,11 @@ export class Inbox {
     const call = new Call(frame, caller, now)
     const lane = origin.lanes.size === 0 ? undefined : origin.lanes.get(frame.topic)
     const waiting = lane?.backlog.length ?? 0
-    const { pacing } = this.#budget
     const subscribers = this.#table.subscribersOf(frame)
     if (waiting === 0 && subscribers === undefined) this.#run(call, subscribers, now)
     else if (
       now >= call.deadline ||
-      lane?.shedding?.admits(call, waiting, pacing.responseDelayMs) === false
+      lane?.shedding?.admits(call, waiting, this.#budget.responseDelayMs) === false
     ) {
       caller.onRefused(call)
       this.#fail(call, 'deadline')
@@ -314,7 +313,7 @@ export class Inbox {
     const isExpired = now >= expiryOf(call)
     const isWanted = !call.isGap && !call.isAborted && !isExpired
     if (isWanted && !this.#hasRoom(call, subscribers, lane)) return false
-    const isRun = isWanted && !shedding.isRisky(call, now, this.#budget.pacing.responseDelayMs)
+    const isRun = isWanted && !shedding.isRisky(call, now, this.#budget.responseDelayMs)
     if (isExpired) shedding.onMissed(now)
     if (isRun) this.#leaveGate(lane)
     backlog.shift()

@@ -34,6 +34,11 @@ export class TurnBudget {
     this.#onTurn = onTurn
   }
 
+  /** How long a request and its response may wait for the ends of long turns, beyond the handler's own time. */
+  get responseDelayMs(): number {
+    return Math.max(2 * (this.#sliceMs - TIME_SLICE_MS), this.pacing.responseDelayMs)
+  }
+
   /** Whether a handler may start. */
   hasTime(now: number): boolean {
     if (!this.pacing.admits(now)) return false

@@ -195,6 +195,15 @@ test('gives synchronous handlers their share of a thread that the application ke
   assert.deepEqual(resultsOf(outcomes), ['ok'])
 })
 
+test('answers in time what overloaded synchronous handlers do in their share of a busy thread', async () => {
+  const { world, a, b } = await service()
+  b.subscribe('work', () => b.work(2))
+  keepBusy(b, () => [100, 0])
+  const [outcomes] = await outcomesOf(world, offer(a, { perSecond: 2 * CAPACITY, seconds: 5 }))
+  const rate = goodput(outcomes, 2_000, 5_000)
+  assert.ok(rate >= 0.7 * (CAPACITY / 2), `${rate} a second`)
+})
+
 test('lets asynchronous handlers take most of a thread that the application keeps busy', async () => {
   const { world, a, b } = await service()
   b.subscribe('work', () => b.sleep(5).then(() => b.work(2)))
