@@ -84,7 +84,7 @@ async function runBesideMembers(
   assert.ok(payload.equals((await request('echo')).payload))
   if (canDial) assert.ok(payload.equals((await request('ask-back')).payload))
   else await assert.rejects(request('ask-back'), { reason: 'threw', message: /unreachable/ })
-  // The seed offers TLS for the direct connections, and a runtime without pre-shared keys keeps Noise.
+  // Busy links move to direct connections, which must work with keys too.
   const hasMoved = async () => {
     assert.ok(payload.equals((await request('ask-back')).payload))
     return String(seed.links().map(({ path }) => path)) === 'direct,direct'

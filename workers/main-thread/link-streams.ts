@@ -4,7 +4,6 @@ import type { LinkStreams } from '../../src/links/context.ts'
 import type { StreamEvents, Streams, Transport } from '../../src/mail/transport.ts'
 import { isUnspecified } from '../../src/options/addresses.ts'
 import type { Settings } from '../../src/options/options.ts'
-import { defer } from '../../src/system/event-loop.ts'
 import { parseIp } from '../../src/wire/address.ts'
 import { isLoopback, Networks } from '../../src/wire/networks.ts'
 import { boundIps } from '../network/addresses.ts'
@@ -14,8 +13,6 @@ import { KEEP_ALIVE_MS } from '../network/tcp-server.ts'
 import { guardTransport } from '../network/transport-guard.ts'
 import { listenDirectly, readInto } from './direct-listener.ts'
 import { free } from './free.ts'
-import { readTlsInto, startTls } from './psk-tls.ts'
-import { TlsWriter } from './tls-writer.ts'
 
 /** Below about 30 messages a second, a second socket would save too little. */
 export const BUSY_LINK_MESSAGES = 64
@@ -46,9 +43,7 @@ export async function linkStreams(
       return true
     },
   })
-  const tlsWriters = new Map<number, TlsWriter>()
   let lastAccepted = 0
-  let lastDestroyed: Promise<void> | undefined
   return {
     listen: () =>
       listenDirectly(settings, (socket) => {
@@ -66,33 +61,9 @@ export async function linkStreams(
       })
     },
     write: (stream, bytes) => connections.write(stream, bytes),
-    writev: (stream, pieces) => {
-      const tlsWriter = tlsWriters.get(stream)
-      if (tlsWriter === undefined) return connections.writev(stream, pieces)
-      tlsWriter.write(pieces)
-      return true
-    },
-    startTls: (stream, terms) => {
-      const socket = connections.socketOf(stream)
-      if (socket === undefined) return
-      startTls(socket, terms, (secured) => {
-        if (connections.socketOf(stream) !== socket) return
-        readTlsInto(secured, onreadOf(stream))
-        connections.adopt(stream, secured)
-        tlsWriters.set(stream, new TlsWriter(secured))
-        terms.onSecure()
-      })
-    },
-    destroy: (stream) => {
-      const hasBacklog = tlsWriters.get(stream)?.hasBacklog
-      tlsWriters.delete(stream)
-      if (!hasBacklog) return connections.destroy(stream)
-      lastDestroyed = new Promise<void>(defer).then(() => connections.destroy(stream))
-    },
-    close: async () => {
-      if (lastDestroyed !== undefined) await lastDestroyed
-      await connections.close()
-    },
+    writev: (stream, pieces) => connections.writev(stream, pieces),
+    destroy: (stream) => connections.destroy(stream),
+    close: () => connections.close(),
   }
 }
 

@@ -83,11 +83,7 @@ export class TcpConnections implements Streams {
     for (const stream of [...this.#sockets.keys()]) this.destroy(stream)
   }
 
-  socketOf(stream: number): Socket | undefined {
-    return this.#sockets.get(stream)
-  }
-
-  /** Adds an open socket under this number. A socket that had it before no longer reports its end. */
+  /** Adds an open socket under this number. */
   adopt(stream: number, socket: Socket): void {
     this.#sockets.set(stream, socket)
     let error = ''

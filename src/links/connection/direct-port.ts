@@ -3,25 +3,22 @@
  *
  *     acceptor, on the link   `offer`: the port, and a random token
  *     dialer                  the SHA-256 of the token, so a peer cannot choose what is sent to a port
- *     acceptor                the token
- *     both, if they use TLS   the handshake, after which the acceptor sends the token again
- *
- * The dialer moves the link after the last token, since only then both ends know that the connection works.
+ *     acceptor                the token. Only now does the link move, since both directions work
  */
 import { createHash } from 'node:crypto'
 import { isEqual } from '../../util/bytes.ts'
 import type { LinkContext, LinkStreams, Listener } from '../context.ts'
-import { EMPTY, FRAME } from '../frames/protocol.ts'
+import { FRAME } from '../frames/protocol.ts'
 import type { DirectConnection } from './direct-connection.ts'
 import type { Link } from './link.ts'
 import { type Wire, wireOf } from './wire.ts'
 
 const TOKEN_BYTES = 32
-/** An offer is open for 5 s. A connection may take 10 s to open, since its other end may be blocked. */
+/** An offer is open for 5 s. The dialer waits longer, since the acceptor may be blocked. */
 const OFFER_TICKS = 10
-const OPENING_TICKS = 20
-/** Accepted connections without a token, or in their handshake. A further one replaces the oldest. */
-const MAX_OPENINGS = 256
+const DIAL_TICKS = 20
+/** Accepted connections that have not presented a token. A further one replaces the oldest. */
+const MAX_UNIDENTIFIED = 256
 
 interface Offer {
   readonly link: Link
@@ -29,14 +26,11 @@ interface Offer {
   ticks: number
 }
 
-/** A connection that its link cannot use yet. */
+/** A connection before the exchange of the token is complete. */
 interface Opening {
   readonly wire: Wire
-  /** Undefined until an accepted connection has named one. */
-  offer: Offer | undefined
   /** Undefined if it was accepted. */
-  readonly onFailed: (() => void) | undefined
-  stage: 'plain' | 'handshake' | 'secure'
+  readonly dial: (Offer & { onFailed(): void }) | undefined
   received: Uint8Array
 }
 
@@ -57,7 +51,7 @@ export class DirectPort {
   }
 
   get isActive(): boolean {
-    return this.#offers.size + this.#dialled.size + this.#accepted.size > 0
+    return this.#offers.size + this.#dialled.size > 0
   }
 
   /** Resolves with false if the port cannot be opened now, as when another process has it. */
@@ -79,21 +73,21 @@ export class DirectPort {
   async dial(link: Link, ip: string, port: number, token: Uint8Array, onFailed: () => void): Promise<void> {
     if (port === 0 || port > 0xffff || token.length !== TOKEN_BYTES)
       return link.onViolation('an offer is malformed')
-    const offer = { link, token: new Uint8Array(token), ticks: 0 }
+    const dial = { link, token: new Uint8Array(token), ticks: 0, onFailed }
     const streams = await this.#context.inContext(() => this.#load())
     if (link.isClosed) return
     const id = --this.#lastStream
-    this.#dialled.set(id, { wire: this.#wire(streams, id), offer, onFailed, stage: 'plain', received: EMPTY })
+    this.#dialled.set(id, { wire: this.#wire(streams, id), dial, received: new Uint8Array(0) })
     this.#context.inContext(() => streams.dial(id, ip, port))
   }
 
   tick(): void {
     for (const [key, offer] of this.#offers)
       if (++offer.ticks > OFFER_TICKS || offer.link.isClosed) this.#withdraw(key)
-    for (const opening of [...this.#dialled.values(), ...this.#accepted.values()]) {
-      const { offer, wire } = opening
-      if (offer?.link.isClosed) wire.destroy()
-      else if (offer !== undefined && ++offer.ticks > OPENING_TICKS) this.#fail(opening)
+    for (const opening of this.#dialled.values()) {
+      const { dial, wire } = opening
+      if (dial?.link.isClosed) wire.destroy()
+      else if (dial !== undefined && ++dial.ticks > DIAL_TICKS) this.#fail(opening)
     }
   }
 
@@ -110,15 +104,15 @@ export class DirectPort {
     if (!this.#offers.delete(key) || this.#offers.size > 0) return
     void this.#listener?.then((listener) => listener?.close())
     this.#listener = undefined
-    for (const { wire, offer } of this.#accepted.values()) if (offer === undefined) wire.destroy()
+    for (const { wire } of this.#accepted.values()) wire.destroy()
   }
 
   async #load(): Promise<LinkStreams> {
     this.#loading ??= this.#context.environment.streams({
       accepted: (id) => this.#onAccepted(id),
       connected: (id) => {
-        const { offer, wire } = this.#dialled.get(id) ?? {}
-        if (offer !== undefined) wire?.write([hashOf(offer.token)], TOKEN_BYTES)
+        const { dial, wire } = this.#dialled.get(id) ?? {}
+        if (dial !== undefined) wire?.write([hashOf(dial.token)], TOKEN_BYTES)
       },
       data: (id, bytes) => {
         const connection = this.#open.get(id)
@@ -140,61 +134,33 @@ export class DirectPort {
     const wire = this.#wire(this.#streams, id)
     if (this.#offers.size === 0) return wire.destroy()
     const [oldest] = this.#accepted.values()
-    if (this.#accepted.size >= MAX_OPENINGS) oldest.wire.destroy()
-    this.#accepted.set(id, { wire, offer: undefined, onFailed: undefined, stage: 'plain', received: EMPTY })
+    if (this.#accepted.size >= MAX_UNIDENTIFIED) oldest.wire.destroy()
+    this.#accepted.set(id, { wire, dial: undefined, received: new Uint8Array(0) })
   }
 
   #readToken(id: number, bytes: Uint8Array): void {
     const opening = this.#dialled.get(id) ?? this.#accepted.get(id)
     if (opening === undefined) return
-    if (opening.stage === 'handshake' || opening.received.length + bytes.length > TOKEN_BYTES)
-      return this.#fail(opening)
+    if (opening.received.length + bytes.length > TOKEN_BYTES) return this.#fail(opening)
     const received = Buffer.concat([opening.received, bytes])
     opening.received = received
     if (received.length < TOKEN_BYTES) return
-    opening.received = EMPTY
-    if (opening.offer === undefined) this.#onHash(id, opening, received.toString('hex'))
-    else if (isEqual(received, opening.offer.token)) this.#advance(id, opening, opening.offer)
-    else this.#fail(opening)
-  }
-
-  #onHash(id: number, opening: Opening, key: string): void {
-    const offer = this.#offers.get(key)
-    if (offer === undefined) return this.#fail(opening)
-    opening.offer = { ...offer, ticks: 0 }
-    this.#advance(id, opening, offer)
-    if (!offer.link.isClosed) this.#withdraw(key)
-  }
-
-  /** The dialer has read the token, or it is the acceptor's turn to send it. */
-  #advance(id: number, opening: Opening, offer: Offer): void {
-    const { link, token } = offer
-    const { wire } = opening
-    if (link.isClosed) return wire.destroy()
-    const isDialer = this.#dialled.has(id)
-    if (!isDialer) wire.write([token], TOKEN_BYTES)
-    const key = link.tlsKey
-    if (key !== undefined && opening.stage === 'plain') {
-      opening.stage = 'handshake'
-      return this.#streams?.startTls?.(id, {
-        role: isDialer ? 'initiator' : 'responder',
-        key,
-        onSecure: () => {
-          opening.stage = 'secure'
-          if (!isDialer) this.#advance(id, opening, offer)
-        },
-        onForgery: () => this.#context.counters.add('links.violations'),
-      })
-    }
+    const { dial, wire } = opening
+    const offer = dial ?? this.#offers.get(received.toString('hex'))
+    if (offer === undefined || (dial !== undefined && !isEqual(received, dial.token)))
+      return this.#fail(opening)
+    if (offer.link.isClosed) return wire.destroy()
     this.#dialled.delete(id)
     this.#accepted.delete(id)
-    this.#open.set(id, link.addConnection(wire))
-    if (isDialer) link.move()
+    this.#open.set(id, offer.link.addConnection(wire))
+    if (dial !== undefined) return dial.link.move()
+    wire.write([offer.token], TOKEN_BYTES)
+    this.#withdraw(received.toString('hex'))
   }
 
-  #fail({ wire, onFailed }: Opening): void {
+  #fail({ wire, dial }: Opening): void {
     wire.destroy()
-    onFailed?.()
+    dial?.onFailed()
   }
 
   #wire(streams: LinkStreams, id: number): Wire {

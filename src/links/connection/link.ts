@@ -100,11 +100,6 @@ export abstract class Link implements FrameSink, Writer {
     return this.#session !== undefined
   }
 
-  /** Undefined unless the direct connection uses TLS, which needs no cipher object for each write. */
-  get tlsKey(): Uint8Array | undefined {
-    return this.context.environment.hasTls && this.supports('tls') ? this.#session?.tlsKey : undefined
-  }
-
   get path(): 'relayed' | 'direct' {
     return this.#direct?.isReading ? 'direct' : 'relayed'
   }
@@ -179,9 +174,8 @@ export abstract class Link implements FrameSink, Writer {
     this.silentTicks = 0
     this.#hasPartialFrame = true
     this.context.counters.add('links.received.bytes', chunk.length)
-    const session = this.#sessionFor(this.#direct?.isReading)
-    if (session === undefined) this.#reader.read(chunk)
-    else this.#readRecords(session, chunk)
+    if (this.#session === undefined) this.#reader.read(chunk)
+    else this.#readRecords(this.#session, chunk)
     if (this.#hasPartialFrame) this.context.keepTicking()
     if (this.#reader.cost >= WINDOW_BYTES / 4) this.sendCredit()
   }
@@ -233,9 +227,9 @@ export abstract class Link implements FrameSink, Writer {
 
   /** The reply to `sync` measures the round trip. A dialer of 0.4 sends nothing else until it has the topics. */
   protected sendHello(topics = 0, features = OWN_FEATURES): void {
-    const { now, joinedAt, processId, hasTls } = this.context.environment
+    const { now, joinedAt, processId } = this.context.environment
     const hello = {
-      features: features | (hasTls ? FEATURE.tls : 0),
+      features,
       process: processId,
       joinedForMs: now() - joinedAt(),
       windowBytes: MAX_WINDOW_BYTES,
@@ -341,7 +335,8 @@ export abstract class Link implements FrameSink, Writer {
     }
     this.#isCreditDue = false
     if (batch.pieces.length === 0) return false
-    const isCopied = this.#writeFrames(batch.pieces)
+    this.#session?.write(batch.pieces)
+    const isCopied = this.#session !== undefined || this.#write(batch.pieces)
     for (const item of batch.finishedLarge) {
       item.isPinned ||= !isCopied
       if (item.outboxes > 0) continue
@@ -354,21 +349,10 @@ export abstract class Link implements FrameSink, Writer {
   /** Writes a frame at once, even if the window is full. */
   protected writeNow(type: number): void {
     if (this.isClosed || !this.hasReceivedFrame) return
+    const pieces = [encodeControl(type)]
     this.window.sent += FRAME_COST_BYTES
-    this.#writeFrames([encodeControl(type)])
-  }
-
-  /** The session that encrypts one direction. Undefined without keys, and once TLS has taken over. */
-  #sessionFor(hasMoved: boolean | undefined): Session | undefined {
-    return hasMoved && this.tlsKey !== undefined ? undefined : this.#session
-  }
-
-  /** Returns whether the pieces are no longer in use. */
-  #writeFrames(pieces: Uint8Array[]): boolean {
-    const session = this.#sessionFor(this.#direct?.isWriting)
-    if (session === undefined) return this.#write(pieces)
-    session.write(pieces)
-    return true
+    if (this.#session === undefined) this.#write(pieces)
+    else this.#session.write(pieces)
   }
 
   #write(pieces: Uint8Array[]): boolean {

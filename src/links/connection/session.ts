@@ -11,7 +11,6 @@ const MAX_RECORD_BYTES = 0xffff
 const MAX_PLAINTEXT_BYTES = MAX_RECORD_BYTES - TAG_BYTES
 /** A public key and a tag. */
 const HANDSHAKE_BYTES = 32 + TAG_BYTES
-const TLS_KEY_PURPOSE = 'folkmoot direct tls 1'
 
 /** A buffer for one record that no session uses now. Allocating one per record keeps the collector busy. */
 let spareBuffer: Uint8Array | undefined
@@ -31,8 +30,6 @@ export interface SessionTerms {
 }
 
 export class Session {
-  /** The pre-shared key for TLS on the direct connection. It depends on the ephemeral keys of the handshake. */
-  tlsKey: Uint8Array | undefined
   #handshake: Handshake | undefined
   #ciphers: { sending: Cipher; receiving: Cipher } | undefined
   readonly #write: (pieces: Uint8Array[]) => void
@@ -119,7 +116,6 @@ export class Session {
   #finishHandshake(handshake: Handshake, message: Uint8Array): void {
     handshake.read(message)
     if (handshake.role === 'responder') this.#writeHandshake(handshake)
-    this.tlsKey = handshake.exportKey(TLS_KEY_PURPOSE)
     this.#ciphers = handshake.split()
     this.#handshake = undefined
   }

@@ -19,8 +19,6 @@ export const FEATURE = {
   deadlines: 32,
   /** The frame `subscribed`. */
   earlyTopics: 64,
-  /** The direct connection of an encrypted link uses TLS instead of Noise. */
-  tls: 128,
 } as const
 
 export interface Hello {
