@@ -26,13 +26,13 @@ const BATCH_MS_PER_RECEIVER = 0.7
 const ROUND_INTERVAL_MS = 1
 const MAX_PACKETS_PER_ROUND = 4
 const REPEAT_AFTER_MS = 120
-/** The detector reports packet loss with each probe. */
+/** Events are gossiped for this many probe intervals after a report of loss. Each probe renews the report. */
 const LOSS_TTL_PROBES = 3
 /** Positions of the lowest and highest Serf protocol among a member's versions. */
 const DELEGATE_MIN = 3
 const DELEGATE_MAX = 4
 
-/** Only members that can request missing events have this mark. */
+/** Whether a member advertises support for links. All such members can also request missing events. */
 export function hasLinks(members: MemberTable, row: number): boolean {
   const versions = members.versions.bytes(members.versionSet.get(row))
   return hasLinksMark(versions[DELEGATE_MIN], versions[DELEGATE_MAX])
@@ -139,7 +139,8 @@ export class DirectEvents implements TimedPart {
   #send(events: readonly Uint8Array[]): void {
     const { broadcasts, outbox, counters } = this.#context
     const { receivers } = this
-    // The cluster or the keys may have changed since the events were queued.
+    // Fall back to gossip if the members, or the room that encryption leaves in a packet, have
+    // changed since the events were queued.
     if (receivers.length === 0 || events[0].length + COMPOUND.perPart > this.#room) {
       for (const event of events.toReversed()) broadcasts.add('events', event)
       this.#repeat = undefined

@@ -68,7 +68,8 @@ export class DirectMessages {
     }
     const ip = formatIp(bytes, cursor.addressStart, cursor.addressEnd)
     const isToSelf = ip === self.ip && cursor.port === self.port
-    // Nested relays to this node would be handled once per layer.
+    // A relay message that is nested in one for this node is dropped, or one packet would be
+    // handled once per layer.
     const isNested = isToSelf && bytes[cursor.innerStart] === SERF.relay
     if (cursor.port === 0 || !isUnicast(ip) || isNested) {
       counters.add('drop.relay-destination')

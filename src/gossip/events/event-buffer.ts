@@ -24,8 +24,8 @@ const MAX_SCAN_LENGTH = 8
 const MAX_EVENTS_PER_SLOT = 64
 const MEBIBYTE = 1024 * 1024
 /**
- * Beyond this total, a non-empty slot accepts no more events. Otherwise a flood with one Lamport
- * time would evict older events.
+ * Once the buffer holds this many bytes, a Lamport time that already has an event accepts no more.
+ * Otherwise a flood with one Lamport time would evict older events.
  */
 const CROWDED_BYTES = 8 * MEBIBYTE
 /**

@@ -1,7 +1,7 @@
 /**
- * Events from the state of a Serf agent, which has only their name and payload. The original may
- * still arrive, with its sender and sequence number, and then counts as the same event. A copy
- * must not overtake it, so its Lamport time decides:
+ * A copy is an event from the push/pull state of a Serf agent, which drops the sender and the
+ * sequence number. The original event may still arrive with both, and then counts as the same
+ * event. A copy must not be delivered out of its sender's order, so its Lamport time decides:
  *
  *     a missing event may have that time    the copy waits until the repair has ended
  *     a skipped event may have it           the copy is dropped
@@ -13,8 +13,9 @@ import { isSame } from './event-buffer.ts'
 import type { EventOrder } from './event-order.ts'
 
 /**
- * After a partition, most originals arrived within 5 s. That is little next to the 30 s between
- * states. The wait counts ticks, so that it does not expire while this thread is starved.
+ * The ticks for which a copy waits for its original. After a partition, most originals arrive
+ * within 5 s, which is short compared with the 30 s between push/pulls. The wait counts ticks, so
+ * that it does not expire while this thread gets no CPU time.
  */
 const HOLD_TICKS = 10
 const TICK_MS = 500
@@ -56,8 +57,8 @@ export class EventCopies {
   }
 
   /**
-   * The original has arrived. Returns whether the application already has it; undefined if there
-   * was no copy.
+   * Matches an original event with its copy. Returns `delivered` if the application already has the
+   * copy, and undefined if there is no copy.
    */
   claim(event: SeenEvent, lamportTime: number): 'waiting' | 'delivered' | undefined {
     const copy = this.#byTime

@@ -32,8 +32,8 @@ const PACE_MS = 20
 /** After this time, the missing events count as lost. */
 const TIMEOUT_MS = 10_000
 /**
- * The timeout for the start of a sequence, and for events if their sender has exited, or if no member
- * responds while events wait behind the gap.
+ * The timeout in three cases: the start of the sequence is unknown, the sender has exited, or no
+ * member responds while later events wait behind the gap.
  */
 const SHORT_TIMEOUT_MS = 2_000
 /** Each timeout is extended by this many round trips. */
@@ -71,7 +71,7 @@ interface Poll {
   readonly id: number
   readonly route: Route
   readonly sentAt: number
-  /** Events up to this number had been requested; 0 once they were requested again. */
+  /** The highest sequence number requested before this poll; 0 once the lost events were requested again. */
   covers: number
 }
 
@@ -86,7 +86,7 @@ export class EventGap {
   readonly #path: RepairPath
   /** The highest known sequence numbers, with the times at which they were detected. */
   readonly #detected: { seq: number; at: number }[] = []
-  /** How many of them have waited for gossip. */
+  /** How many entries of `#detected` have waited long enough for gossip, and may be requested. */
   #due = 0
   #requestedUntil = 0
   #hasNewHoles = false
@@ -143,7 +143,7 @@ export class EventGap {
     this.#requestAt = now + PACE_MS
     const { ranges, end } = this.#missing(first, this.#dueUntil, MAX_IN_FLIGHT - this.#inFlight)
     this.#requestedUntil = end - 1
-    // A partition leaves one hole in a sequence, and random loss keeps adding new ones.
+    // Several holes found at different times indicate a lossy network. A partition leaves only one.
     this.#hasNewHoles ||= this.#due > 1 && this.#missing(next, end - 1, MAX_IN_FLIGHT).ranges.length > 2
     return ranges
   }
@@ -172,7 +172,7 @@ export class EventGap {
     const path = this.#path
     const sample = Math.min(MAX_ROUND_TRIP_MS, now - poll.sentAt)
     path.roundTripMs = Math.max(sample, path.roundTripMs + RECOVERY_WEIGHT * (sample - path.roundTripMs))
-    // Only the sender's response fixes an open start, and that ends this gap.
+    // The start of the sequence is still unknown. A response that settles it replaces this gap.
     if (this.#sequence.next === 0) return []
     this.silentPolls = 0
     const lost = this.#missing(this.#sequence.next, poll.covers, MAX_IN_FLIGHT).ranges
@@ -216,7 +216,7 @@ export class EventGap {
     return this.#due === 0 ? 0 : this.#detected[this.#due - 1].seq
   }
 
-  /** If responses are slow, so is gossip. */
+  /** How long a gap is left to gossip. If responses are slow, gossip is slow too, so it gets longer. */
   get #holdMs(): number {
     return (this.#sequence.held.size < OVERTAKEN.by ? HOLD_MS : OVERTAKEN.holdMs) + this.#path.roundTripMs
   }

@@ -19,11 +19,14 @@ import { UncountedLosses } from './uncounted-losses.ts'
  */
 const MAX_HELD = 8_192
 const MAX_HELD_IN_ALL = 32_768
-/** Events this close to the next one are always held: responses to requests must not be dropped. */
+/** Events this close to the next expected one are exempt from `MAX_HELD`, so retransmissions are kept. */
 const ALWAYS_HELD_AHEAD = 512
 /** How long the events of a new process wait for those of the previous one. */
 const PREDECESSOR_TIMEOUT_MS = 2_500
-/** Beyond this, the oldest run is forgotten. By default, a state has no more Lamport times. */
+/**
+ * Runs of skipped events whose Lamport times are remembered. Beyond this, the oldest run is
+ * forgotten. A push/pull state with the default `eventBuffer` has no more Lamport times than this.
+ */
 const MAX_SKIPPED_RUNS = 512
 
 export interface OrderListener {
@@ -42,11 +45,14 @@ export class EventOrder {
   readonly latest = new Map<string, SenderSequence>()
   /** Sequences whose start has changed, and whose parked events are to be applied again. */
   readonly started = new Set<SenderSequence>()
-  /** The time of the last event of any evicted sequence. */
+  /** The time of the most recent event among all evicted sequences. */
   forgottenAt = Number.NEGATIVE_INFINITY
   /** Events that are held or parked. */
   held = 0
-  /** A crashed thread has taken its last sequence number with it, so its sequence cannot continue. */
+  /**
+   * Whether a crashed thread has numbered events under this process ID. Its last sequence number is
+   * lost, so this thread starts a new sequence under a random ID.
+   */
   hasUsedProcessId = false
   readonly uncounted: UncountedLosses
   readonly #context: GossipContext
@@ -112,7 +118,7 @@ export class EventOrder {
     if (sequence.parked.size > 0) this.started.add(sequence)
   }
 
-  /** Fixes the start of a sequence after its old events, unless it is fixed already. */
+  /** Starts delivery at `sequence.first`, the first event that is not old, unless it has started. */
   begin(sequence: SenderSequence): void {
     if (sequence.next > 0) return
     sequence.next = sequence.first
@@ -193,7 +199,8 @@ export class EventOrder {
       sequence.first = 1
       sequence.next = 0
     }
-    // Genuine events may have arrived since the wrong report. They are requested again.
+    // Genuine events may have been discarded because of the wrong number. Rewind, so that they are
+    // requested again.
     else if (sequence.next > end)
       sequence.next = sequence.skippedTo > end ? Math.min(sequence.skippedFrom, end) : end
     if (sequence.skippedTo > end) sequence.skippedFrom = sequence.skippedTo = 0
@@ -318,7 +325,7 @@ export class EventOrder {
     if (this.gaps.delete(oldest)) this.uncounted.suspect()
     this.table.remove(oldest)
     this.forgottenAt = Math.max(this.forgottenAt, oldest.history.lastAt)
-    // A chain of processes would keep evicted sequences in memory.
+    // Unlink the sequence, or the chain of its sender's processes would keep evicted ones in memory.
     oldest.predecessor = undefined
     const name = toLatin(oldest.source)
     if (this.latest.get(name) === oldest) this.latest.delete(name)

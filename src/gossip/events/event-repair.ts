@@ -24,7 +24,10 @@ import type { SequenceStarts } from './sequence-starts.ts'
 /** Polls without a response until other members are polled too, and until a relay is tried. */
 const OTHERS_AFTER_POLLS = 2
 const RELAY_AFTER_POLLS = 2
-/** Gossip lists most senders within this many polls. After that, a push/pull has to. */
+/**
+ * Gossip usually adds an unknown sender to the member table within this many polls. After that,
+ * this member starts a push/pull to find the sender.
+ */
 const MEET_AFTER_POLLS = 5
 const MEET_INTERVAL_MS = 5_000
 /** A larger request is repeated only after a poll, because it could add to an overload. */
@@ -34,7 +37,7 @@ const MAX_REPEATED_EVENTS = 16
  * thousands of them, while a running member has one sequence. Further messages count as lost packets.
  */
 const GONE_BUDGET = { burst: 2_000, perSecond: 500 }
-/** The number in a sender's ping is normally no older than this. */
+/** The sequence number in a sender's ping is normally at most this old. An older one causes a check. */
 const MAX_PING_LAG_MS = 2_000
 
 export interface RepairedEvents {
@@ -55,7 +58,7 @@ export class EventRepair implements TimedPart {
   readonly #checks: SequenceChecks
   readonly #goneBudget = new TokenBucket(GONE_BUDGET.burst, GONE_BUDGET.perSecond)
   #lastPoll = 0
-  /** A ping of an unlisted member starts a push/pull between these two times. */
+  /** Between these two times, a ping from an unknown member starts a push/pull with that member. */
   #meetFrom = 0
   #meetUntil = 0
 
@@ -100,7 +103,7 @@ export class EventRepair implements TimedPart {
     const sequence = order.table.find(source, 0, source.length, processNumber)
     if (sequence === undefined) return
     if (order.isOwn(sequence)) return this.#events.confirm(poll)
-    // Only the sender names a first event.
+    // `first` is above 0 only in a response from the sender itself.
     if (hasEnded || first > 0) sequence.hasEnded = hasEnded
     if (first > 0) this.#checks.onHistory(sequence, poll, marks)
     if (marks.length > 0) this.#starts.learn(sequence, marks, first > 0 || sequence.hasEnded)
@@ -124,11 +127,12 @@ export class EventRepair implements TimedPart {
     const order = this.#order
     const peer = this.#routes.addPeer(from)
     this.#meetIfUnlisted(peer, ip, port)
-    // The first state will list these sequences.
+    // Until the first push/pull, ignore the list: the peer's state will contain these sequences.
     if (!this.#starts.hasState) return
     for (const [index, { source, processNumber, seq, marks }] of newest.entries()) {
       if (seq === 0) continue
-      // An unknown sequence would be mistaken for the newest one. A state will list it with its age.
+      // Skip an unknown earlier process of the pinging member, which would be mistaken for its
+      // current one. A push/pull will bring that sequence with its age.
       const isPrevious = index > 0 && toLatin(source) === toLatin(newest[0].source)
       if (isPrevious && order.table.find(source, 0, source.length, processNumber) === undefined) continue
       const sequence = order.findOrAdd(source, 0, source.length, processNumber)
@@ -137,7 +141,7 @@ export class EventRepair implements TimedPart {
     }
   }
 
-  /** The pinging member lists this one, so its periodic push/pull would come anyway, but later. */
+  /** Starts a push/pull with an unknown member that has sent a ping, ahead of its periodic one. */
   #meetIfUnlisted(name: Uint8Array, ip: string, port: number): void {
     const { now } = this.#context.clock
     if (now < this.#meetFrom || now >= this.#meetUntil || this.#routes.rowOf(name) >= 0) return
@@ -166,7 +170,8 @@ export class EventRepair implements TimedPart {
   #onOldestKept(sequence: SenderSequence, { first, events, poll }: RepairResponse): void {
     const isWithheld = poll === 0 && events.length === 0 && first <= sequence.next && sequence.hasGap
     if (isWithheld) return this.check(sequence)
-    // Events that only this response implies are requested first, in case the number is wrong.
+    // Give up only on events that were already known. `first` may be wrong, so further events below
+    // it are requested before they count as lost.
     this.#order.giveUp(sequence, Math.min(first, sequence.newest + 1))
     this.#order.noteNewest(sequence, first - 1)
   }

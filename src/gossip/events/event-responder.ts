@@ -23,7 +23,10 @@ import type { SenderSequence, SequencedEvent } from './sender-sequence.ts'
 const BUDGET = { burst: 2_500, perSecond: 10_000 }
 /** Bytes that a relay adds to a message, besides a name. */
 const RELAY_FRAME_BYTES = 64
-/** The round trip makes a mark look later, so there is one for each order of magnitude. */
+/**
+ * Assumed latencies of a poll. The requester's first contact was earlier than it appears here by the
+ * unknown latency, so the response has a mark (see `send-history.ts`) for each order of magnitude.
+ */
 const LATENCIES_MS = [10, 100, 1_000]
 
 export class EventResponder {
@@ -68,13 +71,16 @@ export class EventResponder {
     this.#sendEvents(request, response, this.#withinBudget(found))
   }
 
-  /** A response to a poll attracts the next request, so only a member that can help responds. */
+  /**
+   * Whether to respond to a poll about another member's sequence. The requester sends its next
+   * request to the responder, so a member that lacks the events stays silent.
+   */
   #canHelp({ from, source, ranges, since }: RepairRequest, sequence: SenderSequence | undefined): boolean {
     const isFlowControl = isEqual(from, source)
     return isFlowControl || since > 0 || this.#kept.othersWithin(sequence, ranges).next().done !== true
   }
 
-  /** The history of a sequence, which is most exact around the first contact of the requester. */
+  /** The send history of a sequence, with extra marks near the requester's first contact. */
   #marksOf(sequence: SenderSequence, contactAgeMs: number): AgedMark[] {
     const { now } = this.#context.clock
     const { history, announced } = sequence
@@ -115,7 +121,7 @@ export class EventResponder {
         some = []
         used = 0
       }
-      // An event that fills a packet travels without a frame.
+      // An event that is too large to be wrapped in a response is sent as a plain event message.
       if (bytes > room) this.#routes.send(from, event, false)
       else {
         some.push(event)

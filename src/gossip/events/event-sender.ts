@@ -41,7 +41,7 @@ const FLUSH_TIMEOUT_MS = 1_000
  * A flush continues this long after the last send or request, so that receivers can request a gap.
  */
 const LINGER_MS = 120
-/** After this time, queued events belong to other senders, and a flush does not wait for them. */
+/** A flush ignores queued events this long after the last local one: they are from other senders. */
 const QUEUED_FOR_MS = 10_000
 /** Encoding adds less than this to the name and the payload. */
 const MAX_ENCODING_BYTES = 64
@@ -172,8 +172,7 @@ export class EventSender implements TimedPart {
     const lamportTime = lamport.events.time
     const { source, processNumber, next } = this.#order.own
     const sequenced = this.#write(call, { source, processNumber, seq: next })
-    // An event that fills a whole packet is sent without a sequence number, like those of Serf
-    // agents.
+    // If the sequence number would make the event too large, it is sent without one, as Serf agents do.
     const fits = broadcasts.fits(sequenced.length) && sequenced.length <= MAX_EVENT_BYTES
     const message = fits ? sequenced : this.#write(call)
     lamport.events.increment()

@@ -27,7 +27,7 @@ class EventWindow {
       this.#bytes -= this.events.shift()?.event.bytes.length ?? 0
   }
 
-  /** The event of a sequence with the highest number that this member had at a time. */
+  /** The kept event with the highest sequence number among those that this member had at `time`. */
   newestBy(sequence: SenderSequence, time: number): SequencedEvent | undefined {
     let newest: SequencedEvent | undefined
     for (const event of this.events) {

@@ -3,8 +3,9 @@
  * sequence numbers: always that of this process, and those of other senders for a while after their
  * last event. A process that took over a member also lists the sequences of its predecessors.
  *
- * A ping may be all that a new member ever receives about a sender, so it also has a few marks.
- * A member that pings do not reach gets the list through the relay of the probe.
+ * A ping may be all that a new member ever receives about a sender, so it also has a few marks,
+ * which date the events: see `send-history.ts`. A member that responds only to indirect probes gets
+ * the list through the relay of the probe.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { toLatin } from '../../util/bytes.ts'
@@ -22,7 +23,7 @@ const RECENT_PROBES = 10
 /** Bytes of an entry besides the name, and of all entries in a ping. */
 const ENTRY_BYTES = 14
 const MAX_LIST_BYTES = 256
-/** The ages of an entry's marks, and the marks in a ping. Further entries have none. */
+/** An entry has at most one mark per age. Entries beyond a ping's `MAX_LIST_MARKS` have none. */
 const MARK_AGES_MS = [1_000, 4_000, 16_000, 64_000]
 const MAX_LIST_MARKS = 8
 /** An idle sender updates its marks when they have aged by this fraction. */
@@ -43,7 +44,7 @@ export class NewestSeqs implements TimedPart {
     this.#routes = routes
   }
 
-  /** Other members may not know how far the sequence of the previous process went. */
+  /** After a takeover, pings also list this member's earlier sequences, whose end others may lack. */
   onContinue(): void {
     this.#isContinuing = true
     this.onEvent()

@@ -21,7 +21,7 @@ export class OldEventLimit {
   #isHeld = false
   #firstStateTime = 0
   #skippedBefore = 0
-  /** The Lamport time at which the previous process of this member joined. */
+  /** After a crash or takeover: the Lamport time at which the previous process of this member joined. */
   #continuedFrom: number | undefined
 
   constructor(context: GossipContext, seen: SeenEvents) {
@@ -41,9 +41,7 @@ export class OldEventLimit {
     return this.#hasState
   }
 
-  /**
-   * Events before this Lamport time look older than the join. Only sequence numbers are certain.
-   */
+  /** Events below this Lamport time probably predate the join. Only sequence numbers can prove it. */
   get joinTime(): number {
     return Math.max(1, this.#continuedFrom ?? Math.max(this.#firstStateTime, this.#seen.minTime))
   }
@@ -53,7 +51,7 @@ export class OldEventLimit {
     return this.#isHeld ? 0 : Math.max(this.#seen.minTime, this.#skippedBefore)
   }
 
-  /** An event was not delivered because of its number. The replay after a restart must skip it too. */
+  /** An event was skipped as old by its sequence number. The replay after a restart must skip it too. */
   onSkipped(lamportTime: number): void {
     this.#skippedBefore = Math.max(this.#skippedBefore, lamportTime + 1)
   }

@@ -155,7 +155,10 @@ export class Queries {
     this.#open.set(lamportTime, query)
   }
 
-  /** The cursor has a check. Latency only makes a query look older, so a confirmation is certain. */
+  /**
+   * Confirms that a local query started after the asking member's restart. The check is in
+   * `#cursor`. Latency only makes the query look older, so a confirmation is never wrong.
+   */
   #onRestartCheck({ lamportTime, id, uptimeMs }: RestartCheck): void {
     const { now } = this.#context.clock
     const open = this.#open.get(lamportTime)

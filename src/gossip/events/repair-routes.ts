@@ -75,7 +75,7 @@ export class RepairRoutes {
     this.#sendTo(relay, this.#relayed(to, message))
   }
 
-  /** Sends a message through a relay that is known to work, unless the member may be a Serf agent. */
+  /** Sends a message through a relay that is known to work, unless the recipient may be a Serf agent. */
   sendThrough({ ip, port }: { ip: string; port: number }, name: Uint8Array, message: Uint8Array): void {
     const { members, outbox } = this.#context
     const to = this.rowOf(name)

@@ -33,13 +33,16 @@ interface KeptQuery {
   readonly lamportTime: number
   readonly id: number
   readonly checkId: number
-  /** Its origin confirms it no longer, so a duplicate cannot be handled again. */
+  /**
+   * When the query times out. Its origin then confirms it no more, so it can be forgotten without
+   * the risk of handling it twice.
+   */
   readonly endsAt: number
   /** Undefined once it was handled. */
   message: Uint8Array | undefined
 }
 
-/** The check in a query, if it is one. */
+/** Parses a query as a restart check. Returns undefined for any other query. */
 export function restartCheckIn(query: QueryCursor): RestartCheck | undefined {
   const { bytes, flags, nameStart, nameEnd, payloadStart, payloadEnd } = query
   if (flags !== QUERY_FLAG.noBroadcast) return undefined

@@ -25,7 +25,7 @@ export class SendHistory {
     return this.#marks.length === 0
   }
 
-  /** The time of the first mark; `-Infinity` without one. */
+  /** The time of the oldest mark; `-Infinity` if there are no marks. */
   get firstAt(): number {
     return this.#marks.at(0)?.at ?? Number.NEGATIVE_INFINITY
   }

@@ -47,7 +47,7 @@ export class SenderSequence {
   /** The random number that identifies the sender's process. */
   readonly processNumber: number
   readonly history = new SendHistory()
-  /** The coarse marks of pings. They decide the start only if no member responds with exact ones. */
+  /** The coarse send history from pings. It decides the start only if no member sends an exact one. */
   pinged: SendHistory | undefined
   /** Events that wait for an earlier one. */
   readonly held = new Map<number, SequencedEvent>()
@@ -56,7 +56,7 @@ export class SenderSequence {
   first = 1
   /** The next event to deliver; 0 while the start is open, and `first` can still grow. */
   next = 0
-  /** Whether another member's marks have reached back to the first event. */
+  /** Whether a send history from another member has dated event number 1. */
   hasFirstMark = false
   /** The highest number that is known to exist. */
   newest = 0
@@ -69,7 +69,7 @@ export class SenderSequence {
   heldAt = Number.NEGATIVE_INFINITY
   /** The Lamport time of the last event that was delivered. */
   deliveredTime = 0
-  /** When a state last revealed an event that this member had missed. */
+  /** When a peer's push/pull state last revealed an event that this member had missed. */
   revealedAt = Number.NEGATIVE_INFINITY
   /** Whether the process has exited. */
   hasEnded = false
@@ -91,7 +91,10 @@ export class SenderSequence {
     return (this.next || this.first) <= this.newest
   }
 
-  /** Whether nothing shows yet how many of its events are old. Its marks would mislead others. */
+  /**
+   * Whether it is still unknown how many events predate this member's first contact. Until then the
+   * history has only local arrival times, which would mislead other members.
+   */
   get isUndated(): boolean {
     return this.next === 0 && this.first === 1 && !this.hasFirstMark
   }

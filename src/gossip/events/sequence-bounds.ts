@@ -1,6 +1,6 @@
 /**
- * The bounds of what a peer can say about event sequences. No member writes a value beyond them, and
- * one that was kept would reach every other member with the next state or ping.
+ * Validates the names, sequence numbers and ages that peers send. No correct member exceeds these bounds,
+ * and an invalid value that was stored would spread to every member with the next push/pull or ping.
  */
 import { MAX_PEER_NAME_BYTES } from '../../wire/messages/claim.ts'
 import type {
@@ -12,7 +12,10 @@ import type {
   SequenceSummary,
 } from '../../wire/messages/event-repair.ts'
 
-/** Nine years at a million events a second. The ID of a flow control poll stays exact. */
+/**
+ * Enough for nine years at a million events a second, and low enough for the poll IDs of
+ * `send-window.ts` to be safe integers.
+ */
 const MAX_SEQ = 2 ** 48
 /** 35 years. */
 const MAX_AGE_MS = 2 ** 40
@@ -46,7 +49,7 @@ function isValidEntry({ source, seq, marks = [] }: NewestEvent): boolean {
   return isValidName(source) && seq <= MAX_SEQ && marks.every(isValidMark) && (marks.at(-1)?.seq ?? 0) <= seq
 }
 
-/** The last mark counts as the newest, so none may be higher. */
+/** Marks must ascend by sequence number, since readers take the last mark as the newest. */
 function isValidMark({ seq, ageMs }: AgedMark, index: number, marks: readonly AgedMark[]): boolean {
   return seq <= MAX_SEQ && ageMs <= MAX_AGE_MS && (index === 0 || seq > marks[index - 1].seq)
 }

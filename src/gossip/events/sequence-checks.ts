@@ -49,7 +49,8 @@ export class SequenceChecks {
     const last = marks.at(-1)?.seq
     if (check === undefined || last === undefined || last >= check.newest) return
     const hasPassed = check.next > last + 1
-    // An event that has overtaken the response is genuine, and must not be discarded.
+    // A higher event that has arrived since the poll may be genuine and have overtaken the
+    // response. Do not discard it.
     if (sequence.heldAt >= check.sentAt && [...sequence.held.keys()].some((seq) => seq > last)) return
     this.#checks.delete(sequence)
     this.#context.counters.add('drop.event-number')

@@ -1,17 +1,19 @@
 /**
- * Decides where each sender's sequence begins for this member. One instant decides, the first
- * contact: an event that was certainly sent before it is old, and every later one counts.
+ * Decides where each sender's sequence begins for this member. The cutoff is this member's first
+ * contact with the cluster: an event that was certainly sent before it is old, and every later one
+ * must be delivered or reported as lost.
  *
- * Lamport times cannot decide that. A sender that is still joining, or is behind a partition, has a
- * clock that says nothing about before and after.
+ * Lamport times cannot decide that, because the Lamport clock of a sender that is still joining, or
+ * is behind a partition, lags behind the cluster's.
  *
- * Any member's marks can show that events are old. They cannot show that an event is new, since
- * that member may have received it late. The start is therefore open until one of these fixes it:
+ * Marks record by when an event had been sent: see `send-history.ts`. Any member's marks can show
+ * that an event is old. They cannot show that it is new, since that member may have received it
+ * late. The start is therefore open (undecided) until one of these settles it:
  *
  *     the sender's own marks    in the response to a poll. A peer responds for an exited sender
- *     the next event by gossip  which carries only recent events
- *     a timeout                 with the marks of pings. An old event may then be delivered, but
- *                               no new one is skipped
+ *     the next event by gossip  gossip carries only recent events
+ *     a timeout                 the marks from pings decide. An old event may then be delivered,
+ *                               but no new one is skipped
  */
 import type { EventPosition } from '../../mail/event-position.ts'
 import { fromLatin } from '../../util/bytes.ts'
@@ -23,22 +25,26 @@ import { SendHistory } from './send-history.ts'
 import type { SenderSequence } from './sender-sequence.ts'
 import { MAX_SEQUENCES } from './sequence-table.ts'
 
-/** A state has the marks of this time, which its reader may have to pass on when the sender is gone. */
+/** How much send history a push/pull state has. Its receiver may pass that on once the sender is gone. */
 const STATE_HISTORY_MS = 120_000
 /**
- * Of the sequences that have been idle for longer, states list only the latest. A member that lacks
- * its last event may lack those of the others too.
+ * Of the sequences that have been idle for longer than this, a push/pull state lists only the most
+ * recent one. A receiver that lacks its last event concludes that it may have missed events of the
+ * omitted ones too.
  */
 const MAX_SILENCE_MS = 24 * 3_600_000
-/** The writer of a state with this many sequences may have evicted others. It omits undated ones. */
+/**
+ * A peer whose state has this many sequences may have evicted others. The margin allows for undated
+ * sequences, which states omit.
+ */
 const FULL_STATE_SEQUENCES = MAX_SEQUENCES - 96
 /** After this time, gossip no longer carries events from before the first contact. */
 export const GOSSIP_LIFETIME_MS = 10_000
-/** A peer lists this member, and may send it events, up to this long before any gossip arrives. */
+/** A peer can know this member, and send it events, up to this long before any gossip arrives here. */
 const LISTED_BEFORE_GOSSIP_MS = 1_000
 /** Other members may have received the last event of an evicted sequence this much later. */
 const FORGOTTEN_MARGIN_MS = 60_000
-/** How long a sequence waits for unlisted members: two push/pulls of the `lan` profile. */
+/** How long an undated sequence waits for unknown members: two push/pull intervals of the `lan` profile. */
 const MAX_UNLISTED_MS = 60_000
 /** A smaller difference between the two clocks is drift, or the length of a turn. */
 const MIN_SUSPENSION_MS = 1_000
@@ -79,7 +85,7 @@ export class SequenceStarts {
     return this.#old.hasState
   }
 
-  /** Events that were sent within this time count. At least 1, which a poll needs. */
+  /** The age of the cutoff (`#countsFrom`). At least 1, since 0 in a poll asks for no history. */
   get ageMs(): number {
     return Math.max(1, Math.ceil(this.#context.clock.now - this.#countsFrom))
   }
@@ -100,13 +106,16 @@ export class SequenceStarts {
     }
   }
 
-  /** Gossip has found this member, which can be long before its first state. */
+  /** Records the first contact when a member or an event appears, possibly long before a push/pull. */
   onContact(): void {
     const runningMs = this.#context.clock.now - (this.#started?.at ?? 0)
     this.#firstContact ??= this.#instant(Math.min(LISTED_BEFORE_GOSSIP_MS, runningMs))
   }
 
-  /** The sequences for a state of this member. The peer lists this member from then on. */
+  /**
+   * The sequences to list in this member's push/pull state. Sending a state counts as contact,
+   * since the peer then knows this member.
+   */
   summarize(): SequenceSummary[] {
     const { now } = this.#context.clock
     this.#isFirstExchange = this.#firstContact === undefined
@@ -132,7 +141,7 @@ export class SequenceStarts {
   onState(origin: StateOrigin): boolean {
     const isWaitingForSeeds = this.#context.settings.rejoin.firstEvents === 'ignore'
     const isJoinedByPeer = origin === 'newcomer' || (origin === 'push' && !isWaitingForSeeds)
-    // A founder has been in its cluster from the start.
+    // A member that others join has founded the cluster, so its cutoff is its own start.
     if (isJoinedByPeer && !this.hasState) this.#firstContact = this.#started
     return origin === 'welcome' && (this.#isFirstExchange || this.#old.isJoiningAgain)
   }
@@ -148,7 +157,8 @@ export class SequenceStarts {
     const last = marks.at(-1)
     const known = order.table.find(source, 0, source.length, processNumber)
     if (last === undefined || last.seq === 0 || order.isOwn(known)) return
-    // Members with full tables would otherwise keep replacing each other's sequences.
+    // Do not evict a sequence for an old one, or members with full tables would keep replacing each
+    // other's sequences.
     if (known === undefined && order.table.all.size >= MAX_SEQUENCES && this.#isOld(last))
       return this.#onSkipped(last)
     const sequence = known ?? order.findOrAdd(source, 0, source.length, processNumber)
@@ -194,7 +204,7 @@ export class SequenceStarts {
    * that of the join.
    */
   onEvent(sequence: SenderSequence, seq: number, isRecent: boolean, looksNew: boolean): void {
-    // The event may be the first contact itself.
+    // If this event is the first contact, all earlier events of its sender are old.
     if (this.#firstContact === undefined) this.#order.skipOld(sequence, seq - 1)
     this.onContact()
     const isNew = isRecent && (looksNew || this.ageMs > GOSSIP_LIFETIME_MS)
@@ -202,8 +212,9 @@ export class SequenceStarts {
   }
 
   /**
-   * Whether a sequence must wait for members that this one does not list yet. A timeout would count
-   * its sender's whole life. That happens to members that restart together and find each other first.
+   * Whether the timeout of an undated sequence must wait until this member has discovered more
+   * members. Without their marks, all events that the sender has ever sent would count as new. That
+   * happens to members that restart together and find each other first.
    */
   awaitsMembers({ isUndated, hasEnded, source, history }: SenderSequence): boolean {
     const { members, self, clock } = this.#context
@@ -212,13 +223,20 @@ export class SequenceStarts {
     return row < 0 || !this.hasState || ((hasEnded || row === self.row) && this.ageMs < MAX_UNLISTED_MS)
   }
 
-  /** This member has missed an event. The members on its side of a partition learn of that from it. */
+  /**
+   * A peer's state shows that this member has missed an event. The sequence is then listed in this
+   * member's states even if it is idle, so that others on the same side of a partition notice the
+   * loss too.
+   */
   #onRevealed(sequence: SenderSequence, { ageMs }: AgedMark, sequencesInState: number): void {
     sequence.revealedAt = this.#context.clock.now
     if (ageMs >= MAX_SILENCE_MS || sequencesInState >= FULL_STATE_SEQUENCES) this.#order.uncounted.suspect()
   }
 
-  /** Events that are old only because of an eviction may or may not have been delivered. */
+  /**
+   * Events are skipped as old. If they were sent after the first contact, only an eviction made
+   * them old, and they may never have been delivered.
+   */
   #onSkipped({ ageMs }: AgedMark): void {
     const sentAt = this.#context.clock.now - ageMs
     if (sentAt >= this.#contactAt) this.#order.uncounted.suspect(sentAt)
@@ -234,15 +252,18 @@ export class SequenceStarts {
   }
 
   /**
-   * Events that were sent after this time count. An evicted sequence can return, and its events must
-   * not be delivered twice.
+   * The cutoff: events that were sent after this time must be delivered. Evictions move it forward,
+   * since an evicted sequence can return, and its events must not be delivered twice.
    */
   get #countsFrom(): number {
     const forgotten = Math.min(this.#order.forgottenAt + FORGOTTEN_MARGIN_MS, this.#context.clock.now)
     return Math.max(this.#contactAt, forgotten)
   }
 
-  /** The ages that peers report include the time for which this host was suspended. */
+  /**
+   * The time of the first contact, moved back by the time for which this host was suspended. The
+   * monotonic clock stops during a suspension, but the ages that peers report include it.
+   */
   get #contactAt(): number {
     const { at, wallOffsetMs } = this.#firstContact ?? this.#instant()
     const suspendedMs = this.#context.wallOffsetMs() - wallOffsetMs

@@ -5,7 +5,7 @@
 import type { TimedPart } from '../../mail/actor.ts'
 import type { GossipContext } from '../context.ts'
 
-/** A cluster with more active senders than the table holds evicts them all the time. */
+/** Limits `resync` reports: with more active senders than the table holds, evictions never stop. */
 const MIN_REPORT_INTERVAL_MS = 30_000
 
 export class UncountedLosses implements TimedPart {
@@ -17,7 +17,7 @@ export class UncountedLosses implements TimedPart {
     this.#context = context
   }
 
-  /** Events that were sent up to this time may be missing. A later report covers them already. */
+  /** Schedules a report that events sent up to `sentAt` may be missing, unless one was made since then. */
   suspect(sentAt = Number.POSITIVE_INFINITY): void {
     if (sentAt <= this.#reportedAt) return
     this.wakeAt = Math.max(this.#context.clock.now, this.#reportedAt + MIN_REPORT_INTERVAL_MS)

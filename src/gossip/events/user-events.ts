@@ -251,7 +251,10 @@ export class UserEvents implements TimedPart {
     else this.#applyInOrder(sequence, start, end, arrival)
   }
 
-  /** A duplicate is never newer than the last delivered event. This may be a wrongly skipped one. */
+  /**
+   * An event has arrived whose number is below the next expected one. A duplicate is never newer
+   * than the last delivered event, so a newer one may have been skipped by mistake: ask its sender.
+   */
   #onPassed(sequence: SenderSequence, lamportTime: number): void {
     if (lamportTime > sequence.deliveredTime && lamportTime >= this.old.joinTime) this.#repair.check(sequence)
   }
@@ -351,7 +354,7 @@ export class UserEvents implements TimedPart {
     if (!this.#isNew(cursor)) return
     const copy = this.#copyOf(cursor, start, end)
     this.seen.add(lamportTime, copy)
-    // An agent's state has no sequence numbers, so the event itself may still arrive.
+    // A Serf agent's state has no sequence numbers, so this copy may have to wait for the numbered original.
     const state = lamportTime >= this.old.joinTime && this.order.hasOthers ? 'waiting' : 'delivered'
     this.#copies.add(copy, lamportTime, clock.now, state)
     if (state === 'waiting') return

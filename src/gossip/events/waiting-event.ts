@@ -1,7 +1,7 @@
 /**
- * A receiver takes the next event of a sequence for recent if gossip brings it. The events of a
- * member that is alone stay queued until it has a peer, though. So the first of them is marked once
- * it has waited, and receivers ask the sender for its age.
+ * Receivers assume that an event that arrives by gossip is recent. That is false for a member that
+ * is alone, whose events stay queued until it has a peer. Its first queued event is therefore
+ * flagged after a while, which makes receivers ask the sender for the event's age.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { markAsWaited } from '../../wire/messages/user-events.ts'
@@ -9,7 +9,7 @@ import type { GossipContext } from '../context.ts'
 
 /** Most joins take less time, and their events cause no polls. */
 const MAX_WAIT_MS = 2_000
-/** Its key in the queue. Other events have none. */
+/** The key of the first waiting event in the broadcast queue. Other events have no key. */
 const KEY = 0
 
 export class WaitingEvent implements TimedPart {
