@@ -1,9 +1,10 @@
 /**
- * The members that a roll call has failed. They get no gossip and are in no state, so this node
- * keeps calling a few of them, to notice when the network heals.
+ * The members that this node has marked as failed without telling others, usually after a roll
+ * call. They get no gossip and are left out of push/pull states, so this node keeps calling
+ * (pinging) a few of them, to notice when the network heals.
  *
- *     an ack --> push/pull --> its state brings back all members
- *                    '--> TCP fails: all are called, and each one that responds is listed again
+ *     an ack --> push/pull --> the responder's state brings back all members
+ *                    '--> TCP fails: all are called, and each one that responds is alive again
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { STATUS } from '../../mail/event-records.ts'
@@ -16,9 +17,9 @@ import { callOf } from '../table/calls.ts'
 import { MAX_CALLS_PER_STEP, STEPS_PER_INTERVAL } from './roll-call.ts'
 
 const CALLS_PER_PAUSE = 3
-/** The pause is this part of the time since the last verdict, and at least a probe interval. */
+/** Calls pause for this fraction of the time since the last verdict, and at least a probe interval. */
 const PAUSE_FACTOR = 0.05
-/** By then the pauses are as long as those of the reconnects, which take over. */
+/** Calls stop after this many probe intervals. By then they are as rare as reconnects, which take over. */
 const MAX_INTERVALS = 600
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -30,7 +31,10 @@ export class LocalVerdicts implements TimedPart {
   readonly #failedAt = new Map<number, number>()
   #lastVerdictAt = 0
   #isDialing = false
-  /** While TCP fails: the rows that are yet to be called, and whether all are called once more. */
+  /**
+   * Set while push/pulls fail and all failed members are called instead: the rows still to call,
+   * and whether any has responded, which starts another sweep.
+   */
   #sweep: { pending: number[]; hasAck: boolean } | undefined
   wakeAt = NEVER
 
@@ -53,7 +57,8 @@ export class LocalVerdicts implements TimedPart {
     if (this.#sweep === undefined) return this.#dial(row)
     const { members, self } = this.#context
     this.#membership.revokeVerdict(row)
-    // The others have declared this node dead, and only a newer incarnation reaches them without TCP.
+    // The other members have declared this node dead. Without TCP, only gossip of a newer
+    // incarnation corrects that.
     if (!this.#sweep.hasAck) this.#membership.refutation.refute(members.incarnation.get(self.row))
     this.#sweep.hasAck = true
   }
@@ -69,7 +74,7 @@ export class LocalVerdicts implements TimedPart {
     const calls = rows.filter((row) => this.#stands(row)).map((row) => callOf(members, row))
     if (calls.length > 0) outbox.toDetector({ type: 'call', calls })
     if (this.#sweep !== undefined) {
-      // The acks of the last step get a whole interval.
+      // After the last calls of a sweep, wait a whole probe interval for their acks.
       const steps = this.#sweep.pending.length > 0 ? STEPS_PER_INTERVAL : 1
       this.wakeAt = clock.now + settings.probeInterval / steps
     } else if (rows.length === 0) this.wakeAt = NEVER
@@ -100,7 +105,7 @@ export class LocalVerdicts implements TimedPart {
     return { pending: [...this.#failedAt.keys()], hasAck: false }
   }
 
-  /** A state is better than the table here, since the member may have restarted with other tags. */
+  /** Fetches a responder's state instead of restoring its entry: it may have restarted with other tags. */
   #dial(row: number): void {
     const { members, clock } = this.#context
     if (this.#isDialing) return

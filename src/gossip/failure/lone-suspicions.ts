@@ -1,7 +1,7 @@
 /**
- * Asks other members about the suspects of this node that they neither confirm nor refute. This node
- * may have missed the dead message, and members that have applied it confirm nothing any more. The
- * suspicion would then take its longest time. `corrections.ts` responds.
+ * Asks other members about a suspicion of this node that nobody confirms or refutes. This node may have
+ * missed the dead message, and members that have applied that message send no more confirmations. The
+ * suspicion would then last until its maximum timeout. `corrections.ts` responds.
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import type { GossipContext } from '../context.ts'
@@ -35,11 +35,12 @@ export class LoneSuspicions implements TimedPart {
     const { clock, self, broadcasts, lateness } = this.#context
     if (clock.now < this.wakeAt) return
     this.#askedAt = clock.now
-    // Under stress, the refutations are probably just slow.
+    // During a burst of changes, or while this process is short of CPU, refutations are probably
+    // just slow: do not ask.
     if (broadcasts.churn.isBurst || lateness.slackMs > 0) return
     const rows = this.#suspicions.unconfirmedOf(self.key, this.#waitMs, clock.now)
     for (const row of rows.slice(0, MAX_REQUESTS_PER_ROUND)) {
-      // No gossip tells a member that a state lists it as down.
+      // A suspicion that came from a push/pull is not gossiped, so the suspect must be told directly.
       if (this.#suspicions.isHearsay(row)) this.#announcer.sendOwnState(row)
       this.#announcer.askAbout(row)
     }

@@ -1,10 +1,10 @@
 /**
  * Detects that many members fail together, as those of a host or a rack do. Regular probes would
- * find one a second at best, so all members are asked at once.
+ * find one failure per second at best, so all members are pinged at once.
  *
- *     sign                                      all members get     who fails
- *     evidence of an exit against two members   a round of checks   `verdict.ts` decides
- *     a probe fails, and relays are silent too  a roll call         the silent ones, on this node alone
+ *     trigger                                   response            outcome
+ *     evidence that two members have exited     a round of checks   `verdict.ts` decides
+ *     a probe fails, and relays are silent too  a roll call         silent members fail, on this node only
  */
 import type { TimedPart } from '../../mail/actor.ts'
 import { backoffDelay } from '../../util/backoff.ts'
@@ -28,7 +28,10 @@ const MIN_ROLL_CALL_MEMBERS = 4
 const ROLL_CALL_PAUSE_INTERVALS = 5
 /** A step that is this many probe intervals late ends the roll call: the process was suspended. */
 const STOPPED_INTERVALS = 3
-/** After the first ack, this node counts as isolated until its final checks have had this many intervals. */
+/**
+ * Probe intervals for which this node still counts as isolated after an unanswered roll call, so
+ * that pending final checks can finish.
+ */
 const ISOLATION_INTERVALS = 3
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -69,14 +72,16 @@ export class MassFailure implements TimedPart {
     return this.#context.clock.now < this.#isolatedUntil
   }
 
-  /** It lasts for a while after most are declared dead, since the last ones belong to it too. */
+  /** Whether a mass failure was detected recently. The window also covers its last few members. */
   get isOngoing(): boolean {
     return this.#context.clock.now - this.#detectedAt <= MASS_FAILURE_WINDOW_MS
   }
 
   /**
-   * Whether any member may have exited with those that just did. A new cluster has not tested all
-   * ports yet. A large one never does, and its members would check each other for too long.
+   * Whether any member may have exited together with those that just did. A refused connection then
+   * counts as evidence even from a port that was never tested, as is common in a new cluster. Large
+   * clusters are excluded: most of their ports stay untested, and their members would check each
+   * other for too long.
    */
   get isExitLikely(): boolean {
     const { clock, members } = this.#context
@@ -135,7 +140,7 @@ export class MassFailure implements TimedPart {
   #step(rollCall: RollCall): void {
     const { clock, settings, self } = this.#context
     const wasStopped = clock.now - this.#stepAt > STOPPED_INTERVALS * settings.probeInterval
-    // The suspicions from before the stop are still those of an isolated node.
+    // Set this even if the process was suspended: its suspicions still date from its isolation.
     if (rollCall.isUnanswered) this.#isolatedUntil = clock.now + ISOLATION_INTERVALS * settings.probeInterval
     if (wasStopped || self.isMuted || self.phase === 'left') return this.#endRollCall()
     this.#stepAt = clock.now + settings.probeInterval / STEPS_PER_INTERVAL

@@ -11,7 +11,7 @@ import type { Announcer } from '../membership/announcer.ts'
 import type { SuspicionTimers } from '../membership/suspicion.ts'
 import type { PushPull } from '../push-pull/push-pull.ts'
 
-/** Further requests are skipped and counted: this many suspects are not caused by lost messages. */
+/** Further requests are skipped and counted. With this many suspects, the cause is not a lost refutation. */
 const MAX_REQUESTS_PER_SECOND = 64
 const MAX_CONCURRENT_PUSH_PULLS = 4
 
@@ -35,7 +35,8 @@ export class RefutationRequests {
     if (!this.#budget.take(clock.now)) return counters.add('folkmoot.appeals-skipped')
     counters.add('folkmoot.appeals')
     this.#announcer.sendOwnState(row)
-    // A member that has the refutation also responds to a suspicion by this node.
+    // If this node is an accuser, repeating its suspicion is enough: a member that has the
+    // refutation responds with it.
     if (this.#suspicions.isAccuser(row, self.key)) return this.#announcer.repeatSuspicion(row)
     const [accuser] = this.#suspicions.suspectedBy(row)
     if (accuser === undefined) this.#announcer.askAbout(row)

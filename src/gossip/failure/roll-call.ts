@@ -20,7 +20,7 @@ export const STEPS_PER_INTERVAL = 4
 /** Above about 1,300 members, this makes the rounds longer. */
 export const MAX_CALLS_PER_STEP = 64
 const SAMPLE_MEMBERS = 16
-/** Each takes a probe interval. The last one also uses TCP. */
+/** Rounds that call only the sample. Each takes a probe interval, and the last one also uses TCP. */
 const SAMPLE_ROUNDS = 4
 const MAX_RESPONDING_SHARE = 0.25
 const ROUNDS = 8
@@ -31,8 +31,9 @@ const TCP_ROUNDS = ROUNDS - QUIET_ROUNDS
 /** The rounds grow with the cluster as a suspicion does, up to this size. */
 const MAX_SCALED_MEMBERS = 50
 /**
- * All rounds take at least this many probe intervals, however short suspicions are. With the failed
- * probe and the sample, they outlast a block of 33 s, the longest in Lifeguard's experiments.
+ * The rounds together take at least this many probe intervals, however short suspicions are. With
+ * the failed probe and the sample, they outlast a process that is blocked for 33 s, the longest
+ * pause in the Lifeguard paper.
  */
 const MIN_INTERVALS = 28
 
@@ -124,7 +125,7 @@ export class RollCall {
     return [...this.#silent.keys()].filter((row) => this.#isSilent(row))
   }
 
-  /** A member with a newer incarnation has been heard of since. */
+  /** Whether a called member has shown no sign of life. A newer incarnation counts as one. */
   #isSilent(row: number): boolean {
     const { members } = this.#context
     const called = this.#silent.get(row)
@@ -135,7 +136,8 @@ export class RollCall {
   #callOf(row: number): Call {
     const { members, random } = this.#context
     const round = this.#round
-    // A few relays serve all members, so each member gets one in every second round.
+    // A few responders relay for all silent members. To limit their load, each member is called
+    // indirectly only in every second round.
     const hasRelay = this.#relays.length > 0 && (row + round) % 2 === 0
     const relay = hasRelay ? this.#relays[random.below(this.#relays.length)] : undefined
     return { ...callOf(members, row), overTcp: round === -1 || round === row % TCP_ROUNDS, relay }

@@ -4,7 +4,7 @@ import { PAIR_REFUSAL_MS, REFUSAL_MS, UNWATCHED_REFUSAL_MS } from './verdict.ts'
 
 /** The pause between two checks of a member whose process may have exited. */
 const CHECK_INTERVAL_MS = 500
-/** A check may be this much faster than the one before. */
+/** A margin, so that a check that is faster than the last one still ends after a verdict's time limit. */
 const CHECK_JITTER_MS = 20
 
 /** Each optional part is a reason to check the member. The record is dropped when none is left. */
@@ -44,7 +44,7 @@ export interface ExitEvidence {
 /** The end of a suspicion. */
 export interface FinalCheck {
   state: 'planned' | 'unanswered'
-  /** The time by which this node lets other members go first. */
+  /** How long this node postpones its check, so that the suspect's accusers and watchers check first. */
   readonly delayMs: number
   /** When the refutation is requested next. The check begins with the first request. */
   requestAt: number
@@ -85,11 +85,12 @@ export function newExitEvidence(graceMs: number): ExitEvidence {
 }
 
 /**
- * The pause after a failed check. One check is timed to end at each limit of the verdict, since the
- * member may be back at the last moment.
+ * The pause after a failed check. It is shortened so that a check ends just after each time limit
+ * in `verdict.ts`: the member may be back at the last moment, so a verdict needs a fresh result.
  */
 export function pauseAfterCheck(failingForMs: number, tookMs: number, memberCount: number): number {
-  // A pair has less time for as many pings, so that packet loss is no more likely to fail them all.
+  // A cluster of two has a shorter time limit. Without pauses it sends as many pings, so packet
+  // loss is no more likely to fail them all.
   if (memberCount === 2 && failingForMs < PAIR_REFUSAL_MS) return 0
   const pauses = [REFUSAL_MS, UNWATCHED_REFUSAL_MS].map((ms) => ms - failingForMs - tookMs + CHECK_JITTER_MS)
   return Math.min(CHECK_INTERVAL_MS, ...pauses.filter((pause) => pause > 0))

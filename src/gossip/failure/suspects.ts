@@ -1,6 +1,6 @@
 /**
  * Keeps one record for each member that may be dead, and has the detector check it. memberlist
- * declares a member dead without a check, also on the word of a member that is cut off itself.
+ * declares a member dead without a check, even if the accuser is the one that is cut off.
  *
  *     reason for the check      an ack                         no ack
  *     its suspicion ends        the suspicion begins anew      dead when the suspicion times out
@@ -9,12 +9,13 @@
  *     `cluster.probe()`         `alive`                        counts as evidence
  *
  * A dead message needs no check if the member has left, if two members saw its process exit, or if
- * it has failed its final check here too. For a recent successor only the last holds, since the
- * others may be true of its predecessor.
+ * it has failed its final check here too. For a member that has just restarted, only the last
+ * reason counts, since the other two may refer to its previous process.
  *
- * In a large cluster, only the accusers and watchers of a suspect run the final check in time. The
- * other members wait for their dead message or a refutation, and check only if neither arrives.
- * They check that message too if it may be stale: see `#isReliable`.
+ * The final check is the one at the end of a suspicion. In a large cluster, only the accusers and
+ * watchers of a suspect run it without delay. The other members wait for their dead message or a
+ * refutation, and check only if neither arrives. They also check a dead message that may be stale:
+ * see `#isReliable`.
  *
  * A member whose own timers run late extends these deadlines: see `util/lateness.ts`.
  */
@@ -65,7 +66,7 @@ const RESTART_GRACE_MS = 5_000
 const WATCH_SETUP_MS = 15_000
 /** A check without a result is repeated after this time. An overloaded detector drops checks. */
 const CHECK_TIMEOUT_MS = 10_000
-/** The least time between two checks of a member because this node has become its watcher. */
+/** Becoming a member's watcher triggers a check of that member, at most once in this time. */
 const WATCHED_CHECK_INTERVAL_MS = 5_000
 const MAX_THROTTLED_MEMBERS = 1_024
 /** Members that are notified of a suspicion directly, besides the watchers, which may be dead too. */
@@ -78,7 +79,10 @@ const RECENT_ACK_MS = 2_000
  */
 const NETWORK_CHECK_DELAY_FACTOR = 0.2
 const NETWORK_CHECK_MEMBERS = 3
-/** The time until `probe()` returns `unknown`. A suspect whose port refuses is about to be dead. */
+/**
+ * The time until `probe()` returns `unknown`. It is longer for a suspect whose port refuses
+ * connections, since its verdict is near.
+ */
 const PROBE_CALL_TIMEOUT_MS = 2_000
 const REFUSED_PROBE_CALL_TIMEOUT_MS = UNWATCHED_REFUSAL_MS + 500
 /** Beyond these limits, `probe()` returns `unknown` immediately. */
@@ -157,12 +161,14 @@ export class Suspects implements TimedPart {
     if (result === 'alive') this.#lastAckAt = clock.now
     if (!members.isCurrent(row, instance)) return
     const suspect = this.#open(row)
-    // The process may have sent this ack just before it exited.
+    // An ack to a check from before the watch connection closed proves nothing: the process may
+    // have exited since.
     const isOutdated = checked.requestedAt < (suspect.exit?.closedAt ?? Number.NEGATIVE_INFINITY)
     if (result === 'alive' && isOutdated) this.#sendCheck(row)
     else if (result === 'alive') this.#onAck(suspect)
     else if (checked.incarnation < suspect.incarnation && this.#membership.successors.has(row)) {
-      // The predecessor has failed this check. A new one may have been skipped while it ran.
+      // The failed check was of the member's previous process. A check of the new process may have
+      // been skipped meanwhile, so repeat it.
       if (suspect.exit !== undefined || suspect.report !== undefined) this.#sendCheck(row)
     } else {
       this.#applyReport(suspect)
@@ -197,7 +203,8 @@ export class Suspects implements TimedPart {
     const { members, self } = this.#context
     if (from === self.key || members.state[row] !== NODE_STATE.suspect) return
     const isNew = this.#find(row)?.exit === undefined
-    // Only its watchers can tell whether its process holds a connection.
+    // Without a report of a closed connection, only the suspect's watchers investigate, since only
+    // they can see whether it is still connected.
     if (isNew && kind !== EVIDENCE.connection && !this.#watchers.watched.has(row)) return
     if (this.#isConnected(row)) return
     const suspect = this.#open(row)
@@ -208,12 +215,13 @@ export class Suspects implements TimedPart {
     else this.#judge(suspect, exit)
   }
 
-  /** This node has become the watcher of a member. It may have failed with its previous watcher. */
+  /** Checks a member that this node now watches. It may have failed along with its previous watcher. */
   onNewWatched(row: number): void {
     const { clock, members } = this.#context
-    // After a partition, one state can make suspects of a whole side.
+    // Skip suspects that came from a push/pull: after a partition, those can be all members of the
+    // other side.
     if (this.#membership.suspicions.isHearsay(row)) return
-    // With each suspicion the ring changes for a moment.
+    // Checks are throttled, since each suspicion briefly changes who watches whom.
     if (this.#watchedChecks.allows(`${row} ${members.instance.get(row)}`, clock.now)) this.#sendCheck(row)
   }
 
@@ -232,7 +240,10 @@ export class Suspects implements TimedPart {
     } else if (claim.incarnation > suspect.report.claim.incarnation) suspect.report.claim = copyOf(body)
   }
 
-  /** A waiting dead message counts before a leave intent, since Serf reports the failure first. */
+  /**
+   * Applies a dead message that waits for its check before the leave intent, so that the failure is
+   * reported first, as in Serf.
+   */
   onLeaveIntent(bytes: Uint8Array, nameStart: number, nameEnd: number): void {
     const suspect = this.#find(this.#context.members.find(bytes, nameStart, nameEnd))
     if (suspect !== undefined && !this.#membership.successors.has(suspect.row)) this.#applyReport(suspect)
@@ -266,7 +277,7 @@ export class Suspects implements TimedPart {
 
   // Records
 
-  /** The record of the member in this row. What a death or a refutation has outdated is dropped. */
+  /** The record of a member. It is dropped if the member is gone, and its evidence if it has refuted. */
   #find(row: number): Suspect | undefined {
     const { members } = this.#context
     const suspect = this.#suspects.get(row)
@@ -407,7 +418,10 @@ export class Suspects implements TimedPart {
     return Math.max(this.#membership.suspicions.endsAt(row) + delayMs, minEndsAt + this.#checkSlackMs)
   }
 
-  /** A check and its result also wait for the turns of two actors of this node. */
+  /**
+   * Extra time for a check while this process is short of CPU. The request waits for the detector,
+   * and the result for gossip.
+   */
   get #checkSlackMs(): number {
     return 2 * this.#context.lateness.slackMs
   }
@@ -421,11 +435,12 @@ export class Suspects implements TimedPart {
     if (row === self.row || !deadOverrules(incarnation, members.state[row], members.incarnation.get(row)))
       return false
     if (members.hasName(row, bytes, fromStart, fromEnd)) return false
-    // An incarnation that the member has not announced here may be that of a rival for its name.
+    // An incarnation that this node has not seen from the member may belong to another process that
+    // claims its name.
     if (incarnation > members.incarnation.get(row) && members.status[row] !== STATUS.leaving) return true
     if (!this.#membership.successors.has(row)) {
       if (members.status[row] === STATUS.leaving) return false
-      // The process that has exited may have been another one of this name.
+      // Two members saw the process exit. That suffices, unless another process claims the same name.
       if (witnessEnd > witnessStart) return this.#conflicts.isContested(row)
     }
     const checkEndsAt = this.#find(row)?.finalCheck?.minEndsAt ?? NEVER
@@ -487,7 +502,7 @@ export class Suspects implements TimedPart {
   }
 
   #checkExit(suspect: Suspect, exit: ExitEvidence): void {
-    // The result plans the next check.
+    // This is only a fallback for a dropped check. Normally the result schedules the next check.
     exit.checkAt = this.#context.clock.now + CHECK_TIMEOUT_MS
     this.#sendCheck(suspect.row)
     this.#plan(suspect)

@@ -5,19 +5,20 @@
  *     watch connection  port     who agrees        dead after
  *     closed            any      another watcher   the first failed check
  *     closed            refuses  any other member  2 s; 0.75 s in a cluster of two
- *     none              refuses  any other member  3 s; 2 s for Folkmoot in a mass failure
- *     open              any      any               its suspicion
+ *     none              refuses  any other member  3 s; 2 s for a Folkmoot member in a mass failure
+ *     open              any      any               the suspicion timeout
  *
- * No other member has to agree in a cluster of two or three, or if all other members refuse. A
- * firewall on this host looks the same, so such a verdict stays local: see `declareEarly`.
+ * No other member has to agree in a cluster of two or three, or if the ports of all other members
+ * refuse connections. A firewall on this host looks the same, so the other members then get only a
+ * suspicion: see `declareEarly`.
  *
- * A Serf agent that is restarted in place is back within the 3 s.
+ * The 3 s give a Serf agent enough time to restart at the same address.
  */
 import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
 /** How long a port must refuse if no second watcher has lost its connection. */
 export const REFUSAL_MS = 2_000
-/** How long it must refuse in a cluster of two. A network may drop all packets for half a second. */
+/** How long a port must refuse in a cluster of two. This outlasts a network outage of half a second. */
 export const PAIR_REFUSAL_MS = 750
 /** How long the port of a member without watchers must refuse. */
 export const UNWATCHED_REFUSAL_MS = 3_000
@@ -52,7 +53,7 @@ export interface Observations {
   /** This node has lost its watch connections, and the ports of all other members refuse. */
   readonly isLastMember: boolean
   readonly isMassFailure: boolean
-  /** A member has announced a restart. Others may restart with it, and their watchers too. */
+  /** Some member has announced a restart. This member and its watchers may be restarting too. */
   readonly isRestartPending: boolean
 }
 
@@ -66,14 +67,15 @@ export type Verdict = 'disconnected' | 'refused' | 'undecided' | 'exempt'
 export function maySuspect(seen: Observations): boolean {
   if (seen.isLeaving || seen.failingForMs < seen.graceMs) return false
   if (seen.connection === 'closed') return true
-  // A node that no member answers may be at fault itself.
+  // If no other member responds or agrees, the fault may be in this node's own network.
   const hasSupport = seen.isNetworkUp || seen.witness !== 'none' || seen.isLastMember
   if (!hasSupport && !(seen.isProbed && seen.memberCount === 2)) return false
-  // The connection of an unreachable host stays open. So does that of a process that restarts its
-  // threads, whose port refuses for a moment.
+  // An open connection does not prove life, since that of an unreachable host stays open. A brief refusal
+  // does not prove death, since a process that restarts its threads closes its port for a moment.
   if (seen.connection === 'open') return seen.isProbed && (!seen.isRefused || seen.failingForMs >= REFUSAL_MS)
   if (seen.isProbed) return true
-  // Only its watchers can tell whether it holds its connections.
+  // Outside a mass failure, only the member's watchers suspect it, since only they can see whether
+  // it is still connected.
   return !seen.isRestartPending && (seen.watching !== 'none' || seen.isMassFailure)
 }
 
@@ -93,7 +95,7 @@ export function verdictOn(seen: Observations): Verdict {
   return hasRefusedFor(seen, Math.max(refusalMs, seen.graceMs)) ? 'refused' : 'undecided'
 }
 
-/** A refusal counts only if a second member agrees, or if there may be none. */
+/** Whether the port has refused for `ms`. A second member must agree, unless none may be left. */
 function hasRefusedFor(seen: Observations, ms: number): boolean {
   const isAgreed = seen.witness !== 'none' || seen.memberCount <= WATCHERS_PER_MEMBER || seen.isLastMember
   return seen.isRefused && seen.failingForMs >= ms && isAgreed

@@ -20,10 +20,7 @@ import { WATCHERS_PER_MEMBER } from './watch-ring.ts'
 const MIN_OPEN_MS = 1_000
 /** The delay before an unreachable member is redialled. It doubles with each failure. */
 const FIRST_RETRY_MS = 300
-/**
- * The maximum delay for the three best members, and so the time without watchers after a TCP
- * outage.
- */
+/** The maximum retry delay for the three preferred watchers, and so for recovery from a TCP outage. */
 const MAX_RETRY_MS = 5_000
 const MAX_SPARE_RETRY_MS = 60_000
 /** The delay before redialling a member that has twice responded and then closed the connection. */
@@ -46,13 +43,13 @@ interface Connection {
   readonly stream: number
   readonly watcher: Watcher
   state: 'dialled' | 'answered' | 'settled'
-  /** When the state must have changed. */
+  /** The deadline of the current state: a `dialled` connection then fails, and an `answered` one settles. */
   dueAt: number
 }
 
 interface Pause {
   until: number
-  /** Failures in a row; 0 if the member does not hold such connections. */
+  /** Consecutive failures; 0 if the member does not support watch connections. */
   failures: number
   /** Whether the member has responded and closed a connection since it last held one. */
   hasClosed: boolean
@@ -165,7 +162,8 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     // A connection that broke says nothing about the member at its other end.
     if (connection.state !== 'answered' || error !== '') return this.#fail(connection, now)
     const key = keyOf(connection.watcher)
-    // A shared member also closes it when it moves to another process, so it gets a second chance.
+    // A shared member also closes the connection when it moves to another process, so one clean
+    // close does not show a lack of support.
     if (!this.#pauses.get(key)?.hasClosed) return this.#fail(connection, now, true)
     this.#drop(connection)
     this.#pauses.set(key, { until: now + UNSUPPORTED_RETRY_MS, failures: 0, hasClosed: true })
@@ -180,7 +178,7 @@ export class WatchConnections implements Actor<ToWatchConnections> {
     this.#pauses.set(key, { until: now + wait, failures: failures + 1, hasClosed: hasClosed || isCleanClose })
   }
 
-  /** Whether three better members would hold a connection if they could be reached. */
+  /** Whether three members that support watch connections, reachable or not, rank before this one. */
   #isSpare(key: string): boolean {
     const willing = this.#wanted.map(keyOf).filter((other) => this.#pauses.get(other)?.failures !== 0)
     return willing.indexOf(key) >= WATCHERS_PER_MEMBER

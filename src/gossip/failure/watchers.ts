@@ -17,13 +17,16 @@ import type { WatchedStreams } from '../streams/watched-streams.ts'
 import { NODE_STATE } from '../table/protocol-rules.ts'
 import { RingNeighbors, WATCHERS_PER_MEMBER } from './watch-ring.ts'
 
-/** Further members for those that do not keep the connection, such as Serf agents. */
+/** Spare candidates, which replace watchers that do not keep the connection open, such as Serf agents. */
 const SPARE_MEMBERS = 9
-/** The delay batches the changes of a forming cluster. Meanwhile the main thread uses its spares. */
+/**
+ * The delay before watchers are chosen again, which batches the changes of a forming cluster.
+ * Meanwhile the main thread uses the spare candidates.
+ */
 const UPDATE_DELAY_MS = 1_000
 /** The delay while members are suspected. */
 const URGENT_UPDATE_DELAY_MS = 50
-/** Stands for the empty list of a member that leaves. */
+/** The value of `#sentList` once this member is leaving and has released its watchers. */
 const LEAVING = 'leaving'
 
 type Environment = Pick<GossipEnvironment, 'watchers'>
@@ -35,9 +38,9 @@ export class Watchers implements TimedPart {
   readonly #neighbors: RingNeighbors
   /** The members that this one watches, by row, and since when. */
   readonly watched = new Map<number, { readonly instance: number; readonly since: number }>()
-  /** Called with each row that is new among them, or has just connected. */
+  /** Called for each member that this node starts to watch, or that has just connected to it. */
   onNewWatched: (row: number) => void = () => undefined
-  /** The changes of the member table that the last choice has seen. */
+  /** The value of `members.changes` when the watchers were last chosen. */
   #seenChanges = -1
   /** The last list for the main thread, as a string for comparison. */
   #sentList = ''
@@ -56,7 +59,7 @@ export class Watchers implements TimedPart {
   check(): void {
     const { members, self, clock } = this.#context
     if (self.row < 0) return
-    // No watcher may take the exit of this process for a failure.
+    // A leaving member releases its watchers at once, so that they do not mistake its exit for a failure.
     if (self.phase !== 'alive' && this.#sentList !== LEAVING) this.wakeAt = clock.now
     this.#reportConnected()
     if (members.changes === this.#seenChanges) return
@@ -65,9 +68,9 @@ export class Watchers implements TimedPart {
 
   get #delayMs(): number {
     const { members } = this.#context
-    // In a cluster of ten thousand each choice takes milliseconds.
+    // The delay grows with the cluster: with ten thousand members, choosing watchers takes milliseconds.
     const forSize = Math.min(UPDATE_DELAY_MS, Math.floor(members.nodeCount / 10))
-    // A process that has just joined can crash at once, as in a crash loop.
+    // Choose the first watchers quickly, since a process can crash right after its join, as in a crash loop.
     if (this.#neighbors.watchers.length === 0) return forSize
     return members.countOf(NODE_STATE.suspect) > 0
       ? Math.max(URGENT_UPDATE_DELAY_MS, forSize)
@@ -75,8 +78,9 @@ export class Watchers implements TimedPart {
   }
 
   /**
-   * A refusal is evidence only if the port has accepted a connection before. So a member that has
-   * connected is checked as soon as it is listed, without waiting for the next choice.
+   * A refused connection is evidence of an exit only if the port has accepted one before. So a
+   * member that has opened a watch connection is checked as soon as it is in the member table,
+   * without waiting until watchers are chosen again.
    */
   #reportConnected(): void {
     const { members, self } = this.#context
