@@ -28,13 +28,13 @@ export class Ending {
     this.#receiver = receiver
   }
 
-  /** Whether all that remains are messages for live members that cannot be reached. */
+  /** Whether the only remaining work is messages for members that are alive but unreachable. */
   get waitsOnlyForUnreachable(): boolean {
     const peers = this.#sender.unsettledPeers
     return peers.length > 0 && peers.every((peer) => peer.isUnreachable) && this.#receiver.isFinished
   }
 
-  /** Whether a message from or to this process may be missing, of those that were open at that time or later. */
+  /** Whether a message from or to this process is unconfirmed, or was lost at `time` or later. */
   mayLackSince(time: number): boolean {
     const { lastGapAt, lastDropAt } = this.#receiver.inbox
     return this.#sender.mayLackSince(time) || Math.max(lastGapAt, lastDropAt) >= time
@@ -123,7 +123,7 @@ export class Ending {
     })
   }
 
-  /** A check visits every peer, so the links of one turn share it. */
+  /** Checks the pending conditions at most once per turn, since each check visits every peer. */
   onProgress(): void {
     if (this.#checks.size === 0 || this.#willCheck) return
     this.#willCheck = true
@@ -137,7 +137,10 @@ export class Ending {
     this.#isClosed = true
   }
 
-  /** Also checks at each write and confirmation, since a steady publisher can have a message in flight at every poll. */
+  /**
+   * Waits up to a second for a condition. It is also checked at each write and confirmation, since
+   * polling alone can miss the moments at which a steady publisher has nothing in flight.
+   */
   async #settle(isMet: () => boolean): Promise<void> {
     let hasMet = false
     let check = (): void => undefined

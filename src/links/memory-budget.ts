@@ -12,10 +12,13 @@ const MiB = 2 ** 20
 const DEFAULT_BUDGET_BYTES = 1_024 * MiB
 /** Node.js and the threads of a member under load. */
 const BASE_BYTES = 128 * MiB
-/** A peer with no more than this is served although others have used up the memory. */
+/** A peer that uses no more than this is still served when other peers have used up the memory. */
 export const SPARED_BYTES = 64 * 1024
 
-/** The process grows by up to twice of what it retains, since garbage is collected late. */
+/**
+ * The budget for a container's memory limit. It is halved, since late garbage collection lets the
+ * process grow by up to twice what it retains.
+ */
 export function budgetFor(containerBytes = Number.POSITIVE_INFINITY): number {
   return Math.max(
     MIN_MESSAGING_BYTES,
@@ -54,13 +57,16 @@ export class MemoryBudget {
   readonly maxIteratorBytes: number
   /** Queued for one topic of a peer, and for a peer. The latter also limits a caller that does not read. */
   readonly maxQueuedBytes: { readonly topic: number; readonly peer: number }
-  /** Held for one sender, and the reserve of the process for senders that hold little. */
+  /** The limit of `held` for one sender, and an extra reserve for senders that stay within `SPARED_BYTES`. */
   readonly maxHeldBytes: { readonly sender: number; readonly reserve: number }
   /** The payloads of running handlers. */
   readonly maxRunningBytes: { readonly topic: number; readonly sender: number }
   /** While this much of responses waits, no request of the topic or link runs. */
   readonly congestionBytes: { readonly topic: number; readonly link: number }
-  /** The requests that a topic with a backlog takes ahead, so that they are refused early. */
+  /**
+   * How many more bytes of requests a throttled topic accepts, so that they wait at the receiver,
+   * which can refuse them early.
+   */
   readonly requestBacklogBytes: number
 
   constructor(maxBytes = DEFAULT_BUDGET_BYTES) {

@@ -1,4 +1,7 @@
-/** Opens the streams of outbound links: the opener, the greeting, and then the link takes over. */
+/**
+ * Opens the TCP connections of outbound links. It sends the opener and reads the greeting (see
+ * `wire/messages/link-opener.ts`), and then hands the connection to the link.
+ */
 import type { LinkOpener } from '../../mail/commands.ts'
 import type { Member } from '../../mail/member.ts'
 import { messageOf } from '../../util/error-text.ts'
@@ -10,13 +13,14 @@ import type { Link } from './link.ts'
 import { type Wire, wireOf } from './wire.ts'
 
 /**
- * A first `publish()` in a large cluster opens its links in groups. That keeps the event loop
- * responsive, and stays below the connections that a member accepts from one address at once.
+ * A first `publish()` in a large cluster opens its links in groups of this size. That keeps the event
+ * loop responsive, and stays below a member's limit for concurrent connections from one address.
  */
 const MAX_CONCURRENT_DIALS = 32
 /**
- * Gossip greets even while the main thread is blocked, so a connection that is silent for 8 s is dead.
- * With `threads: 'none'`, a member that is blocked for so long misses its probes too.
+ * A connection without a greeting for 8 s is dead, since the peer's gossip thread greets even while
+ * its main thread is blocked. With `threads: 'none'`, a member that is blocked for so long fails
+ * its probes too.
  */
 const GREETING_TICKS = 16
 
@@ -81,7 +85,7 @@ export class Dialer {
       if (opener.key === undefined ? keys.length > 0 : !keys.includes(opener.key)) link.retire()
   }
 
-  /** Unresponsive members do not keep their places. */
+  /** Times out greetings, and frees all dial slots, so that silent members do not block queued dials. */
   tick(): void {
     for (const stream of [...this.#open.values()])
       if (stream.received !== undefined && ++stream.ticks > GREETING_TICKS)

@@ -38,7 +38,10 @@ export class DirectConnection {
     this.#memory = memory
   }
 
-  /** Gossip no longer counts the link, so nothing may be confirmed on it. It is only read to its end. */
+  /**
+   * Whether the first connection has ended. Gossip then no longer tracks the link, so this
+   * connection is only read to its end, and nothing may be confirmed on it.
+   */
   get isLingering(): boolean {
     return this.#linger !== undefined
   }
@@ -55,7 +58,7 @@ export class DirectConnection {
     this.#early.push(new Uint8Array(chunk))
   }
 
-  /** Until the link has moved, it can do without this connection. */
+  /** The end of this connection closes the link only once the link has moved here. */
   onEnd(reason: string): void {
     this.#endReason = reason
     if (this.#early === undefined) this.#link.close(reason)

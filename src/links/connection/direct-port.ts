@@ -29,7 +29,7 @@ interface Offer {
 /** A connection before the exchange of the token is complete. */
 interface Opening {
   readonly wire: Wire
-  /** Undefined if it was accepted. */
+  /** Set only for connections that this process has dialled. */
   readonly dial: (Offer & { onFailed(): void }) | undefined
   received: Uint8Array
 }

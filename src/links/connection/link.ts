@@ -33,7 +33,10 @@ const BATCH_BYTES = 256 * 1024
 const MAX_CONTROL_BYTES_WHEN_SHORT = 8 * 2 ** 20
 /** With more requests in flight, the rest of the turn is likely to add frames to a write. */
 const MAX_LONE_REQUESTS = 4
-/** After a few writes in a tick, which measure the round trip, a direct link confirms requests and responses in bulk. */
+/**
+ * A direct link adds credit to this many writes per tick, which lets the peer measure the round
+ * trip. After that, it confirms requests and responses in bulk.
+ */
 const PROMPT_CREDITS_PER_TICK = 4
 const BULK_CREDIT_BYTES = 16 * 1024
 
@@ -53,14 +56,14 @@ export abstract class Link implements FrameSink, Writer {
   protected silentTicks = 0
   readonly #reader: FrameReader
   #isStarted = false
-  /** Bytes have arrived that complete no frame, and the peer has had no sign of them. */
+  /** Whether part of a frame has arrived, and the peer has not yet been shown that progress. */
   #hasPartialFrame = false
   #session: Session | undefined
   #direct: DirectConnection | undefined
   /** Control frames go before the frames of topics. */
   readonly #control = new Fifo<Outgoing>()
   #controlBytes = 0
-  /** The value of `sent` after the last frame of a topic, and when `sync` was last sent. */
+  /** The value of `window.sent` after the last frame of a topic, and how far the last `sync` covers. */
   #dataThrough = 0
   #syncedThrough = 0
   #isCreditDue = false
@@ -109,7 +112,7 @@ export abstract class Link implements FrameSink, Writer {
     return this.window.confirmed >= this.#dataThrough
   }
 
-  /** The ticks until it needs one, long after its last work. 0 if it needs each. */
+  /** How many ticks this link can skip while it is idle; 0 if it needs every tick. */
   get restTicks(): number {
     return this.#reader.isInLargePayload ? 0 : KEEP_ALIVE_TICKS
   }
@@ -187,7 +190,7 @@ export abstract class Link implements FrameSink, Writer {
     this.#direct?.tick()
   }
 
-  /** So many ticks were left out during a rest. */
+  /** Accounts for the ticks that were skipped while all links were idle. */
   skipTicks(count: number): void {
     this.silentTicks += count
   }
@@ -225,7 +228,10 @@ export abstract class Link implements FrameSink, Writer {
     this.onProgress()
   }
 
-  /** The reply to `sync` measures the round trip. A dialer of 0.4 sends nothing else until it has the topics. */
+  /**
+   * Sends `hello`, and a `sync` whose reply measures the round trip. A dialer of Folkmoot 0.4 would
+   * send nothing else until it has the topics.
+   */
   protected sendHello(topics = 0, features = OWN_FEATURES): void {
     const { now, joinedAt, processId } = this.context.environment
     const hello = {
@@ -247,13 +253,16 @@ export abstract class Link implements FrameSink, Writer {
     this.flushSoon()
   }
 
-  /** Without this, credit waits for other frames, or for a quarter of the window. */
+  /** Sends credit now. Otherwise it waits for other frames, or until a quarter of the window is read. */
   sendCredit(): void {
     this.#isCreditDue = true
     this.flushSoon()
   }
 
-  /** On a slow path, the peer would otherwise take the wait for credit for a stall or a dead connection. */
+  /**
+   * Shows the peer that its bytes are arriving. On a slow path, it would otherwise mistake the wait
+   * for credit for a stall or a dead connection.
+   */
   protected showProgress(): void {
     if (this.#reader.cost > 0) this.sendCredit()
     else if (this.#hasPartialFrame && this.hasReceivedFrame) this.send(FRAME.sync)
@@ -267,13 +276,13 @@ export abstract class Link implements FrameSink, Writer {
     this.send(FRAME.sync)
   }
 
-  /** Asks for a reply to the frames that are queued now. Until it comes, the link counts as not delivered. */
+  /** Asks the peer to confirm the frames that are queued now. Until it does, `isDelivered` is false. */
   ping(): void {
     this.context.keepTicking()
     this.requestReply()
   }
 
-  /** A `ping()` that does not count as work. */
+  /** Like `ping()`, but does not count as activity, so idle links can keep skipping ticks. */
   protected requestReply(): void {
     this.#dataThrough = this.window.sent + 1
     this.sync()
@@ -284,7 +293,10 @@ export abstract class Link implements FrameSink, Writer {
     this.context.writes.afterTurn(this)
   }
 
-  /** A request or a response was queued. Only a direct link is busy enough for the wait to matter. */
+  /**
+   * Schedules the write of a request or a response. With few in flight, a direct link writes before
+   * the end of the turn. Only a direct link is busy enough for that delay to matter.
+   */
   protected flushCall(inFlight: number): void {
     if (inFlight <= MAX_LONE_REQUESTS && this.#direct !== undefined) this.context.writes.afterTask(this)
     else this.flushSoon()

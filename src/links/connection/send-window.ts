@@ -50,7 +50,7 @@ export class SendWindow {
       return
     }
     const bytesPerRtt = ((this.confirmed - sample.confirmed) / elapsedMs) * this.rttMs
-    // A pause of the application says nothing about the path, so the window shrinks slowly.
+    // Shrink slowly: a low sample may only mean that the application had little to send.
     const wanted = Math.max(2 * bytesPerRtt, 0.75 * this.#bytes)
     this.#bytes = Math.max(WINDOW_BYTES, Math.min(this.#maxBytes, wanted))
   }

@@ -15,7 +15,7 @@ export interface Wire {
 }
 
 export function wireOf(streams: LinkStreams, id: number, onDestroy: () => void): Wire {
-  /** Each write that waits in a socket would keep a whole join buffer. */
+  /** Whether the socket has unsent data. Each further write would then keep a whole join buffer. */
   let hasBacklog = false
   return {
     write: (pieces, length) => {

@@ -10,7 +10,7 @@ import { encodeFrame, FRAME, type Frame } from './protocol.ts'
 
 const NONE = Number.POSITIVE_INFINITY
 const MAX_TIME_LEFT_MS = 2 ** 31
-/** A frame also serves later requests whose deadline is later by at most this share of their time. */
+/** A request reuses the last frame if its deadline is later by at most this share of its remaining time. */
 const TOLERANCE = 0.01
 const CLOCK_BYTES = 4
 
@@ -28,7 +28,8 @@ export class DeadlineWriter {
     if (wanted === this.#deadline || (excessMs > 0 && excessMs < NONE && excessMs <= TOLERANCE * leftMs))
       return undefined
     this.#deadline = wanted
-    // The first round trip of a link includes the time for which its peer was blocked.
+    // Subtract the round trip, but at most a quarter of the time: a link's first measurement can
+    // include time in which the peer was blocked.
     const usableMs = wanted === NONE ? 0 : Math.max(1, Math.ceil(leftMs - Math.min(rttMs, leftMs / 4)))
     const clock = Buffer.allocUnsafe(CLOCK_BYTES)
     clock.writeUInt32BE(Math.floor(now) >>> 0)
@@ -39,9 +40,15 @@ export class DeadlineWriter {
 export class DeadlineReader {
   /** Of the next request, by the clock of this process. */
   deadline = NONE
-  /** The difference of the clocks at the first frame. Later ones count from it, since the sender's wraps. */
+  /**
+   * The difference between the two clocks at the first frame. Later differences are relative to it,
+   * since the sender's 32-bit clock wraps.
+   */
   #base: number | undefined
-  /** The least difference in this tick and the last. Older ones are dropped, since clocks drift and pause. */
+  /**
+   * The smallest clock difference in this tick and in the previous one. Older values are dropped,
+   * since clocks drift and pause.
+   */
   #least = NONE
   #lastLeast = NONE
 

@@ -16,7 +16,10 @@ import {
 
 /** A large payload that makes no progress for 30 s loses its memory. */
 const MAX_STALLED_TICKS = 60
-/** Above this, a buffer costs little beside the copy, and a wrong guess that it is text costs more. */
+/**
+ * Larger payloads are never decoded in advance. Allocating a buffer then costs little compared with
+ * the copy, and decoding binary data by mistake costs more.
+ */
 const MAX_TEXT_BYTES = 4_096
 const UTF8 = new TextDecoder()
 
@@ -49,7 +52,7 @@ export class FrameReader {
   readonly #reads = new PayloadReads()
   /** The start of a header that continues in the next chunk. */
   #carry: Uint8Array | undefined
-  /** The chunk that is being read. Its `slice()` is the fastest copy, but that of a Buffer makes none. */
+  /** The current chunk as a Uint8Array, whose `slice()` is the fastest copy. A Buffer's does not copy. */
   #view: Uint8Array | undefined
   /** Where the next `#missing` bytes of the stream belong. */
   #current: Assembly | undefined
@@ -219,7 +222,10 @@ function mayBeText(bytes: Buffer, start: number, length: number): boolean {
   return length > 0 && length <= MAX_TEXT_BYTES && bytes[start] >= 0x20 && bytes[start] <= 0x7e
 }
 
-/** A string takes a sixth of the time of a buffer. Undefined unless the bytes can be restored from it. */
+/**
+ * Decodes a payload, which is six times faster than allocating a buffer for it. Undefined unless
+ * the string can be encoded back to the same bytes.
+ */
 function textOf(bytes: Buffer, start: number, length: number): string | undefined {
   const text = bytes.toString(undefined, start, start + length)
   return text.includes('\ufffd') ? undefined : text

@@ -20,7 +20,8 @@ export function encodeHeaders(
 ): Buffer | undefined {
   const json = headers === undefined ? undefined : jsonOf(call, headers)
   if (json === undefined && subject === undefined) return undefined
-  // Bytes bypass the cache of topics, which subjects would flush.
+  // Pass the subject as bytes. A string would go through the cache of encoded topics, and many
+  // subjects would flush it.
   const name = subject === undefined ? '' : encodeName(call, 'subject', subject)
   return encodeFrame(FRAME.headers, 0, name, json ?? NO_JSON_BYTES, undefined, allocate)
 }

@@ -5,9 +5,9 @@ import type { PayloadReads } from './payload-reads.ts'
 const UTF8 = new TextEncoder()
 
 /**
- * If it has arrived as a string, its bytes are made when `payload` is first read. That is an own
- * property in either case, since clones and spreads skip the prototype. It does not extend `Received`,
- * because V8 would search that chain of constructors for each message.
+ * A payload that was decoded to a string on arrival is encoded again when `payload` is first read.
+ * `payload` is always an own property, since clones and spreads skip the prototype. This class does
+ * not extend `Received`, because V8 would search that chain of constructors for each message.
  */
 export class LinkPayload implements Payload {
   static readonly #LAZY_PAYLOAD: PropertyDescriptor & ThisType<LinkPayload> = {

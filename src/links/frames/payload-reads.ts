@@ -1,13 +1,14 @@
 /**
- * Small text is passed on as a string, since most handlers call `text()` or `json()`. If those of a link
- * read `payload` instead, the string is a detour. A few payloads decide the form of the next ones.
+ * Small text payloads are decoded to strings on arrival, since most handlers call `text()` or
+ * `json()`. That is wasted if a link's handlers read `payload` instead. So the first few payloads
+ * of each round are a sample, which decides the form of the rest.
  */
 
 const SAMPLED_PAYLOADS = 8
 const PAYLOADS_PER_ROUND = 512
 
 export class PayloadReads {
-  /** The strings of this round whose bytes were read. */
+  /** How many string payloads of this round were then read as bytes. */
   asBytes = 0
   #payloads = 0
   #prefersText = true

@@ -2,14 +2,14 @@
 
 const RANGE = 2 ** 32
 
-/** They wrap at their third step, so that a fault there shows at once and not after days. */
+/** Counters start just below the 32-bit wraparound, so that a bug there shows at once and not after days. */
 export const FIRST_SERIAL = RANGE - 3
 
 export function serialOnWire(serial: number): number {
   return serial % RANGE
 }
 
-/** The counter's value for an echo. Undefined if it is ahead of `newest`. */
+/** Restores a counter from the 32 bits that a peer has echoed. Undefined if it is ahead of `newest`. */
 export function echoedSerial(echo: number, newest: number): number | undefined {
   const age = (newest - echo) | 0
   return age < 0 ? undefined : newest - age

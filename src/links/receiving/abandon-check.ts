@@ -4,11 +4,11 @@
  */
 import { WINDOW_BYTES } from '../frames/protocol.ts'
 
-/** A link that is silent for 30 s must respond within 5 minutes. */
+/** After 30 s of silence the sender is challenged, and must respond within 5 minutes. */
 const TICKS = { silent: 60, toRespond: 600 } as const
-/** The same for a sender that has left or dialled again: 1 s and 5 s. */
+/** For a sender that has left or has dialled a new link: 1 s of silence, and 5 s to respond. */
 const SUSPECT_TICKS = { silent: 2, toRespond: 10 } as const
-/** A challenge waits behind unread responses, which get the time of 32 kbit/s. */
+/** A challenge queues behind unread responses, so its timeout includes their transfer at 32 kbit/s. */
 const MIN_BYTES_PER_TICK = 2_048
 
 export interface CheckedLink {
@@ -31,7 +31,7 @@ export class AbandonCheck {
     return this.#ticksLeft <= 0
   }
 
-  /** The ticks until it has work. 0 while it waits for a response. */
+  /** How many ticks can be skipped before the next challenge; 0 while a challenge is unanswered. */
   restTicks(silentTicks: number): number {
     return Number.isFinite(this.#ticksLeft) ? 0 : TICKS.silent + 1 - silentTicks
   }
@@ -51,7 +51,7 @@ export class AbandonCheck {
   }
 
   #challenge(ticks: number): void {
-    // A sender confirms after a quarter of the window without being asked.
+    // At most a quarter of the window counts, since a sender confirms that much without being asked.
     const unread = Math.min(WINDOW_BYTES / 4, this.#link.unreadBytes())
     const ticksLeft = ticks + Math.floor(unread / MIN_BYTES_PER_TICK)
     if (ticksLeft >= this.#ticksLeft) return

@@ -20,7 +20,7 @@ export class Load {
   runningBytes = 0
   /** Ticks at its limit in which no handler has started or finished. */
   idleTicks = 0
-  /** The first tick at which calls have waited for it in vain, or 0. */
+  /** The tick since which calls have been waiting at this limit without progress; 0 if they have not. */
   stalledAt = 0
 
   count(change: 1 | -1, bytes: number): void {
@@ -67,7 +67,7 @@ export class HandlerLoad extends Load {
   #responses = 0
   #responseBytes = 0
 
-  /** What they will return, if that is like the last responses. */
+  /** The estimated total size of the running handlers' responses, based on recent responses. */
   get expectedBytes(): number {
     return this.runningHandlers * this.#responseBytes
   }
@@ -89,7 +89,10 @@ export class HandlerLoad extends Load {
     this.#responseBytes += (bytes - this.#responseBytes) / this.#responses
   }
 
-  /** Calls wait for these handlers. If none finishes, the last responses say ever less about them. */
+  /**
+   * Called for each tick in which calls wait for these handlers. While none finishes, the estimate
+   * of their response size decays, since it is getting stale.
+   */
   onFullTick(): void {
     if (this.idleTicks++ > 0) this.#responseBytes /= 4
   }
@@ -112,9 +115,9 @@ export class Origin extends Load {
   heldBytes = 0
   /** The serial number of the newest link that has carried its frames. */
   newestLink = 0
-  /** Its ID as applications see it. That of a process of 0.4 stays 0, since requests cannot address it. */
+  /** The process ID that applications see. 0 for Folkmoot 0.4, whose processes requests cannot address. */
   process = 0
-  /** It has sent a message, and has not said since that none is missing. */
+  /** Whether the sender has sent a message since it last stated that none is missing. */
   owesGoodbye = false
   /** Its open links. */
   readonly links = new Set<Caller>()

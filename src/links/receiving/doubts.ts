@@ -6,12 +6,18 @@ import type { LinkContext } from '../context.ts'
 import type { Origin } from './call.ts'
 import type { InboundLink } from './inbound-link.ts'
 
-/** 3 s. A sender whose dials have failed may wait 5 s for the next one, unless it has left. */
+/**
+ * How long a sender has to account for its messages: 3 s, or 8 s if none of its links has opened
+ * and it has not left. After failed dials, a sender may back off for 5 s.
+ */
 const DOUBT_TICKS = { opened: 6, unopened: 16 } as const
 
 interface Doubt {
   readonly link: InboundLink
-  /** No link of the sender has opened. Its next one settles that, since it reports what was lost. */
+  /**
+   * Whether the sender's links all closed before they opened. Its next link ends this doubt, since
+   * that link reports any loss.
+   */
   readonly isUnopened: boolean
   ticks: number
 }
@@ -20,7 +26,10 @@ export class Doubts {
   readonly #context: LinkContext
   readonly #reportGap: (link: InboundLink) => void
   readonly #open = new Map<Origin, Doubt>()
-  /** Senders that have closed an opened link, and still have others. */
+  /**
+   * Senders with a link that opened and has closed, while others remain. The end of those others
+   * raises no doubt for being unopened.
+   */
   readonly #heard = new Set<Origin>()
 
   constructor(context: LinkContext, reportGap: (link: InboundLink) => void) {
@@ -45,7 +54,8 @@ export class Doubts {
   onClosed(link: InboundLink): void {
     const { origin } = link
     const isUnfinished = origin.owesGoodbye && link.isNewest && link.supports('completeness')
-    // The first messages of a sender that has left can have ended on a dead connection.
+    // A sender that has left may have written its first messages to a dead connection, so an
+    // abandoned link raises a doubt too.
     if (isUnfinished || (link.abandonCheck.isAbandoned && link.hasSenderLeft && !link.isReplaced))
       this.#raise(link, false)
     if (link.wasHeard) this.#heard.add(origin)

@@ -43,7 +43,8 @@ export class Gates {
 
   first(topic: string): Lane | undefined {
     if (this.#waiting.size === 0) return undefined
-    // A saturated sender gets no turn, and must not keep the others from theirs.
+    // Skip senders at their limit of running handlers: they cannot start a call, and must not block
+    // the lanes behind them.
     for (const lane of this.#waiting.get(topic) ?? []) if (!lane.origin.isSaturated) return lane
     return undefined
   }

@@ -42,7 +42,7 @@ export interface InboundEvents {
   onConfirmed(link: InboundLink, version: number): void
   /** The sender has said whether messages are missing. */
   onAccounted(link: InboundLink): void
-  /** A response of the link finds no room, unless a caller that does not read makes way. */
+  /** The memory for responses is full. Dropping those of a caller that does not read may make room. */
   onResponsesFull(link: InboundLink): void
   onClosed(link: InboundLink): void
 }
@@ -59,11 +59,14 @@ export class InboundLink extends Link implements Caller {
   confirmedVersion: number | undefined
   /** Ticks since it was accepted, during the handshake. */
   ticks = 0
-  /** The sender may have missed a subscription. If it confirms none, the next link reports that. */
+  /**
+   * Whether the sender may have missed a subscription. If this link closes before any confirmation,
+   * the sender is told on its next link.
+   */
   isOverdue = false
   /** The member was listed as alive, so its failure closes this link. */
   wasAlive = false
-  /** The member was listed as left, and the link has been silent since its name came back. */
+  /** Set when the sender's member has left. Cleared when bytes arrive while that member is alive again. */
   hasSenderLeft = false
   readonly abandonCheck = new AbandonCheck({
     unreadBytes: () => this.window.sent - this.window.confirmed,
@@ -79,20 +82,20 @@ export class InboundLink extends Link implements Caller {
   readonly #events: InboundEvents
   readonly #throttles = new Throttles()
   readonly #busyMessages: number
-  /** The messages and requests of this period of `BUSY_TICKS`, and the bytes before it. */
+  /** The messages and requests in the current period of `BUSY_TICKS`, and the byte count at its start. */
   #messages = 0
   #bytesBefore = 0
   #loadTicks = 0
   #offersLeft = MAX_LISTEN_ATTEMPTS
-  /** A port that is taken is tried once in each period. */
+  /** Whether this period has tried to offer a direct connection. A taken port is retried in the next. */
   #hasTriedOffer = false
-  /** Since the last tick. The first is answered at once, and all others by the next tick. */
+  /** Keep-alives since the last tick. The first is answered at once, and the rest at the next tick. */
   #keepAlives = 0
   /** The value of `sent` after the last response. */
   #responsesThrough = 0
   /** It has brought messages, or was still opening at the start of a drain. */
   #mayBringMessages = false
-  /** During a drain: the round trip that shows whether a sender of 0.5 or older has more to send. */
+  /** During a drain: the round trip that shows whether a sender of Folkmoot 0.5 or older has more. */
   #lastRound: { readonly through: number; readonly receivedBytes: number } | 'over' | undefined
 
   /** `serial` is higher for each link that is accepted. */
@@ -239,14 +242,15 @@ export class InboundLink extends Link implements Caller {
     const before = this.#messages
     super.read(chunk)
     if (this.state !== 'open' || this.#hasTriedOffer) return
-    // A read costs as much as a message, also if it brings only control frames.
+    // Each relayed chunk counts as at least one message, since relaying costs the same if it has
+    // only control frames.
     this.#messages = Math.max(this.#messages, before + 1)
     const bytes = this.receivedBytes + this.sentBytes - this.#bytesBefore
     if (this.#messages + bytes / BYTES_PER_MESSAGE >= this.#busyMessages) void this.#offerDirectConnection()
   }
 
   override consume(chunk: Uint8Array): void {
-    // The sender is a successor, or has refuted a forced leave.
+    // Bytes from a member that is alive again: the sender is its new process, or has refuted a forced leave.
     this.hasSenderLeft &&= this.context.environment.member(this.origin.name)?.status !== 'alive'
     this.abandonCheck.onBytes()
     super.consume(chunk)
@@ -264,12 +268,12 @@ export class InboundLink extends Link implements Caller {
     if (this.abandonCheck.isAbandoned) return this.close('the sender has abandoned the link')
     if (!this.isExpired || this.requests.size > 0) return
     this.sync()
-    // The first tick leaves time for the last credit and failures.
+    // Wait at least one tick, so that the last credit and failure frames are sent.
     const isDone = this.#ticksSinceLastResponse > 0 && this.responses.bytes === 0 && this.isDelivered
     if (isDone || ++this.#ticksSinceLastResponse > LAST_RESPONSES_TICKS) this.close('its key was removed')
   }
 
-  /** The reply also tells gossip that the bytes were read. */
+  /** Answers a keep-alive. The write also tells the gossip thread how many relayed bytes were read. */
   protected override onKeepAlive(): void {
     if (++this.#keepAlives === 1) this.sendKeepAlive()
   }

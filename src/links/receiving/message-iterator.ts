@@ -41,7 +41,7 @@ export class MessageIterators {
     const maxBytes = memory.unread.maxBytes / (memory.isFull ? 4 : 1)
     if (memory.unread.bytes < maxBytes) return
     for (const iterator of [...this.behind].sort((a, b) => b.bytes - a.bytes)) {
-      // Freeing a little more spares the next messages this search.
+      // Free a quarter of the limit, so that the next messages do not repeat this search.
       if (memory.unread.bytes < 0.75 * maxBytes) return
       iterator.shortenTo(0)
     }
@@ -83,7 +83,8 @@ class MessageIterator extends AsyncQueue<Message> implements Messages {
     signal: AbortSignal | undefined,
     subscribe: (push: (message: Message) => void) => Subscription,
   ) {
-    // The subscription comes first, so that a bad argument leaves no listener on the signal.
+    // Subscribe before `super()`, so that an invalid argument throws before a listener is added to
+    // the signal.
     const subscription = subscribe((message) => this.#push(message))
     const onClose = (): void => {
       subscription.close()
@@ -152,14 +153,17 @@ class MessageIterator extends AsyncQueue<Message> implements Messages {
     this.#judgeSoon()
   }
 
-  /** One read of a socket brings thousands of messages before even a prompt reader can run. */
+  /**
+   * Checks for overflow in the next turn, since one socket read can bring thousands of messages
+   * before even a fast reader runs.
+   */
   #judgeSoon(): void {
     this.#isJudging = true
     this.#hasPaused = false
     this.#all.context.environment.defer(() => {
       const isReading = this.#hasPaused || this.#paused !== undefined
       this.#isJudging = false
-      // A reader that only waits for its turn is limited by memory alone.
+      // A reader that `pause()` has held back is not slow, so only the memory limit applies to it.
       if (!isReading || this.bytes > this.#all.context.memory.maxIteratorBytes) this.shortenTo(this.#capacity)
       else if (this.buffer.length > this.#capacity) this.#judgeSoon()
     })

@@ -7,7 +7,7 @@ export class NewTopics {
   /** The `order` of the last one that was added. */
   newest = 0
   readonly #current = new Map<string, NewTopic>()
-  /** Oldest first, with those that were removed or replaced until they are the majority. */
+  /** Oldest first. Removed and replaced entries stay in the array until they are the majority. */
   #all: NewTopic[] = []
 
   add(name: string, version: number, isForMessagesOnly: boolean): void {
@@ -20,7 +20,7 @@ export class NewTopics {
     if (this.#current.delete(name) && this.#all.length > 2 * this.#current.size) this.#compact()
   }
 
-  /** Those that are later than both, oldest first. */
+  /** The topics that are newer than both `order` and `version`, oldest first. */
   after(order: number, version: number): readonly NewTopic[] {
     let first = this.#all.length
     while (first > 0 && this.#all[first - 1].order > order && this.#all[first - 1].version > version) first--

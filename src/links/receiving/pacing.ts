@@ -16,13 +16,19 @@ import type { Timed } from './shedding.ts'
 
 /** Visible work of this length starts the pacing. This much estimated work may then start at once. */
 export const LONG_TURN_MS = 50
-/** Such a turn fails health checks, so it does harm although no request is late. */
+/**
+ * A turn this long, with this many calls, counts as harmful even if no request is late, since it
+ * makes health checks fail.
+ */
 const HARMFUL_TURN = { ms: 1_000, calls: 32 } as const
 /** After a shorter turn, the thread has caught up with its work. */
 const SHORT_TURN_MS = 15
 /** Fewer calls say nothing about their cost. */
 const MIN_CALLS = 4
-/** The share of its estimate that a call is charged. It starts below 1, so that the thread never idles. */
+/**
+ * The share of its estimate that a call is charged. It starts below 1, so that pacing never leaves
+ * the thread idle, and decays until pacing stops at one of the `last` values.
+ */
 const WEIGHT = { first: 0.7, lastOfSuspicion: 0.15, last: 0.02 } as const
 const HALF_LIFE_MS = { usual: 650, idleSuspicion: 80 } as const
 /** Turns are measured for this long after the last start or end of a call. */
@@ -99,7 +105,8 @@ export class Pacing {
     this.#turn.finished += 1
     if (this.#weight > 0) this.#turn.estimatedMs += this.#costOf(sample)
     this.#turn.visibleMs += Math.min(gapMs, sample.lastGapMs, sample.earlierGapMs)
-    // Slow I/O also makes a request late. The turn is a likely cause only if it is a large part of its time.
+    // Slow I/O also makes a request late, so blame the turn only if it has taken a quarter of the
+    // request's time.
     const isLate = now > call.deadline
     if (isLate && now - this.#turn.beganAt >= (call.deadline - call.arrivedAt) / 4) this.#turn.lateCalls += 1
     if (sample.calls === 0) this.#samples.add(sample)
@@ -124,7 +131,8 @@ export class Pacing {
     if (isCheaper && this.#suspicion === undefined) this.#weight /= 2
     if (this.#weight < (this.#suspicion === undefined ? WEIGHT.last : WEIGHT.lastOfSuspicion)) this.#stop()
     if (!isShort) this.#judge(turnMs, now)
-    // One short turn can lie between the long ones of calls that wait more than once.
+    // Forget the samples only after two short turns: handlers that await more than once can leave
+    // one short turn between long ones.
     if (isShort && this.#lastTurnMs < SHORT_TURN_MS) this.forgetCalls(now)
     else this.#fadeSamples(0.5 ** (elapsedMs / HALF_LIFE_MS.usual), now)
     this.#lastTurnMs = turnMs
@@ -151,12 +159,16 @@ export class Pacing {
     if (isVisible && calls >= MIN_CALLS) this.#estimate(false, now)
     else if (this.#suspicion !== undefined) this.#testSuspicion(this.#suspicion, turnMs, now)
     else if (isHarmful) this.#estimate(true, now)
-    // The rest of the process must not crowd out handlers whose work is visible.
+    // Allow a larger burst when other work is heavy, so that it does not crowd out handlers whose
+    // cost was measured.
     this.#burstMs =
       LONG_TURN_MS + (this.#suspicion === undefined ? 2 * Math.min(otherMs, 3 * LONG_TURN_MS) : 0)
   }
 
-  /** If handlers are the cause, the turns grow as the estimates fade, and do not jump. */
+  /**
+   * Tests whether the suspected handlers cause the long turns. If they do, turns grow gradually as
+   * the estimates fade. A sudden jump has another cause, and ends the pacing.
+   */
   #testSuspicion(suspicion: { turns: number; shortestMs: number }, turnMs: number, now: number): void {
     // The first turn still has the calls that started without pacing.
     if (suspicion.turns++ === 0) return
@@ -170,7 +182,8 @@ export class Pacing {
     const rare = { calls: 0, gapsMs: 0 }
     let allCalls = 0
     for (const { calls } of this.#samples) allCalls += calls
-    // Work between two waits can follow the last end of a call. All calls share that time.
+    // The time since the last call finished may be work between two `await`s of any call, so all
+    // calls share it.
     const sharedMs = isSuspicion ? (now - this.#lastFinishAt) / Math.max(allCalls, this.#running) : 0
     this.#costsMs.clear()
     for (const sample of this.#samples) {

@@ -155,7 +155,8 @@ export class Receiver implements InboundEvents {
     const isOld = (origin: Origin) => origin.name === name && origin.id !== processId
     for (const link of this.#relayed.values()) {
       if (!isOld(link.origin)) continue
-      // A restarted host resets a connection as soon as it is used.
+      // If the new process is unknown, test the link: a restarted host resets the connection at the
+      // first write.
       if (processId === undefined) link.ping()
       else link.close('the caller has restarted')
     }

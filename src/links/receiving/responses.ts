@@ -7,7 +7,10 @@ import type { LinkContext } from '../context.ts'
 import { numberOf } from '../frames/protocol.ts'
 import { SPARED_BYTES } from '../memory-budget.ts'
 
-/** A caller that has read nothing for this long, and two round trips, makes way for one that reads. */
+/**
+ * When memory is full, a caller that has read nothing for this long, plus two round trips, loses
+ * responses to make room for others.
+ */
 const MAX_UNREAD_MS = 100
 const NOT_WAITING = Number.POSITIVE_INFINITY
 
@@ -28,7 +31,7 @@ export class Responses {
     return this.#outbox.bytes
   }
 
-  /** Since when the caller has read nothing, if it has much to read that can be dropped. */
+  /** When the caller last read something. `NOT_WAITING` if too few responses wait to be worth dropping. */
   get unreadSince(): number {
     return this.#droppableBytes > SPARED_BYTES ? this.#unreadSince : NOT_WAITING
   }

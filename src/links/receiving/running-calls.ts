@@ -63,7 +63,7 @@ export class RunningCalls {
   start(call: Call, subscribers: readonly Subscriber[], now: number): void {
     const { text, payload } = call.frame
     const last = subscribers.length - 1
-    // Each handler owns its payload. The last one gets the original, which nobody has changed by then.
+    // Each handler may change its payload, so each gets a copy, except that the last one gets the original.
     for (let i = 0; i <= last; i++)
       this.#invoke(subscribers[i], call, text ?? (i === last ? payload : payload.slice()), now)
   }

@@ -8,7 +8,7 @@
 
 /** The share of its time that a request may be predicted to take. The rest absorbs errors. */
 const USABLE_SHARE = 0.85
-/** The time for a response or a refusal to leave this process, and for the caller to read it. */
+/** A request expires this long before its deadline, so that a response or a refusal arrives in time. */
 const MARGIN = { minMs: 25, share: 0.02, maxShare: 0.25 } as const
 const MIN_INTERVAL = { starts: 8, ms: 100 } as const
 /** After a request has missed its time, slow calls are expected for this long. */
@@ -34,7 +34,10 @@ export class Shedding {
   readonly #since: number
   #intervalAt: number
   #starts = 0
-  /** The time between two starts in the last two intervals. One slow call distorts only one of them. */
+  /**
+   * The average time between handler starts in the last interval, and the smaller of the last two
+   * averages, which one slow call cannot distort.
+   */
   #lastMsPerStart = 0
   #msPerStart = 0
   #calls = 0
@@ -50,7 +53,8 @@ export class Shedding {
     this.#handlerMs = last.#handlerMs
     this.#deviationMs = last.#deviationMs
     this.#missedAt = last.#missedAt
-    // Paced handlers start in groups, which can empty a backlog while its overload goes on.
+    // Right after a miss, also keep the start rate: paced handlers start in groups, which can empty
+    // a backlog although the overload continues.
     if (now - last.#missedAt > MIN_INTERVAL.ms) return
     this.#since = last.#since
     this.#msPerStart = last.#msPerStart

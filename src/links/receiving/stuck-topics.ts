@@ -11,7 +11,7 @@ export class StuckTopics {
   readonly #context: LinkContext
   /** The handlers that each warning was about. */
   readonly #reported = new Map<string, Load>()
-  /** `idleTicks` would not do: it pauses whenever the requests of a backlog have been failed. */
+  /** A separate clock, since `Load.idleTicks` pauses whenever a backlog's requests have all been failed. */
   #ticks = 0
 
   constructor(context: LinkContext) {

@@ -20,15 +20,16 @@ const READY_TIMEOUT_MS = 1_000
 const MAX_OVERDUE_SENDERS = 4_096
 
 /**
- * An option of `handle()`, whose handler queues calls by itself. They wait in the inbox instead, where
- * deadlines are known, unless that would hold up messages for another subscription of the topic.
+ * Marks a subscription of `handle()`, whose handler has its own queue for calls. Its calls normally
+ * wait in the inbox instead, where their deadlines are known. They go to that queue only if they
+ * would hold up messages for another subscription of the topic.
  */
 export const OWN_QUEUE = Symbol('ownQueue')
 
 class Topic extends TopicSubscribers {
-  /** Publishers know only topics, so further subscriptions share it. */
+  /** Shared by all subscriptions of the topic, since publishers learn only of topics. */
   ready = Promise.resolve()
-  /** As announced. Only the callers of a share have a choice, so other processes never say so. */
+  /** The value last announced. Always false outside a share, where callers have no process to choose. */
   isForMessagesOnly = false
   /** Whether it has only ever had one subscription, with `BORROWS_PAYLOADS`. */
   borrows = false
@@ -52,20 +53,24 @@ export class Subscriptions implements HandlerTable {
   #version = FIRST_SERIAL
   #nextReady: Promise<void> | undefined
   readonly #readies = new Map<number, () => void>()
-  /** With `share`: senders that have links to other processes of the member, but not yet to this one. */
+  /**
+   * With `share`: senders that have links to other processes of this member, and are expected to
+   * dial this one. `ready` waits for them.
+   */
   #expected = new Set<number>()
   /** Senders that may have missed a subscription. Their next links are told. */
   readonly #overdue = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
   /**
-   * Links that have let a `ready` time out, and have confirmed nothing since. No further one waits for
-   * them: they are told with each new topic to report what they have skipped.
+   * Links that have let a `ready` promise time out, and have confirmed nothing since. Later
+   * promises do not wait for them. Instead, each new topic comes with an `overdue` frame, which
+   * makes the sender report what it has skipped.
    */
   readonly #silentLinks = new WeakSet<InboundLink>()
   /** The senders of those links. Their next links start as silent. */
   readonly #silentSenders = new BoundedSet<number>(MAX_OVERDUE_SENDERS)
   /** Removes the listeners of the subscriptions that have a signal. */
   readonly #ignoreSignals = new Set<() => void>()
-  /** Spares other processes a lookup for each message. */
+  /** Whether any subscription has ever borrowed payloads. If not, each message saves a lookup. */
   #hasBorrowed = false
   #lastOrder = 0
   #isEnding = false
@@ -151,7 +156,8 @@ export class Subscriptions implements HandlerTable {
 
   /** These senders will dial this new process of a share. `isFirst`: no link has been accepted yet. */
   expect(senders: readonly number[], isFirst: boolean): void {
-    // A new process can subscribe before this list arrives. Then `ready` has not waited for them.
+    // If this process subscribed before the list arrived, `ready` has not waited for these senders,
+    // so they are overdue.
     const isLate = this.#topics.size > 0 && isFirst
     const isAwaited = (sender: number) => !this.#silentSenders.has(sender)
     for (const sender of senders) if (!isAwaited(sender)) this.#overdue.add(sender)
@@ -221,7 +227,8 @@ export class Subscriptions implements HandlerTable {
     this.#hasBorrowed ||= topic.borrows
     this.#topics.set(name, topic)
     this.#onChanged(name, topic, known === undefined)
-    // Senders may have become expected after the first subscription.
+    // The list of expected senders may have arrived since the topic's first subscription, so wait
+    // for them now.
     if (this.#expected.size > 0) topic.ready = this.#confirmSoon()
     return subscriptionOf(topic.ready, () => {
       if (entry.isClosed) return
@@ -240,7 +247,7 @@ export class Subscriptions implements HandlerTable {
     if (!isNew && isForMessagesOnly === topic.isForMessagesOnly) return
     topic.isForMessagesOnly = isForMessagesOnly
     topic.ready = this.#confirmSoon()
-    // Without a pending version, no link watches, and later ones start with this topic.
+    // Without a pending version, no link watches the topics. Later links get this one in their initial list.
     if (this.#nextReady !== undefined) this.newTopics.add(name, this.#version + 1, isForMessagesOnly)
     if (isNew) return this.#announce(name, true)
     for (const [link, announcer] of this.#watchers) {

@@ -11,7 +11,7 @@ interface Throttle {
   grant: number
   isAnnounced: boolean
   isSaturated: boolean
-  /** A grant of nothing is due, which shows that this process is not blocked. */
+  /** Whether to send a grant even if it is 0, which shows the sender that this process is not blocked. */
   isRepeated: boolean
 }
 

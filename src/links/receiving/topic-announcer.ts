@@ -21,7 +21,10 @@ export class TopicAnnouncer {
   #version: number | undefined
   #isOverdue = false
   #overdueFrames = 0
-  /** The peer may never see a topic that became ready: it predates the link, or has been undone. */
+  /**
+   * Whether an overdue subscription may be missing from the peer's list of topics, because it
+   * predates this link or was removed before it was sent.
+   */
   #hidesTopic = true
   #check = 0
 
@@ -71,7 +74,7 @@ export class TopicAnnouncer {
   fill(batch: Batch): void {
     const hasTopics = this.#changes.size + this.#updates.size > 0 || this.#unsent !== undefined
     if (hasTopics && !this.#addTopics(batch)) return
-    // These frames refer to all subscriptions before them.
+    // These frames come last, since they refer to all subscriptions that were sent before them.
     if (this.#version !== undefined) batch.addControl(FRAME.topics, serialOnWire(this.#version))
     if (this.#isOverdue) batch.addControl(FRAME.overdue, this.#hidesTopic ? 0 : 1)
     if (this.#check > 0) batch.addControl(FRAME.checked, this.#check)

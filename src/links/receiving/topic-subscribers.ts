@@ -14,7 +14,7 @@ export interface Entry extends Subscriber, Selection {
 
 const isUnfiltered = ({ subject, prefix }: Entry): boolean => subject === undefined && prefix === undefined
 
-/** A message reads a list, so that its handlers can change the subscriptions. */
+/** A set of subscriptions. Delivery reads a snapshot, so that handlers can subscribe and unsubscribe. */
 class Group {
   readonly entries = new Set<Entry>()
   /** Made when a message needs it, so that a change does not copy all entries. */
@@ -32,7 +32,10 @@ class Group {
   }
 }
 
-/** Subscriptions by a name. With many names each object is a cache miss, so a single one has no group. */
+/**
+ * Subscriptions by subject or prefix. A single subscription is stored without a `Group`, since with
+ * many names each extra object is a cache miss.
+ */
 class Index {
   readonly #byName = new Map<string, Entry | Group>()
 

@@ -42,12 +42,12 @@ export class TurnBudget {
   /** Whether a handler may start. */
   hasTime(now: number): boolean {
     if (!this.pacing.admits(now)) return false
-    // Calls that arrive during a long turn wait for its end, when the pacing judges it. After an idle
-    // time some start earlier, so that their I/O is done when the turn ends.
+    // Calls that arrive during a long turn wait for its end, when `Pacing` evaluates it. If the
+    // thread was idle before, some start at once, so that their I/O is done when the turn ends.
     const turnMs = this.#isStarting ? 0 : now - this.#measuredSince
     if (turnMs >= LONG_TURN_MS) return this.pacing.hasIdled && turnMs < LONG_TURN_MS + MAX_SLICE_MS
-    // A slice that has ended between two calls may have been idle time, so a second one follows. Only
-    // that one asks for a turn, so most requests on a quiet thread need none.
+    // A slice that ran out between two calls may have been idle time, so grant a second one. Only
+    // the second slice requests a turn, so most requests on a quiet thread need none.
     if (!this.#willTurn && now >= (this.#sliceEndsAt ?? NEVER)) {
       this.#sliceEndsAt = now + TIME_SLICE_MS
       this.requestTurn()
@@ -68,7 +68,8 @@ export class TurnBudget {
     if (this.#willTurn) return
     this.#willTurn = true
     this.#environment.defer(this.#beginTurn)
-    // Only microtasks run between the two functions, so the time between them is the work of handlers.
+    // Only microtasks run between these two deferred callbacks, so the time between them is the
+    // work of handlers.
     if (this.#measuredSince < NEVER) this.#environment.defer(this.#afterMicrotasks)
   }
 
@@ -103,7 +104,7 @@ export class TurnBudget {
     const needsTurn = this.#wantsTurn || this.#sliceEndsAt !== undefined
     this.#measuredSince = this.#environment.now()
     this.watch(this.#measuredSince)
-    // Deferred only now, so that the responses of this turn are written before the next one.
+    // Request the next turn only now, so that the responses of this turn are written before it.
     if (needsTurn) this.requestTurn()
     else if (this.#cancelTimer === undefined) this.#measuredSince = NEVER
   }

@@ -1,12 +1,13 @@
 /**
- * What failed members have missed. Such a member may be alive behind a partition, and must be told of its
- * gap when it returns. An old cluster lists thousands of them, so a broadcast visits none: it only takes
- * a number, and a member that returns is compared with the audiences since its failure.
+ * Tracks which broadcasts failed members have missed. Such a member may be alive behind a
+ * partition, and must be told of the gap when it returns. A long-running cluster lists thousands of
+ * failed members, so a broadcast visits none of them. It only gets a serial number, and a member
+ * that returns is matched against the audiences of all broadcasts since its failure.
  */
 import type { Member } from '../../mail/member.ts'
 import { type Audience, EVERYONE } from './audience.ts'
 
-/** Beyond this, the audience that was unused longest counts as including every member. */
+/** Beyond this, the least recently used audience is evicted, and counts as including every member. */
 const MAX_AUDIENCES = 1_024
 
 /** What a failed member needs when it returns. It outlasts the member's `Destination`. */
@@ -53,7 +54,7 @@ export class Absences {
     this.#lastToEveryone = Math.max(this.#lastToEveryone, oldest.last)
   }
 
-  /** A member is listed as failed from now on. It has a mark if it was before, with other values. */
+  /** Starts tracking a failed member. `mark` is set if it was already failed and has only changed. */
   begin(name: string, mark: GapMark | undefined): void {
     if (this.#broadcasts > 0 || mark !== undefined)
       this.#byName.set(name, { ...(mark ?? SINCE_START), through: this.#broadcasts })

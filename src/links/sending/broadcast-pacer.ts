@@ -1,11 +1,12 @@
 /**
- * A broadcast costs a write and a wake-up for each subscriber. So while a process publishes to many of
- * them without a pause, its messages wait for the next ones. Any other frame of a link takes them along.
+ * Batches broadcasts, which cost a write and a wake-up for each subscriber. While a process
+ * publishes to many subscribers without a pause, its messages are held briefly, so that several
+ * share a write. Any other write on a link also sends its held messages.
  */
 import type { Link } from '../connection/link.ts'
 import type { LinkEnvironment } from '../context.ts'
 
-/** With fewer, the delay would be several times the latency, for a small saving. */
+/** Smaller broadcasts are never held: the delay would be several times the latency, for a small saving. */
 const MIN_SUBSCRIBERS = 8
 const MAX_HOLD_MS = 2
 /** A queue of this size is worth a write. */
@@ -14,7 +15,10 @@ export const MAX_HELD_BYTES = 64 * 1024
 export class BroadcastPacer {
   readonly #environment: LinkEnvironment
   #held: Set<Link> | undefined
-  /** Of the last wide broadcast, plus the time that writes have taken since, which is no pause. */
+  /**
+   * When the last broadcast to many subscribers was sent. Time spent in writes is added, so that it
+   * does not look like a pause.
+   */
   #lastAt = Number.NEGATIVE_INFINITY
   #isStopped = false
   #ignoreExit: (() => void) | undefined
@@ -44,7 +48,7 @@ export class BroadcastPacer {
     if (link !== undefined && this.#held?.delete(link)) link.flushSoon()
   }
 
-  /** The end of a process waits for empty queues, which a steady publisher would never have. */
+  /** Stops holding messages, or a steady publisher would never have the empty queues that a leave needs. */
   stop(): void {
     this.#isStopped = true
     this.#ignoreExit?.()

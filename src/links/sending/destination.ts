@@ -29,7 +29,7 @@ export class Destination implements PeerGroup {
   #listed: Member | undefined
   #holdEndsAt: number | undefined
   #idleTicks = 0
-  /** A message was published, and a share may have had a process then that is not known yet. */
+  /** Whether a recent message may have missed a process of a share that this process does not know yet. */
   #hasFreshMessage = false
   /** When each topic was last published before the member was listed. */
   #missed: ReadonlyMap<string, number> | undefined
@@ -73,7 +73,8 @@ export class Destination implements PeerGroup {
     if (this.hasFailed) return this.#idleTicks > FAILED_TICKS
     if (this.member === undefined)
       return this.#idleTicks > IDLE_TICKS || !this.peers.some((peer) => peer.hasLink)
-    // Without a link, a peer could not have told of a subscription to a skipped topic.
+    // Skipped topics are settled only on an open link: without one, the peer could not have
+    // announced a subscription.
     const isDone = ({ isGone, isOpen, ledger }: Peer) =>
       isGone || (ledger.isConfirmed && !ledger.hasUnsent && (ledger.skipped.isEmpty || isOpen))
     return this.#idleTicks > IDLE_TICKS && this.peers.every(isDone)
@@ -82,7 +83,7 @@ export class Destination implements PeerGroup {
   get gapMark(): GapMark {
     const { peers } = this
     return {
-      // No link can show any more that a skipped topic had no subscription.
+      // Skipped topics count as a gap, since no link remains to confirm that they had no subscription.
       hasGap: peers.some(({ ledger }) => !ledger.isConfirmed || !ledger.skipped.isEmpty),
       processId: peers.find(({ receiverId }) => receiverId === SOLE_PROCESS)?.processId ?? SOLE_PROCESS,
       lostAt: Math.max(...peers.filter(({ isGone }) => !isGone).map(({ ledger }) => ledger.lastLossAt)),
@@ -127,7 +128,10 @@ export class Destination implements PeerGroup {
     }
   }
 
-  /** The member is new. It has a gap if it had joined and subscribed when these topics were published. */
+  /**
+   * This member was discovered after these topics were published. It has missed messages if it had
+   * already joined and subscribed by then.
+   */
   onMissed(missed: ReadonlyMap<string, number>): void {
     this.#missed = missed
     for (const peer of this.peers) peer.watchTopics()
@@ -152,12 +156,16 @@ export class Destination implements PeerGroup {
     for (const peer of this.peers) {
       if (hasFailed && before?.status === 'alive') peer.ledger.onFailed()
       if (isSuccessor) peer.retire()
-      // The change may be the start of a drain, after which it is too late.
+      // Skip the backoff: the change may be the start of a drain, after which the member accepts no
+      // new links.
       peer.retryNow()
     }
   }
 
-  /** Whether a process that runs, or that has failed meanwhile, may lack a message that was open at that time or later. */
+  /**
+   * Whether a running process has unconfirmed messages, or a running or failed one has lost a
+   * message at `time` or later.
+   */
   mayLackSince(time: number): boolean {
     return this.peers.some((peer) =>
       peer.mayReceive
@@ -191,7 +199,8 @@ export class Destination implements PeerGroup {
 
   /** Closes the links and drops what is queued. */
   close(reason: string): void {
-    // The link to this process would call handlers here, possibly inside another of its handlers.
+    // No goodbye on the local link: flushing it would call handlers synchronously, possibly from
+    // inside another handler.
     if (!this.isLocal) for (const peer of this.peers) peer.sayGoodbye()
     this.member = undefined
     this.#processes.distribute()
@@ -211,7 +220,8 @@ export class Destination implements PeerGroup {
     this.#processes.tick()
     if (this.member !== undefined) this.#processes.restartIfAllGone()
     if (!this.#hasFreshMessage || this.#processes.staged !== undefined) return
-    // A reply to the last message has come, and any list of processes before it.
+    // Once the last message is confirmed, any list of processes that the member sent before that
+    // has arrived too.
     const hasReplied = ({ isOpen, link, ledger }: Peer) =>
       isOpen && link?.isDelivered && !ledger.hasUnsent && ledger.skipped.isEmpty
     const { listed } = this.#processes

@@ -3,7 +3,10 @@
  * over. So once a request has failed after a long wait in it, similar ones make way for fresh ones.
  */
 
-/** A burst that fits in its timeout misses none, and after an overload no request waits long. */
+/**
+ * How long requests are shed after such a failure. This harms neither a burst that fits in its
+ * timeout, which has no failure, nor the requests after an overload, which do not wait long.
+ */
 const SHEDDING_MS = 1_000
 const MAX_TOPICS = 1_024
 

@@ -31,9 +31,15 @@ import { type Carrier, Request, removeRequests } from './request.ts'
 
 /** AES-GCM must not encrypt much more with one key. */
 const MAX_SESSION_BYTES = 2 ** 36
-/** So few topics are always requested, which spares a later `publish()` from sending to a non-subscriber. */
+/**
+ * A peer with at most this many topics is always asked for them, so that a later `publish()` sends
+ * nothing to a non-subscriber.
+ */
 const MAX_EAGER_TOPICS = 256
-/** So many requests are worth a write of their own, unless the peer still has plenty of work. */
+/**
+ * Queued requests are written before the end of the turn once there are this many, and they are
+ * this share of those in flight. With more in flight, the peer still has enough work.
+ */
 const PIPELINED = { minRequests: 16, shareOfInFlight: 1 / 4 } as const
 /** JSON escapes a character in at most six bytes. */
 const MAX_ERROR_BYTES = 16 * MAX_ERROR_LENGTH
@@ -49,7 +55,7 @@ export interface LinkOwner {
   onAskedToRetire(isLast: boolean): void
   /** The receiver has proved that it has the keys. */
   onAuthenticated(link: OutboundLink): void
-  /** The link has the topics, or else the `hello` if it does not need them. */
+  /** The link can send: it has the peer's topics, or only its `hello` if it does not need them. */
   onOpen(link: OutboundLink): void
   /** The receiver has sent all its topics. The set follows their changes. */
   onTopics(topics: PeerTopics): void
@@ -76,7 +82,7 @@ export class OutboundLink extends Link implements Carrier {
   #isWatching = false
   /** The `order` of the newest topic of this process that the peer knows, or will before the next frame. */
   #toldTopics = 0
-  /** The process whose topics have arrived on its own link before the `hello` of this one. */
+  /** The process that announced topics on the opposite link before this link received its `hello`. */
   #earlyProcess: number | undefined
   #overdueFrames = 0
   #goodbyeThrough = 0
@@ -128,7 +134,11 @@ export class OutboundLink extends Link implements Carrier {
     this.ping()
   }
 
-  /** A `gap` for an `overdue` frame that is still in transit would come after the next message. */
+  /**
+   * Tells the receiver that messages of this topic were skipped, so that it can report a gap before
+   * the next one. Waiting for its `overdue` frame, which may still be in transit, would report the
+   * gap too late.
+   */
   announceSkipped(nextTopic: string): void {
     const topic = this.#owner.ledger.skipped.takeAnnouncement(nextTopic)
     if (topic !== undefined) this.send(FRAME.skipped, serialOnWire(this.#overdueFrames), topic)
@@ -311,7 +321,10 @@ export class OutboundLink extends Link implements Carrier {
     this.#owner.ledger.onSent(item, this.window.sent + (this.#batch?.cost ?? 0))
   }
 
-  /** The peer learns of them on its own link too, but a frame on this one must not overtake them. */
+  /**
+   * Announces the new topics of this process. The peer also learns of them on the opposite link,
+   * but a message or a request on this link must not overtake that announcement.
+   */
   #addOwnTopics(batch: Batch): void {
     const { context, hello } = this
     const topics = this.supports('earlyTopics')

@@ -31,7 +31,10 @@ export interface Attempts {
 }
 
 export type PeerState =
-  /** `idle`: no link is needed, or the member is not alive. `finished`: it has left, whatever the list says. */
+  /**
+   * `idle`: no link is needed, or the member is not alive. `finished`: the process has closed its
+   * last link, even if the member list still shows it as alive.
+   */
   | { readonly name: 'idle' | 'staging' | 'finished' | 'gone'; readonly link?: undefined }
   | { readonly name: 'waiting'; readonly link?: undefined; readonly attempts: Attempts; retryAt: number }
   | {
@@ -58,7 +61,7 @@ export function attemptsOf(state: PeerState): Attempts {
 
 export function dialling(from: PeerState, link: OutboundLink, now: number): PeerState {
   const before = attemptsOf(from)
-  // A grace that has passed without a dial is forgotten, so that a refusal can start another one.
+  // Forget a grace period that expired without a dial, so that a refused dial can start a new one.
   const attempts = before.failures === 0 && now >= (before.graceEndsAt ?? now) ? NO_ATTEMPTS : before
   return { name: 'dialling', link, startedAt: now, attempts, isLast: false, greeted: [] }
 }

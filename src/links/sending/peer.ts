@@ -29,10 +29,10 @@ import { SilenceCheck } from './silence-check.ts'
 
 /** After a direct connection could not be opened, new links ask for none for 10 minutes. */
 const DIRECT_RETRY_MS = 600_000
-/** A frame for a process that was forgotten costs a new link. */
+/** How many former process IDs are remembered. A frame for a forgotten one costs a new link. */
 const MAX_FORMER_PROCESSES = 16
 
-/** What the peers of one message leave to its publisher. */
+/** The state of one `publish()` call: its peers add what the publisher must wait for and flush. */
 export interface Publication {
   /** The topic of the handler that publishes, if that topic has ever stalled while publishers were waiting. */
   readonly handlerTopic: string | undefined
@@ -47,14 +47,17 @@ export interface PeerGroup {
   readonly name: string
   /** Undefined unless the member is alive and supports links. */
   readonly member: Member | undefined
-  /** Whether it is this process. Its messages need no filter, since its topics are never outdated. */
+  /**
+   * Whether the member is this process. Its messages are never skipped, since the sender reads the
+   * local subscriptions directly.
+   */
   readonly isLocal: boolean
   readonly hasFailed: boolean
   /** Whether frames may wait for a member that is not alive. */
   readonly isHolding: boolean
   /** Whether the topics are needed even while nothing is sent. */
   readonly isWatched: boolean
-  /** `from` has learned which processes the member has. `isRefused`: it gets no link. */
+  /** The peer `from` has received the member's list of processes. `isRefused`: its link was refused. */
   onProcesses(from: Peer, ids: readonly number[], isRefused?: boolean): void
   /** `joinedAt`: the earliest time at which the peer's process can have joined. */
   onHello(from: Peer, joinedAt: number): void
@@ -208,7 +211,7 @@ export class Peer implements LinkOwner {
       for (const request of this.ledger.discard(hasFailed)) request.fail(member ? 'unreachable' : 'not-alive')
       return
     }
-    // A sender to a shared member stays linked to learn of its processes.
+    // A sender stays linked to the processes of a shared member, so that it learns when they change.
     const needsLink = this.ledger.needsLink || this.#group.isWatched || this.receiverId !== SOLE_PROCESS
     if (member === undefined || !needsLink) return
     const isEarly = state.name === 'waiting' && this.#context.environment.now() < state.retryAt
@@ -297,7 +300,10 @@ export class Peer implements LinkOwner {
     else if (state.name === 'open') this.#stopSending(state.link, false)
   }
 
-  /** `isLast`: the receiver accepts no further link. One of 0.5 does not say so, but has left. */
+  /**
+   * `isLast`: the receiver accepts no further link. Folkmoot 0.5 never sets it, so it is implied if
+   * the member is no longer alive.
+   */
   onAskedToRetire(isLast: boolean): void {
     const state = this.#state
     if (!isLast && this.#group.member !== undefined) return this.retire()
@@ -332,7 +338,8 @@ export class Peer implements LinkOwner {
     this.onOverdue(topics)
     outbox.remove((item) => item.isBroadcast && this.#skips(item))
     for (const { topic } of outbox) this.link?.announceSkipped(topic)
-    // These keys belong to another process. Sending them there now would let later frames overtake them.
+    // Keyed requests that were queued here on a guess belong to another process. They fail, since
+    // rerouting them now would let later frames overtake them.
     if (wasGuessed)
       for (const item of outbox.remove((item) => isKeyed(item) && !topics.takesRequests(item.topic)))
         if (isKeyed(item)) item.fail('unreachable')
@@ -415,7 +422,7 @@ export class Peer implements LinkOwner {
     if (this.receiverId !== SOLE_PROCESS) return !this.isGone
     if (this.#formerProcesses?.has(processId)) return false
     if (!this.isOpen || processId === this.processId) return true
-    // A last link cannot make way for another one before its queue is sent.
+    // The receiver accepts no further link, so this one cannot be replaced to look for a new process.
     if (this.state === 'finishing') return false
     this.retire()
     return true

@@ -40,7 +40,8 @@ export class Processes {
     let isFiltered = message.isBroadcast
     if (this.staged !== undefined) peers = [this.staged]
     else if (message.process !== ANY_PROCESS) peers = this.#addressedBy(message)
-    // A named message spares the processes of a share that lack its topic, if another one has it.
+    // A message to a named member skips the processes of a share that lack its topic, provided that
+    // one of them has it.
     else isFiltered ||= peers.length > 1 && peers.some((peer) => subscribes(peer, message))
     for (const peer of peers) peer.publish(message, isFiltered, publication)
   }
@@ -54,12 +55,16 @@ export class Processes {
     else peer.request(request)
   }
 
-  /** Lists can be outdated or wrong, so each only adds processes, and only `from` can be found missing. */
+  /**
+   * Merges a list of the member's processes. Lists can be outdated or wrong, so a list only adds
+   * processes, and can mark only `from`, the peer that received it, as missing.
+   */
   onListed(from: Peer, ids: readonly number[], isRefused: boolean): void {
     if (ids.length === 0) return
     this.#latestIds = ids
     if (this.staged !== undefined && ids.includes(SOLE_PROCESS)) {
-      // The member is not shared after all, and its queue is still complete.
+      // The member is not shared after all. The staged peer still has all its frames, and continues
+      // as the only one.
       this.staged.setListed(true)
       this.staged = undefined
     }
@@ -85,7 +90,8 @@ export class Processes {
       peer.setListed(true)
       peer.advance()
     }
-    // A process that has exited or attached again must not wait for the backoff of its peer.
+    // Skip the backoff of peers whose process may have exited or attached again, so that a dial
+    // finds out now.
     for (const peer of this.listed) if (from.isOpen || !ids.includes(peer.receiverId)) peer.retryNow()
     if (isMissing && isRefused && from !== this.staged) this.#readdress(from, known.get(SOLE_PROCESS))
   }
@@ -110,7 +116,10 @@ export class Processes {
     if (this.staged !== undefined && this.listed.every(isKnown)) this.distribute()
   }
 
-  /** Without a process to dial, the list would never be corrected. The member is asked as at first. */
+  /**
+   * If all known processes are gone, dials the member as at first contact. Otherwise no link would
+   * ever bring a new list.
+   */
   restartIfAllGone(): void {
     if (this.peers.some(({ isGone }) => !isGone)) return
     const peer = this.#newPeer(SOLE_PROCESS)
@@ -161,7 +170,10 @@ export class Processes {
     return [peer]
   }
 
-  /** The frames for a process that the share lacks end here, unless the member is no longer shared. */
+  /**
+   * Fails or drops the frames for a process that the share does not have. If the member is no
+   * longer shared, they go to its only process.
+   */
   #readdress(from: Peer, sole: Peer | undefined): void {
     for (const item of from.ledger.outbox.remove(({ process: id }) => id !== ANY_PROCESS)) {
       if (item instanceof Request) {

@@ -6,9 +6,15 @@ import type { Member } from '../../mail/member.ts'
 import { type Audience, EVERYONE } from './audience.ts'
 import { ANY_TOPIC } from './skipped-topics.ts'
 
-/** Two push/pulls, by which even a member that has missed all gossip lists the newcomer. */
+/**
+ * How long broadcasts are remembered: two push/pull intervals, after which even a member that
+ * missed all gossip knows the newcomer.
+ */
 const MAX_AGE_MS = 60_000
-/** A further topic counts as every topic. With a further filter, the oldest counts as selecting every member. */
+/**
+ * Beyond `MAX_TOPICS`, a broadcast is recorded as if it were on every topic. Beyond
+ * `MAX_FILTERS_PER_TOPIC`, the oldest remaining filter is widened to every member.
+ */
 const MAX_TOPICS = 1_024
 const MAX_FILTERS_PER_TOPIC = 8
 
@@ -39,7 +45,7 @@ export class RecentBroadcasts {
     }
   }
 
-  /** When a member would last have received each topic, if that was after `since`. */
+  /** For each topic, the time of the last broadcast since `since` whose audience includes this member. */
   missedBy(member: Member, since: number): Map<string, number> {
     const missed = new Map<string, number>()
     for (const [topic, broadcasts] of this.#byTopic) {

@@ -77,7 +77,10 @@ export class Request extends Outgoing {
     return this.startedAt + this.call.timeout
   }
 
-  /** What the receiver is told. A request that a handler passes its `signal` to ends with that handler's caller. */
+  /**
+   * The deadline that is sent to the receiver. A request that uses a handler's `message.signal`
+   * inherits the deadline of that handler's caller, if it is earlier.
+   */
   get sentDeadline(): number {
     const { signal } = this.call
     return Math.min(this.deadline, (signal && signalDeadlines.get(signal)) ?? this.deadline)
@@ -136,8 +139,9 @@ export class Request extends Outgoing {
 }
 
 /**
- * Gives an error the stack of the functions that await the result, at no cost to requests that succeed.
- * V8 finds them once the promise of the request follows this one, which takes a microtask.
+ * Gives an error the async stack of the functions that await the request, at no cost to requests
+ * that succeed. V8 can find them only once the request's promise has adopted this one, which takes
+ * a microtask.
  */
 async function throwAtCaller(error: Error): Promise<never> {
   await undefined

@@ -66,7 +66,10 @@ export class SilenceCheck {
     return this.#silentTicks >= SILENT_TICKS
   }
 
-  /** The link's topics were used. That sends nothing, but a dead link would report no new ones. */
+  /**
+   * The sender has relied on the link's list of topics. A dead link would leave that list stale
+   * unnoticed, so the link is tested soon.
+   */
   onRelied(): void {
     this.#ticksSinceRelied ??= 0
   }

@@ -11,7 +11,10 @@ export const ANY_TOPIC = ''
 const BEFORE_FIRST_LINK = Symbol()
 
 export class SkippedTopics {
-  /** The number of the first check that was started after each topic's last message. */
+  /**
+   * For each skipped topic, the number of the first check after its last skipped message. The reply
+   * to that check clears it.
+   */
   readonly #checkOf = new Map<string | typeof BEFORE_FIRST_LINK, number>()
   /** The topics that were skipped after their last `skipped` frame on the current link. */
   readonly #unannounced = new Set<string>()
@@ -41,7 +44,10 @@ export class SkippedTopics {
     return this.#unannounced.delete(ANY_TOPIC) ? ANY_TOPIC : undefined
   }
 
-  /** Messages were published before the process was known. It says if it has subscribed by then. */
+  /**
+   * Records that messages of any topic were published before this process was discovered. It sends
+   * `overdue` if it had subscribed by then.
+   */
   addUnknown(): void {
     this.#checkOf.set(BEFORE_FIRST_LINK, this.#nextCheck)
   }
@@ -58,7 +64,7 @@ export class SkippedTopics {
     this.#unannounced.clear()
   }
 
-  /** Returns the number of the check for a frame, in which 0 means none. */
+  /** Starts a check, and returns its number for the `watch` frame. Never 0, which means no check. */
   startCheck(): number {
     this.#pendingCheck = this.#nextCheck
     this.#nextCheck += serialOnWire(this.#nextCheck + 1) === 0 ? 2 : 1

@@ -47,8 +47,8 @@ export class SubscriberLists {
   readonly #sources: TopicSources
   readonly #watches = new Map<string, Map<string, Watch>>()
   /**
-   * Their event waits for the next change or refresh. An immediate one would make a listener that
-   * calls `subscribers()` again evict topics in an endless loop.
+   * Evicted topics, whose event waits for the next change or refresh. An immediate event would make
+   * a listener that calls `subscribers()` again evict topics in an endless loop.
    */
   readonly #evicted = new Set<string>()
   readonly #pending = new Set<PendingCall>()
@@ -65,7 +65,10 @@ export class SubscriberLists {
     return this.#watches.size > 0
   }
 
-  /** Only a tick notices a new listener, which needs the links again that have closed as idle. */
+  /**
+   * Whether ticks may pause. Only a tick notices a new listener, for which links that closed as
+   * idle must be opened again.
+   */
   get canRest(): boolean {
     return !this.isActive || this.#hadListener
   }
@@ -130,7 +133,8 @@ export class SubscriberLists {
   #remember(topic: string, query: MemberQuery, signature: string): void {
     const watches = this.#watches.get(topic) ?? new Map<string, Watch>()
     const known = watches.get(query.key)
-    // Other callers rely on the event for the earlier result, even if that returns before the report.
+    // Earlier callers saw a different result and are owed an event, even if the result changes back
+    // before it is emitted.
     const isDue =
       known !== undefined &&
       known.signature !== signature &&
