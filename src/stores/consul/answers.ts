@@ -8,7 +8,7 @@ import type { AnswerRules } from '../lead/answers.ts'
 export const CONSUL: AnswerRules = {
   store: 'consul',
   rows: [
-    // A key or a session is not there.
+    // The key or the session does not exist.
     [404, /^/, 'unmet'],
     // The status of each transaction that was rolled back, whatever the reason.
     [409, /Permission denied/, 'refused'],

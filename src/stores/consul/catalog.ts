@@ -161,7 +161,7 @@ function healthCorrection(
   checks: unknown,
 ): Operation[] {
   const CheckID = `service:${ID}`
-  // Consul looks up the permission for a check by the name of its service.
+  // Consul needs the service name to look up the ACL permission for its check.
   const own = { Node: node, CheckID, ServiceID: ID, ServiceName: Service }
   const there = listAt(checks).find((check) => textAt(check, 'CheckID') === CheckID)
   if (wanted === undefined) return there === undefined ? [] : [{ Check: { Verb: 'delete', Check: own } }]

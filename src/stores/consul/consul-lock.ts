@@ -167,7 +167,7 @@ export class ConsulLock implements Lock {
       method: 'GET',
       path: `${pathOfKey(key)}${query}`,
       timeout: this.ttl / 3,
-      // Only Consul reports the index at which a key is missing.
+      // A 404 counts only with `X-Consul-Index`, which shows that it came from Consul and not from a proxy.
       isAnswer: ({ status, body, index }) => (status === 200 ? textAt(body, 0, 'Key') === key : index > 0),
     })
   }

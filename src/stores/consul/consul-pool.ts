@@ -64,16 +64,19 @@ export function consulPoolOptions(
     // Consul's agents ignore events from before their start, such as a deployment of last week.
     ignoreOldEvents: true,
     leavePropagateDelay: 3_000,
-    // A failed node loses its sessions and locks, so it fails no sooner than for Consul's agents.
+    // Turns off fast failure detection for this member. A failed node loses its sessions and locks,
+    // so it must not fail sooner than a Consul agent would.
     restartGrace: HOUR_MS,
     reconnectTimeout: 72 * HOUR_MS,
     ...(forgetAfter !== undefined && {
       reapRules: [{ tags: { rc_tm: `${forgetAfter}ms` }, after: forgetAfter }],
     }),
-    // Other members of this kind cannot confirm membership in Consul.
+    // Only a Consul server can confirm the join. Another Folkmoot member may admit a node that
+    // Consul rejects.
     confirmedBy: { tags: { role: 'consul' } },
     admit: { module: admissionModule({ name: nodeName, dc, id }) },
-    // Consul assumes that the application of a responding member is healthy.
+    // Consul assumes that the application of a responding member is healthy, so a blocked main
+    // thread must fail the member.
     hostStall: { after: 10_000, action: 'fail' },
   }
 }

@@ -12,8 +12,8 @@ export const ETCD: AnswerRules = {
     [404, /requested lease not found/, 'unmet'],
     // gRPC's FailedPrecondition is 412 in etcd 3.4, and 400 in later versions.
     ['4xx', /authentication is not enabled/, 'unmet'],
-    // This server cannot serve for now, but another one may. etcd 3.5 responds with 503 to the
-    // first two.
+    // This server cannot handle requests for now, but another one may. etcd 3.5 uses 503 for the
+    // first two messages.
     ['4xx', /not supported for learner|not capable|not leader/, 'later'],
     // gRPC's Canceled, as from a server that stops. It is 408 before etcd 3.6.
     [499, /^/, 'later'],

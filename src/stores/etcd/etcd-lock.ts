@@ -131,7 +131,7 @@ export class EtcdLock implements Lock {
       signal,
       waits: true,
       isAnswer: isOfEtcd,
-      // An event, or the end of the watch, such as for a revision that etcd has compacted.
+      // Stop at the first event, or when etcd cancels the watch, as it does for a compacted revision.
       until: (value) =>
         listAt(value, 'result', 'events').length > 0 || valueAt(value, 'result', 'canceled') === true,
     })

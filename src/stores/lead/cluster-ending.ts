@@ -30,7 +30,10 @@ export function watchEnding(cluster: Cluster, call: string, earlier?: AbortSigna
 /** A member allows a limited number of waits, so all its `lead()` calls share one signal. */
 const leadEndings = new WeakMap<Cluster, AbortSignal>()
 
-/** Also follows the process's own drain, which the tags of a shared member, or full tags, do not show. */
+/**
+ * Like `watchEnding`, but also detects this process's own drain, which sets no tag if the member is
+ * shared or its tags are full.
+ */
 export function watchLeadEnding(cluster: Cluster): AbortSignal {
   if (typeof cluster?.waitFor !== 'function' || typeof cluster.localMember !== 'function')
     throw new InvalidArgument('lead: cluster must be a Cluster')

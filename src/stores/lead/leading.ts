@@ -98,7 +98,8 @@ export class Leads<Shown extends Term = Term, Held extends Lock = Lock> implemen
         isWorking = false
         // Before Node.js 24, a storage that is in use slows down every promise of the process.
         if (--workingJobs === 0) callingJobs.disable()
-        // A drain that the work has called did not wait for the work, but can wait for the release.
+        // If the work itself called `drain()`, that drain skipped this job. Add it again, so that
+        // the drain waits for the lock's release.
         addJob()
       }
     })

@@ -25,7 +25,7 @@ export class Outages {
   readonly #logger: Logger | undefined
   #firstFailureAt = 0
   #lastFailureAt = Number.NEGATIVE_INFINITY
-  /** Separate, so that a report of silence does not hide the error that follows it. */
+  /** Rate-limited separately, so that a report of silence does not hide the error that follows it. */
   readonly #reportedAt = { silence: Number.NEGATIVE_INFINITY, failure: Number.NEGATIVE_INFINITY }
   /** Whether an outage was reported and its end was not. */
   #isReported = false

@@ -67,7 +67,8 @@ export class Connections {
       }
       signal.addEventListener('abort', abort, { once: true })
       this.#waiting.add(resolve)
-      // Requests outside of the queue are connecting, perhaps forever. The pool's size limits them.
+      // Only requests in the pool's queue count. The others are connecting, perhaps forever, and
+      // the pool's size limits them.
       const queued = Math.min(this.#requested, this.#pool.waitingCount)
       if (queued < this.#waiting.size + MAX_ABANDONED_REQUESTS) void this.#request()
     })

@@ -70,7 +70,8 @@ export class PostgresLock implements Lock {
     ignoreErrorEvents(client)
     const table = this.#table.name
     try {
-      // The SELECT takes this lock anyway, but only LOCK fails outside of a transaction.
+      // Detects a client that is not in a transaction, where LOCK fails. The SELECT below would
+      // take this lock anyway.
       await client.query(`LOCK TABLE ${table} IN ROW SHARE MODE`)
     } catch (error) {
       throw textAt(error, 'code') === NO_ACTIVE_TRANSACTION ? notInTransaction() : error

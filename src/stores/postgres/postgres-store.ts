@@ -29,7 +29,7 @@ const TTL_MS = { min: 2_000, max: 3_600_000, usual: 10_000 }
 /** How long disposal waits for locks to be released. */
 const CLOSE_TIMEOUT_MS = 3_000
 const SERIALIZATION_FAILURE = '40001'
-/** The routine that reports a changed row. Unlike the message, its name is never translated. */
+/** The PostgreSQL routine that reports a changed row. Its name, unlike the message, is never translated. */
 const ROW_LOCKING = 'ExecLockRows'
 
 /** Leader election through a pool. `postgres()` makes it. */
